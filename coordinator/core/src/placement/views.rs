@@ -133,7 +133,7 @@ fn summarise(losses: &[LossImpact], members: Spread) -> String {
         survived.pop();
     }
     let survived = if survived.is_empty() {
-        "no loss for certain".to_owned()
+        "possibly not even the loss of one node".to_owned()
     } else {
         format!("the loss of {}", survived.join(" or "))
     };
