@@ -106,6 +106,12 @@ pub struct IntakeExplanation {
     /// The folder that it came in.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub folder: Option<String>,
+    /// Its part and block, such as `A1`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub block: Option<String>,
+    /// Its stain, if that is a common or an announced one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub stain: Option<String>,
     /// In a preview, whether the rule moves it: into its case, or into "Needs a case".
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub moves: bool,

@@ -3,9 +3,10 @@
 
 pub mod announcements;
 pub mod apply;
+mod block_and_stain;
 pub mod case_check;
 pub mod commands;
-mod completeness;
+pub(crate) mod completeness;
 pub mod decision;
 pub mod evidence;
 pub mod lookup;

@@ -121,9 +121,13 @@ impl GlassSlide {
     }
 }
 
-/// Such as `a1`. Some information systems have the part in the block already.
 fn block_of(slide: &AnnouncedSlide) -> String {
-    let part = plain(slide.part.as_deref().unwrap_or_default());
-    let block = plain(slide.block.as_deref().unwrap_or_default());
+    block_name(slide.part.as_deref(), slide.block.as_deref())
+}
+
+/// Such as `a1`. Some information systems have the part in the block already.
+pub(super) fn block_name(part: Option<&str>, block: Option<&str>) -> String {
+    let part = plain(part.unwrap_or_default());
+    let block = plain(block.unwrap_or_default());
     if block.starts_with(char::is_alphabetic) && block.starts_with(&part) { block } else { part + &block }
 }

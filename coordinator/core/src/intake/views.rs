@@ -1,8 +1,10 @@
 //! Reads rules and the slides of a case, and shows what intake knows of a slide.
 
 use super::{
+    block_and_stain,
     case_check::objections,
     decision::decide,
+    numbers::Reading,
     plan::{Rules, TEAM_IS_UNSURE, rule_for},
     records::{CaseRelation, IntakeRules, PendingIntake},
     sources::{SlideReader, folder_of},
@@ -91,6 +93,7 @@ fn describe(view: &dyn StateReader, id: &MaterialId, record: &MaterialRecord) ->
     let known = SlideIntake { pending, scan: record.scan().cloned(), filed_by, rescan_of, ..SlideIntake::default() };
     let mut intake = FullSlideIntake::new(known, IntakeExplanation::default());
     let Some(case) = case_of(view, record)? else {
+        add_block_and_stain(&mut intake.added, record, &[], "");
         if record.is_scan()
             && record.spec.terms.space.is_none()
             && matches!(rule_for(view, &rules(view)?, record)?, Err(TEAM_IS_UNSURE))
@@ -100,7 +103,9 @@ fn describe(view: &dyn StateReader, id: &MaterialId, record: &MaterialRecord) ->
         return Ok(intake);
     };
     let reader = SlideReader::for_case(view, &case.team, &case.name)?;
-    intake.readings = reader.read(view, record)?.into_iter().map(|reading| reading.number).collect();
+    let readings = reader.read(view, record)?;
+    add_block_and_stain(&mut intake.added, record, &readings, &case.name);
+    intake.readings = readings.into_iter().map(|reading| reading.number).collect();
     intake.readings.dedup();
     intake.added.folder = folder_of(record);
     if is_waiting_list(&case) {
@@ -110,6 +115,18 @@ fn describe(view: &dyn StateReader, id: &MaterialId, record: &MaterialRecord) ->
         };
     }
     Ok(intake)
+}
+
+fn add_block_and_stain(shown: &mut IntakeExplanation, record: &MaterialRecord, readings: &[Reading], number: &str) {
+    let words = block_and_stain::name_words(&record.spec.name, number);
+    let stated = record
+        .spec
+        .terms
+        .metadata
+        .iter()
+        .find(|(key, value)| key.eq_ignore_ascii_case("stain") && !value.trim().is_empty());
+    shown.block = block_and_stain::block(readings, &words);
+    shown.stain = block_and_stain::stain(stated.map(|(_, value)| value.as_str()), readings, &words);
 }
 
 pub(crate) fn intake_of(
