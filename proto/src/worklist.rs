@@ -1,11 +1,11 @@
 //! Who reads which case, how urgently, and how far they are.
 
 use crate::{
-    MaterialId, TeamId,
-    account::{Case, FoundUser},
-    intake::{SlideIntake, Verdict},
+    Extended, MaterialId, TeamId,
+    account::{Case, Confidential, FoundUser, FullCase},
+    intake::{FullSlideIntake, SlideIntake, Verdict},
     limits::NAME_LEN_MAX,
-    material::{Material, deserialize_present},
+    material::{FullMaterial, Material, deserialize_present},
     search::{FoundCase, FoundMaterial, SearchPage},
 };
 use schemars::JsonSchema;
@@ -132,4 +132,53 @@ pub struct Colleague {
     pub user: FoundUser,
     /// Those of their teams that the caller can see.
     pub teams: Vec<TeamId>,
+}
+
+/// A [`WorklistCase`] with its later fields.
+pub type FullWorklistCase = Extended<WorklistCase<FullCase, FullMaterial, FullSlideIntake>, WorklistCaseAdditions>;
+
+/// The later fields of [`WorklistCase`].
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[non_exhaustive]
+#[serde(default)]
+pub struct WorklistCaseAdditions {
+    /// How far the caller is with it.
+    pub progress: CaseProgress,
+    /// Whether the caller may change its description.
+    pub may_describe: bool,
+}
+
+/// What has arrived of a case, and what is left to do before it is finished.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[non_exhaustive]
+pub struct CaseProgress {
+    /// The slides that count towards the expected ones. Rescans, damaged files and those of other cases do not.
+    pub arrived: u64,
+    /// The slides whose latest scan the caller has seen.
+    pub seen: u64,
+    /// The others, including those that are still uploading.
+    pub unseen: u64,
+    /// The slides in "Needs a case" that name this case.
+    pub waiting: u64,
+    /// The slides in it that name another case.
+    pub foreign: u64,
+    /// The questions on the case and its annotations that have no answer.
+    pub open_questions: u64,
+    /// The scans of which there is a later one.
+    pub rescanned: Vec<MaterialId>,
+}
+
+/// `POST /v1/me/browser-key`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[non_exhaustive]
+pub struct BrowserKey {
+    /// 32 bytes in hexadecimal. They differ between callers.
+    pub key: Confidential,
+}
+
+impl BrowserKey {
+    /// Wraps a key.
+    pub const fn new(key: Confidential) -> Self {
+        Self { key }
+    }
 }

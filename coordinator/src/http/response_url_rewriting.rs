@@ -2,14 +2,13 @@
 //! connected over TLS gets TLS URLs, to avoid mixed content.
 
 use microtome_proto::{
-    account::FullCase,
     cluster::{Cluster, Coordinator},
     intake::FullSlideIntake,
     material::FullMaterial,
     node::{Candidate, Node},
     page::Page,
     search::{FoundMaterial, SearchPage},
-    worklist::{MaterialsWithProgress, WorklistCase},
+    worklist::{FullWorklistCase, MaterialsWithProgress},
 };
 use microtome_server::ClientAddresses;
 use std::borrow::Cow;
@@ -88,7 +87,7 @@ impl HasAddresses for FoundMaterial<FullMaterial> {
     }
 }
 
-impl HasAddresses for WorklistCase<FullCase, FullMaterial, FullSlideIntake> {
+impl HasAddresses for FullWorklistCase {
     fn addresses(&mut self) -> Vec<&mut String> {
         self.found.slides.addresses()
     }

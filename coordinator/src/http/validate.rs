@@ -171,6 +171,16 @@ pub(crate) fn email(text: &str) -> Result<(), Problem> {
     }
 }
 
+pub(crate) fn prose(what: &str, text: &str) -> Result<(), Problem> {
+    if text.trim().is_empty() || text.len() > DESCRIPTION_LEN_MAX {
+        return Err(bad_request(format!(
+            "{what} must have 1 to {DESCRIPTION_LEN_MAX} bytes of text, and this has {}",
+            text.len()
+        )));
+    }
+    Ok(())
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -32,6 +32,7 @@ pub(crate) fn raise_protocol(txn: &mut StateTransaction<'_>, protocol: u32) -> A
         txn.put::<Meta>(&(), &meta)?;
         if changes_number_keys {
             case_numbers::index_all(txn)?;
+            crate::intake::apply::queue_waiting_slides(txn)?;
         }
     }
     Ok(Outcome::Done)

@@ -35,7 +35,7 @@ use crate::{
 };
 use microtome_proto::{
     CaseId, Code, MaterialId, TeamId, Timestamp,
-    intake::{FullIntakeRule, ScanReport},
+    intake::{FullIntakeRule, NEEDS_A_CASE, ScanReport},
 };
 
 pub(crate) fn apply(txn: &mut StateTransaction<'_>, at: Timestamp, command: &IntakeCommand) -> ApplyResult {
@@ -195,6 +195,16 @@ pub(crate) fn update_pending(
             txn.put::<PendingIntake>(id, &is_new)?;
         } else {
             txn.remove::<PendingIntake>(id);
+        }
+    }
+    Ok(())
+}
+
+/// Earlier versions did not note which cases the waiting slides name.
+pub(crate) fn queue_waiting_slides(txn: &mut StateTransaction<'_>) -> Result<(), StateError> {
+    for team in rules(txn)?.keys() {
+        if let Some(list) = case_with_number(txn, team, NEEDS_A_CASE)? {
+            super::announcements::decide_again(txn, &list, std::iter::empty())?;
         }
     }
     Ok(())

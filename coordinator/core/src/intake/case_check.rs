@@ -12,19 +12,27 @@ use crate::{
     accounts::case_numbers::case_with_number,
     cluster::records::{Meta, has_sure_intake},
     intake::{patients::Patient, views::files_of},
-    materials::records::MaterialRecord,
+    materials::records::{MaterialRecord, Materials},
     search::word_matching::case_key,
     shares::file_tree::Found,
-    state::reader::{StateError, StateReader, TableReader as _},
+    state::{
+        catalog::AwaitedKeys,
+        key_encoding,
+        reader::{StateError, StateReader, TableReader as _},
+    },
 };
 use microtome_proto::{
     CaseId, MaterialId,
     announcement::{AnnouncedSlide, Announcement},
     case_number::number_key,
-    intake::{IntakeSource, NEEDS_A_CASE, NumberReading},
+    intake::{IntakeSource, NEEDS_A_CASE, NumberReading, SLIDES_MAX},
     material::Content,
 };
-use std::{cell::OnceCell, collections::BTreeMap, fmt};
+use std::{
+    cell::OnceCell,
+    collections::{BTreeMap, BTreeSet},
+    fmt,
+};
 
 pub enum Objection {
     OtherNumber(Box<Reading>),
@@ -73,6 +81,22 @@ impl<'a> CaseCheck<'a> {
 
     pub fn of_number(view: &'a dyn StateReader, reader: &'a SlideReader, number: &str) -> Result<Self, StateError> {
         Ok(Self::new(view, reader, case_with_number(view, &reader.team, number)?, number))
+    }
+
+    /// The slides in the team's "Needs a case" that name this case.
+    pub(crate) fn count_waiting(&self) -> Result<u64, StateError> {
+        let mut waiting = BTreeSet::new();
+        for key in &self.own {
+            for entry in self.view.scan_keys::<AwaitedKeys>(&key_encoding::text(key), None).take(SLIDES_MAX) {
+                let (_, id) = entry?;
+                if let Some(slide) = self.view.get_record::<Materials>(&id)?
+                    && case_of(self.view, &slide)?.is_some_and(|list| list.team == self.reader.team)
+                {
+                    waiting.insert(id);
+                }
+            }
+        }
+        Ok(waiting.len() as u64)
     }
 
     pub fn other_number(&self, readings: Vec<Reading>) -> Option<Reading> {

@@ -8,6 +8,7 @@ use crate::{
         views::scans_of,
     },
     notifications::{self, NotificationSubject},
+    shares::file_tree::Found,
     state::{
         catalog::Announcements,
         reader::{StateError, StateReader, TableReader as _},
@@ -28,7 +29,7 @@ pub(super) fn tell_if_complete(txn: &mut StateTransaction<'_>, at: Timestamp, ca
         return Ok(());
     };
     let Some(expected) = record.expected_slides else { return Ok(()) };
-    let slides = count_arrived(txn, case)?;
+    let slides = count_arrived(txn, case, &scans_of(txn, case)?)?;
     if slides < expected {
         return Ok(());
     }
@@ -62,11 +63,11 @@ pub(super) fn tell_if_complete(txn: &mut StateTransaction<'_>, at: Timestamp, ca
     )
 }
 
-fn count_arrived(view: &dyn StateReader, case: &CaseId) -> Result<u32, StateError> {
+pub(crate) fn count_arrived(view: &dyn StateReader, case: &CaseId, all: &[Found]) -> Result<u32, StateError> {
     let is_announced = view.get_record::<Announcements>(case)?.is_some_and(|it| !it.slides.is_empty());
-    let all = scans_of(view, case)?;
+
     let mut counted = BTreeSet::new();
-    for (id, slide) in &all {
+    for (id, slide) in all {
         let relation = slide.relation().cloned().unwrap_or_default();
         if relation.is_foreign
             || !matches!(slide.content, Some(Content::Slide { .. }))

@@ -38,7 +38,7 @@ use microtome_proto::{
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The creator of the cases that a rule opens.
-const BY_RULE: &str = "intake rule";
+pub(crate) const BY_RULE: &str = "intake rule";
 
 pub(super) const TEAM_IS_UNSURE: &str = "its sender has several teams, and it is not sure which one it belongs to";
 

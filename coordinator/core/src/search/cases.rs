@@ -15,21 +15,22 @@ use crate::{
     },
     intake::views::intake_of,
     listing::pagination::{PresentError, limit},
+    materials::records::{Materials, MaterialsByAge},
     state::reader::{StateError, StateReader, TableReader as _},
     view_context::ClusterSnapshot,
     worklist::{
+        progress,
         records::{Notes, Topic},
-        views::person,
+        views::{may_describe, person},
     },
 };
 use microtome_proto::{
     CaseId, Timestamp,
-    account::{CaseState, FullCase},
-    intake::FullSlideIntake,
+    account::CaseState,
+    intake::SLIDES_MAX,
     limits::CASE_PREVIEW_SLIDES_MAX,
-    material::FullMaterial,
     search::{CaseSearch, FoundCase, SearchPage},
-    worklist::{CaseOrder, CasePriority, WorklistCase, WorklistQuery},
+    worklist::{CaseOrder, CasePriority, FullWorklistCase, WorklistCase, WorklistCaseAdditions, WorklistQuery},
 };
 
 pub struct MatchingCase<'a> {
@@ -75,7 +76,7 @@ pub fn find<'a>(
     let mut previews = Vec::with_capacity(items.len());
     for (position, ..) in &items {
         place_on_page[*position] = Some(previews.len());
-        previews.push(Ranking::new(CASE_PREVIEW_SLIDES_MAX, None)?);
+        previews.push(Ranking::new(SLIDES_MAX, None)?);
     }
     for (group, _) in &index.groups {
         let Some(place) = group.case.and_then(|case| place_on_page[case]) else { continue };
@@ -142,7 +143,7 @@ pub fn present(
     caller: &Subject,
     reader: &str,
     found: &MatchingCase<'_>,
-) -> Result<Option<WorklistCase<FullCase, FullMaterial, FullSlideIntake>>, StateError> {
+) -> Result<Option<FullWorklistCase>, StateError> {
     let is_readable = caller.may(snapshot.view, Action::Read, Resource::Case(found.id))?;
     let (true, Some(record), Some(case)) =
         (is_readable, snapshot.view.get_record::<Cases>(found.id)?, snapshot.case(found.id)?)
@@ -151,6 +152,20 @@ pub fn present(
     };
     let has_notes =
         snapshot.view.scan_keys::<Notes>(&Topic::Case(found.id.clone()).prefix(), None).next().transpose()?.is_some();
+    let sequences = &found.slides.items;
+    let mut slides = Vec::new();
+    for sequence in sequences {
+        if let Some(id) = snapshot.view.get_record::<MaterialsByAge>(sequence)?
+            && let Some(slide) = snapshot.view.get_record::<Materials>(&id)?
+        {
+            slides.push((id, slide));
+        }
+    }
+    let mut added = WorklistCaseAdditions::default();
+    added.may_describe = may_describe(snapshot.view, caller, found.id)?;
+    added.progress = progress::of_case(snapshot.view, found.id, &record, &slides, reader)?;
+    // What is beyond the limit must not pass as seen.
+    added.progress.unseen += found.slides.total - sequences.len() as u64;
     let found = FoundCase {
         case,
         state: record.state,
@@ -158,9 +173,9 @@ pub fn present(
         active_at: found.active_at,
         read: is_read(snapshot.view, found.id, reader)?,
         slide_count: found.slides.total,
-        slides: materials::present(snapshot, caller, &found.slides.items)?,
+        slides: materials::present(snapshot, caller, &sequences[..sequences.len().min(CASE_PREVIEW_SLIDES_MAX)])?,
     };
-    Ok(Some(WorklistCase {
+    let case = WorklistCase {
         intake: intake_of(snapshot.view, &found.slides)?,
         expected_slides: record.expected_slides,
         complete: record.is_complete,
@@ -168,5 +183,6 @@ pub fn present(
         assignee: person(snapshot.view, record.assignee)?,
         priority: record.priority,
         has_notes,
-    }))
+    };
+    Ok(Some(FullWorklistCase::new(case, added)))
 }

@@ -2,5 +2,6 @@
 
 pub(crate) mod apply;
 pub mod commands;
+pub mod progress;
 pub mod records;
 pub mod views;

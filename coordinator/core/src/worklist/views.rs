@@ -5,7 +5,7 @@ use crate::{
     access::{Action, Resource, Subject},
     accounts::records::{Cases, Teams, Users, UsersByName},
     annotations::records::AnnotationTotals,
-    intake::views::intake_of,
+    intake::{plan::BY_RULE, records::Announcements, views::intake_of},
     materials::records::Materials,
     state::{
         key_encoding,
@@ -13,7 +13,7 @@ use crate::{
     },
 };
 use microtome_proto::{
-    UserId,
+    CaseId, UserId,
     account::FoundUser,
     intake::FullSlideIntake,
     material::FullMaterial,
@@ -114,4 +114,11 @@ pub fn with_progress(
         }
     }
     Ok(MaterialsWithProgress { intake: intake_of(view, &page.items)?, page, seen, annotated })
+}
+
+/// A case from a rule or an information system has no person as its creator, so every member may describe it.
+pub fn may_describe(view: &dyn StateReader, subject: &Subject, id: &CaseId) -> Result<bool, StateError> {
+    let is_from_intake = view.get_record::<Cases>(id)?.is_some_and(|case| case.created_by == BY_RULE)
+        || view.get_record::<Announcements>(id)?.is_some();
+    subject.may(view, if is_from_intake { Action::Annotate } else { Action::Change }, Resource::Case(id))
 }

@@ -14,11 +14,10 @@ use crate::{
 use axum::{Extension, extract::State};
 use microtome_proto::{
     Code, Problem,
-    account::FullCase,
     intake::FullSlideIntake,
     material::FullMaterial,
     search::{CaseSearch, MaterialSearch, SearchPage},
-    worklist::{MaterialsWithProgress, VerdictQuery, WorklistCase, WorklistQuery},
+    worklist::{FullWorklistCase, MaterialsWithProgress, VerdictQuery, WorklistQuery},
 };
 use microtome_server::{ClientAddresses, auth::Caller, extract::Query};
 use std::{sync::Arc, time::Instant};
@@ -50,7 +49,7 @@ pub(super) async fn cases(
     client: ClientAddresses,
     Query(search): Query<CaseSearch>,
     Query(mut work): Query<WorklistQuery>,
-) -> Result<axum::Json<SearchPage<WorklistCase<FullCase, FullMaterial, FullSlideIntake>>>, Problem> {
+) -> Result<axum::Json<SearchPage<FullWorklistCase>>, Problem> {
     if let Some(name) = work.assignee.as_ref().filter(|name| !name.is_empty()) {
         validate::name("assignee", name)?;
     }

@@ -7,6 +7,7 @@ use crate::{
         command::Command,
         compat::since,
         outcome::Outcome,
+        worklist::views::may_describe,
     },
     http::{
         App, Shared, access::RequestActor, openapi::handler_types::Created, response_url_rewriting::json_for,
@@ -102,11 +103,16 @@ pub(crate) async fn materials(
 
 pub(crate) async fn update(
     State(app): Shared,
-
+    Extension(subject): Extension<Subject>,
     RequestActor(by): RequestActor,
     Path(id): Path<CaseId>,
     Json(patch): Json<PatchCase>,
 ) -> Result<axum::Json<FullCase>, Problem> {
+    let only_describes =
+        matches!(patch, PatchCase { name: None, description: Some(_), expires_in_s: None, idle_expires_in_s: None });
+    if !only_describes || !app.read_state(|view| may_describe(view, &subject, &id))? {
+        app.require(&subject, Action::Change, Resource::Case(&id))?;
+    }
     patch.name.as_deref().map_or(Ok(()), |name| validate::name("name", name))?;
     patch.description.as_deref().map_or(Ok(()), validate::description)?;
     validate::lifetime("expires_in_s", patch.expires_in_s.flatten())?;

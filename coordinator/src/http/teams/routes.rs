@@ -167,7 +167,7 @@ pub(crate) fn cases() -> ApiTag {
                 .returns(200, "The case.")
                 .errors(&[Code::NotFound]),
             Operation::patch("/v1/cases/{id}", "updateCase", "Changes a case")
-                .handler(Requires::Case(Action::Change), cases::update)
+                .handler(Requires::Case(Action::Annotate), cases::update)
                 .text("Omitted fields are unchanged. Existing materials keep their expiry.")
                 .with([case()])
                 .example(json!({ "description": "Second opinion" }))

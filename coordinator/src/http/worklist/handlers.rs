@@ -29,7 +29,6 @@ use axum::{
 use microtome_proto::{
     CaseId, Code, MaterialId, Problem, UserId,
     intake::SLIDES_MAX,
-    limits::DESCRIPTION_LEN_MAX,
     note::{CreateNote, Note, NoteNotice},
     worklist::{Colleague, PatchAssignment},
 };
@@ -81,9 +80,7 @@ pub(super) async fn add_note(
     Json(note): Json<CreateNote>,
 ) -> Result<StatusCode, Problem> {
     let topic = topic(&app, &app.subject(&caller)?, &id)?;
-    if note.text.trim().is_empty() || note.text.len() > DESCRIPTION_LEN_MAX {
-        return Err(validate::bad_request(format!("a note must have 1 to {DESCRIPTION_LEN_MAX} bytes of text")));
-    }
+    validate::prose("a note", &note.text)?;
     let request = RepeatableRequest::begin(&app, &caller, &headers, json!(["add_note", id, note])).await?;
     let CreateNote { text, annotation, to } = note;
     if let Some(annotation) = &annotation {

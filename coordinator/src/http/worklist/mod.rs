@@ -1,4 +1,5 @@
 //! The API for assignments, notes, notices and seen slides.
 
+mod browser_key;
 mod handlers;
 pub(super) mod routes;

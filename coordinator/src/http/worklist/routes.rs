@@ -83,6 +83,7 @@ pub(crate) fn api_tag() -> ApiTag {
                 .with([number()])
                 .returns_empty(204, "The note stays.")
                 .errors(&[Code::Upgrading]),
+            super::browser_key::route(),
             Operation::get("/v1/me/colleagues", "listColleagues", "Lists the people in the caller's teams")
                 .handler(Requires::Cluster(Action::See), handlers::colleagues)
                 .returns(200, "The people."),
