@@ -4,7 +4,7 @@ use crate::{Client, ClientError, generated_requests};
 use microtome_proto::{
     CaseId, MaterialId, TeamId,
     announcement::{AnnouncedCase, Announcement},
-    consultation::{CreateConsultation, CreatedConsultation},
+    consultation::{CreateConsultation, CreatedConsultation, FullCreateConsultation},
     intake::{FileSlide, FullPlannedFiling, IntakeRule, Mismatch, MismatchQuery, PlannedFiling},
     webhook::WebhookSecret,
 };
@@ -98,6 +98,18 @@ impl Client {
         &self,
         id: &CaseId,
         new: &CreateConsultation,
+    ) -> Result<CreatedConsultation, ClientError> {
+        self.send_json(&generated_requests::create_consultation(id, new)?.once()).await
+    }
+
+    /// Like [`Self::create_consultation`], with the later fields.
+    ///
+    /// # Errors
+    /// Error codes include `not_found`.
+    pub async fn create_full_consultation(
+        &self,
+        id: &CaseId,
+        new: &FullCreateConsultation,
     ) -> Result<CreatedConsultation, ClientError> {
         self.send_json(&generated_requests::create_consultation(id, new)?.once()).await
     }

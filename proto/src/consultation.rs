@@ -1,13 +1,15 @@
 //! Links that open a whole case for somebody without an account.
 
 use crate::{
-    MaterialId, ShareId, Timestamp, account::Confidential, annotation::AnnotationChange, redaction::Redaction,
+    Extended, MaterialId, ShareId, Timestamp, account::Confidential, annotation::AnnotationChange, redaction::Redaction,
 };
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// The longest life of a consultation: 90 days.
 pub const CONSULTATION_S_MAX: u64 = 90 * 86_400;
+/// The most opinions that one link can send.
+pub const OPINIONS_MAX: usize = 20;
 /// Ends a link's token that opens only its `slides/` tree. The stored hash covers it, so it cannot be cut off.
 pub const VIEW_ONLY: &str = ".view";
 
@@ -109,4 +111,71 @@ pub struct ConsultedSlideAdditions {
     /// Whether it names another case or patient.
     #[serde(default)]
     pub mismatch: bool,
+    /// Its part and block, such as `A1`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub block: Option<String>,
+    /// Its stain, if that is a common or an announced one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub stain: Option<String>,
+    /// Whether the case has a later scan of the same glass slide.
+    #[serde(default)]
+    pub rescanned: bool,
+}
+
+/// A [`CreateConsultation`] with its later fields.
+pub type FullCreateConsultation = Extended<CreateConsultation, CreateConsultationAdditions>;
+
+/// The later fields of [`CreateConsultation`].
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[non_exhaustive]
+pub struct CreateConsultationAdditions {
+    /// What the guest is asked: at most 4096 bytes. It is shown as it is, whatever the link hides.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub question: Option<String>,
+}
+
+/// A [`Consultation`] with its later fields.
+pub type FullConsultation =
+    Extended<Consultation<Extended<ConsultedSlide, ConsultedSlideAdditions>>, ConsultationAdditions>;
+
+/// The later fields of [`Consultation`].
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[non_exhaustive]
+#[serde(default)]
+pub struct ConsultationAdditions {
+    /// The sender's question.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub question: Option<String>,
+    /// What was sent with this link, oldest first.
+    pub opinions: Vec<String>,
+    /// The number of expected slides that have not arrived.
+    pub missing: u64,
+}
+
+/// `POST /v1/consultation/opinions`. A text that the link has just sent is not stored again.
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+#[non_exhaustive]
+#[serde(deny_unknown_fields)]
+pub struct GuestOpinion {
+    /// The consultation's key.
+    pub key: Confidential,
+    /// Plain text: at most 4096 bytes of UTF-8.
+    pub text: String,
+}
+
+/// A consultation, as the case's team sees it.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[non_exhaustive]
+pub struct SentConsultation {
+    /// Whom it is for.
+    pub guest: String,
+    /// Who made the link.
+    pub sender: String,
+    /// The sender's question.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub question: Option<String>,
+    /// Whether the guest has sent an opinion.
+    pub answered: bool,
+    /// When the link ends.
+    pub expires_at: Timestamp,
 }

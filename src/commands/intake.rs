@@ -10,10 +10,10 @@ use crate::{
 };
 use clap::Args;
 use microtome_proto::{
-    CaseId, Code,
+    CaseId, Code, Extended,
     account::{Case, Confidential},
     announcement::AnnouncedSlide,
-    consultation::CreateConsultation,
+    consultation::{CreateConsultation, CreateConsultationAdditions},
     intake::{Mismatch, MismatchQuery, SLIDES_MAX},
     material::Material,
     redaction::Redaction,
@@ -42,6 +42,9 @@ pub(crate) struct ConsultArgs {
     /// Whom the link is for
     #[arg(long)]
     label: Option<String>,
+    /// What you ask the guest; it is shown as it is, whatever the link hides
+    #[arg(long)]
+    question: Option<String>,
     /// Days until the link ends, at most 90
     #[arg(long, default_value_t = 7)]
     days: u32,
@@ -60,7 +63,7 @@ pub(crate) struct ConsultArgs {
 }
 
 pub(crate) async fn consult(context: &Context, options: ConsultArgs) -> anyhow::Result<()> {
-    let ConsultArgs { case, label, days, hide, passcode_file, downloads, annotate } = options;
+    let ConsultArgs { case, label, question, days, hide, passcode_file, downloads, annotate } = options;
     let passcode = passcode_file.map(|file| password_input::get(Some(&file), "")).transpose()?.map(Confidential);
     let new = CreateConsultation {
         expires_in_s: u64::from(days) * 86_400,
@@ -70,7 +73,9 @@ pub(crate) async fn consult(context: &Context, options: ConsultArgs) -> anyhow::
         downloads,
         annotates: annotate,
     };
-    let created = context.client.create_consultation(&names::case(context, &case).await?, &new).await?;
+    let mut new = Extended::new(new, CreateConsultationAdditions::default());
+    new.added.question = question;
+    let created = context.client.create_full_consultation(&names::case(context, &case).await?, &new).await?;
     if context.terminal.json {
         return context.terminal.document(&created);
     }

@@ -88,7 +88,9 @@ export type AnySchema =
   | Consultation
   | CreatedConsultation
   | LoginOptions
-  | BrowserLogin;
+  | BrowserLogin
+  | SentConsultation
+  | BrowserKey;
 export type Timestamp = string;
 export type MaterialId = string;
 export type RunId = string;
@@ -1021,7 +1023,9 @@ export interface FoundCase {
   intake: {
     [k: string]: SlideIntake;
   };
+  may_describe?: boolean;
   priority: CasePriority;
+  progress?: CaseProgress;
   read: boolean;
   slide_count: number;
   slides: FoundMaterial[];
@@ -1039,6 +1043,7 @@ export interface Case {
   team: TeamId;
 }
 export interface SlideIntake {
+  block?: string;
   doubt?: string;
   filed_by?: NumberSource;
   folder?: string;
@@ -1048,6 +1053,7 @@ export interface SlideIntake {
   readings: NumberReading[];
   rescan_of?: MaterialId;
   scan?: ScanReport;
+  stain?: string;
 }
 export interface NumberReading {
   accession: string;
@@ -1066,6 +1072,15 @@ export interface ScanDefect {
   areas: number[][];
   kind: DefectKind;
   text: string;
+}
+export interface CaseProgress {
+  arrived: number;
+  foreign: number;
+  open_questions: number;
+  rescanned: MaterialId[];
+  seen: number;
+  unseen: number;
+  waiting: number;
 }
 export interface FoundMaterial {
   case_name?: string;
@@ -1287,6 +1302,7 @@ export interface NameExample {
 }
 export interface PlannedFiling {
   accession?: string;
+  block?: string;
   creates_case: boolean;
   doubt?: string;
   folder?: string;
@@ -1295,6 +1311,7 @@ export interface PlannedFiling {
   moves?: boolean;
   name: string;
   readings: NumberReading[];
+  stain?: string;
 }
 export interface Mismatch {
   name: string;
@@ -1327,13 +1344,19 @@ export interface Consultation {
   annotates: boolean;
   downloads: boolean;
   expires_at: Timestamp;
+  missing?: number;
   name: string;
+  opinions?: string[];
+  question?: string;
   slides: ConsultedSlide[];
 }
 export interface ConsultedSlide {
+  block?: string;
   id: MaterialId;
   mismatch?: boolean;
   name: string;
+  rescanned?: boolean;
+  stain?: string;
 }
 export interface CreatedConsultation {
   expires_at: Timestamp;
@@ -1350,4 +1373,14 @@ export interface BrowserLogin {
   state: string;
   url: string;
   verifier: string;
+}
+export interface SentConsultation {
+  answered: boolean;
+  expires_at: Timestamp;
+  guest: string;
+  question?: string;
+  sender: string;
+}
+export interface BrowserKey {
+  key: string;
 }

@@ -36,6 +36,11 @@ impl Command {
             Self::Pipeline(PipelineCommand::Fire { handled, .. }) if !is_default(handled) => ARRIVALS,
             Self::S3(S3Command::MarkFolder { existed: Some(_), .. }) | Self::Arrival(_) => ARRIVALS,
             Self::Intake(IntakeCommand::Announce { .. }) => ARRIVALS,
+            Self::Share(ShareCommand::Create { record, .. })
+                if record.consultation.as_ref().is_some_and(|terms| terms.question.is_some()) =>
+            {
+                ARRIVALS
+            }
             Self::Intake(IntakeCommand::SetRule { rule, .. }) if !is_default(&rule.added) => ARRIVALS,
             Self::Site(_)
             | Self::SetBandwidth { .. }

@@ -2,6 +2,7 @@
 
 pub(crate) mod apply;
 pub mod commands;
+pub mod consultations;
 pub mod file_tree;
 pub(crate) mod pseudonyms;
 pub mod records;

@@ -49,6 +49,8 @@ pub struct ConsultationTerms {
     pub passcode: Option<StoredPasswordHash>,
     pub downloads: bool,
     pub annotates: bool,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub question: Option<String>,
 }
 
 impl ShareRecord {

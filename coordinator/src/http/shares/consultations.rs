@@ -12,13 +12,18 @@ use crate::{
             records::{Annotations, AnnotationsById},
         },
         command::{Actor, Command},
-        intake::{case_check::objections, views::is_waiting_list},
+        intake::views::is_waiting_list,
         shares::{
             commands::ShareCommand,
+            consultations::{self, OpenConsultation},
             records::{ConsultationTerms, ShareRecord, Shares},
-            views::{ValidShare, policy},
+            views::policy,
         },
         state::reader::TableReader as _,
+        worklist::{
+            commands::WorklistCommand,
+            records::{NoteContent, Topic},
+        },
     },
     http::{
         App, Shared,
@@ -36,12 +41,12 @@ use axum::{
     http::{StatusCode, request::Parts},
 };
 use microtome_proto::{
-    CaseId, Code, Extended, MaterialId, Problem, ShareId,
+    CaseId, Code, Extended, MaterialId, Problem, ShareId, Timestamp,
     account::Confidential,
     annotation::{AnnotationPage, ChangedAnnotations},
     consultation::{
-        CONSULTATION_S_MAX, Consultation, ConsultationKey, ConsultedSlide, ConsultedSlideAdditions, CreateConsultation,
-        CreatedConsultation, GuestAnnotations, UnlockConsultation,
+        CONSULTATION_S_MAX, ConsultationKey, CreatedConsultation, FullConsultation, FullCreateConsultation,
+        GuestAnnotations, GuestOpinion, OPINIONS_MAX, SentConsultation, UnlockConsultation,
     },
     internal::SharedPath,
     limits::PASSWORD_LEN_MAX,
@@ -67,6 +72,16 @@ pub(crate) fn api_tag() -> ApiTag {
             .example(json!({ "expires_in_s": 604_800 }))
             .returns(201, "The link. It is listed and ended like any grant.")
             .errors(&[Code::NotFound, Code::Conflict, Code::Upgrading]),
+        Operation::get("/v1/cases/{id}/consultations", "listConsultations", "Lists the working guest links to a case")
+            .handler(Requires::Case(Action::Annotate), list_sent)
+            .with([case()])
+            .returns(200, "The consultations, without their links.")
+            .errors(&[Code::NotFound]),
+        Operation::post("/v1/consultation/opinions", "sendOpinion", "Sends a guest's opinion")
+            .handler(Requires::Nothing, send_opinion)
+            .example(json!({ "key": guest["key"], "text": "The margin is free." }))
+            .returns_empty(204, "It is a note on the case, and the link's sender has a notice.")
+            .errors(&[Code::TokenRevoked, Code::NotFound, Code::Conflict]),
         Operation::post("/v1/consultation/unlock", "unlockConsultation", "Exchanges a link and passcode for a key")
             .handler(Requires::Nothing, unlock)
             .example(json!({ "link": "share-0123456789abc.secret" }))
@@ -96,7 +111,7 @@ async fn create(
     Extension(caller): Extension<Caller>,
     RequestActor(by): RequestActor,
     Path(case): Path<CaseId>,
-    Json(new): Json<CreateConsultation>,
+    Json(Extended { base: new, added, .. }): Json<FullCreateConsultation>,
 ) -> Result<(StatusCode, axum::Json<CreatedConsultation>), Problem> {
     if !(1..=CONSULTATION_S_MAX).contains(&new.expires_in_s) {
         return Err(validate::bad_request(format!(
@@ -105,6 +120,7 @@ async fn create(
         )));
     }
     new.label.as_deref().map(|label| validate::name("label", label)).transpose()?;
+    added.question.as_deref().map(|text| validate::prose("a question", text)).transpose()?;
     let passcode = match new.passcode.as_ref().map(|code| code.0.trim()) {
         Some(code) if (PASSCODE_LEN_MIN..=PASSWORD_LEN_MAX).contains(&code.len()) => {
             Some(app.passwords.hash(code).await?)
@@ -121,7 +137,8 @@ async fn create(
     }
     let id = ShareId::from_random(rand::random());
     let link = format!("{id}.{:032x}", rand::random::<u128>());
-    let terms = ConsultationTerms { passcode, downloads: new.downloads, annotates: new.annotates };
+    let terms =
+        ConsultationTerms { passcode, downloads: new.downloads, annotates: new.annotates, question: added.question };
     let mut record = ShareRecord {
         is_guest_link: true,
         hide: new.hide.unwrap_or(Redaction::Identifiers),
@@ -156,7 +173,7 @@ async fn unlock(
     let record = app.read(|snapshot| snapshot.view.get_record::<Shares>(&id)).await?.ok_or_else(ended)?;
     // A wrong link gives a wrong key.
     let key = Confidential(record.consultation_key(&id, link));
-    if let Some(hash) = &valid(&app, &key).await?.1.passcode {
+    if let Some(hash) = &valid(&app, &key).await?.terms.passcode {
         let code = given
             .passcode
             .filter(|code| code.0.len() <= PASSWORD_LEN_MAX)
@@ -167,51 +184,63 @@ async fn unlock(
     Ok(axum::Json(ConsultationKey { key }))
 }
 
-async fn valid(app: &App, key: &Confidential) -> Result<(ValidShare, ConsultationTerms), Problem> {
+async fn valid(app: &App, key: &Confidential) -> Result<OpenConsultation, Problem> {
     app.group.linearize_by_lease().await?;
     let share = local_share(app, &SharedPath { token: key.clone(), path: String::new(), alias: None })?;
-    share.record.consultation.clone().map(|terms| (share, terms)).ok_or_else(ended)
+    OpenConsultation::of(share).ok_or_else(ended)
 }
 
 async fn show(
     State(app): Shared,
     Json(ConsultationKey { key }): Json<ConsultationKey>,
-) -> Result<axum::Json<Consultation<Extended<ConsultedSlide, ConsultedSlideAdditions>>>, Problem> {
-    let (share, ConsultationTerms { downloads, annotates, .. }) = valid(&app, &key).await?;
-    app.record_use(&share).await?;
-    app.scan(move |snapshot| {
-        let mut found: Vec<_> =
-            share.by_name(snapshot.view)?.into_iter().filter(|(_, (_, record))| record.is_scan()).collect();
-        found.sort_by_cached_key(|(_, (_, record))| record.spec.name.to_lowercase());
-        let mut shown = Consultation {
-            name: "Consultation".to_owned(),
-            slides: Vec::new(),
-            downloads,
-            annotates,
-            expires_at: share.record.expires_at,
-        };
-        let objections = objections(snapshot.view, found.iter().map(|(_, slide)| slide))?;
-        for (name, slide) in found {
-            let mut added = ConsultedSlideAdditions::default();
-            added.mismatch = objections.contains_key(&slide.0);
-            let shared = share.show(snapshot.view, &slide)?;
-            shown.slides.push(Extended::new(ConsultedSlide { id: shared.shown_id(), name }, added));
-            if let Some(case) = shared.case.filter(|_| share.hide != Redaction::Identifiers) {
-                shown.name = case.name;
-            }
-        }
-        Ok(axum::Json(shown))
-    })
-    .await
+) -> Result<axum::Json<FullConsultation>, Problem> {
+    let open = valid(&app, &key).await?;
+    app.record_use(&open.share).await?;
+    app.scan(move |snapshot| Ok(axum::Json(open.show(snapshot.view)?))).await
 }
 
-async fn annotated(app: &App, request: &GuestAnnotations) -> Result<(ValidShare, MaterialId), Problem> {
-    let (share, terms) = valid(app, &request.key).await?;
-    if !terms.annotates {
+async fn list_sent(State(app): Shared, Path(case): Path<CaseId>) -> Result<axum::Json<Vec<SentConsultation>>, Problem> {
+    app.scan(move |snapshot| Ok(axum::Json(consultations::of_case(snapshot.view, &case, Timestamp::now())?))).await
+}
+
+async fn send_opinion(
+    State(app): Shared,
+    parts: Parts,
+    Json(opinion): Json<GuestOpinion>,
+) -> Result<StatusCode, Problem> {
+    let open = valid(&app, &opinion.key).await?;
+    validate::prose("an opinion", &opinion.text)?;
+    let earlier = app.read_state(|view| open.opinions(view))?;
+    if earlier.last() == Some(&opinion.text) {
+        return Ok(StatusCode::NO_CONTENT);
+    }
+    if earlier.len() >= OPINIONS_MAX {
+        return Err(Problem::new(
+            Code::Conflict,
+            format!("this link has sent {OPINIONS_MAX} opinions: ask for a new one"),
+        ));
+    }
+    let content = app.read_state(|view| open.note(view, opinion.text, None))?;
+    add_note(&app, &parts, Topic::Case(open.case), content).await?;
+    Ok(StatusCode::NO_CONTENT)
+}
+
+async fn add_note(app: &App, parts: &Parts, topic: Topic, content: NoteContent) -> Result<(), Problem> {
+    let by = Actor { name: content.by.clone(), address: leader_forwarding::verified_peer(app, parts).await };
+    app.group
+        .propose_by(Some(by), Command::Worklist(WorklistCommand::AddNote { topic, content }))
+        .await?
+        .into_result()
+        .map(drop)
+}
+
+async fn annotated(app: &App, request: &GuestAnnotations) -> Result<(OpenConsultation, MaterialId), Problem> {
+    let open = valid(app, &request.key).await?;
+    if !open.terms.annotates {
         return Err(forbidden("this link does not include annotations"));
     }
-    let found = app.read_state(|view| share.material_at(view, &request.slide))?;
-    Ok((share, found.ok_or_else(|| Problem::new(Code::NotFound, "the case has no such slide"))?.0))
+    let found = app.read_state(|view| open.share.material_at(view, &request.slide))?;
+    Ok((open, found.ok_or_else(|| Problem::new(Code::NotFound, "the case has no such slide"))?.0))
 }
 
 async fn list(
@@ -230,8 +259,8 @@ async fn change(
     parts: Parts,
     Json(request): Json<GuestAnnotations>,
 ) -> Result<axum::Json<ChangedAnnotations>, Problem> {
-    let (share, material) = annotated(&app, &request).await?;
-    let author = format!("{} (guest {})", share.record.label.as_deref().unwrap_or("Consultant"), share.id);
+    let (open, material) = annotated(&app, &request).await?;
+    let author = format!("{} (guest {})", open.guest(), open.share.id);
     let mut edits = annotating::validated_all(request.changes)?;
     for edit in &mut edits {
         let stored = app.read_state(|view| {
@@ -243,8 +272,20 @@ async fn change(
             edit.replaces = None;
         }
     }
-    let by = Actor { name: share.id.to_string(), address: leader_forwarding::verified_peer(&app, &parts).await };
-    Ok(axum::Json(ChangedAnnotations {
-        versions: annotating::propose(&app, Some(by), AnnotationEdits { material, author, edits }).await?,
-    }))
+    let by = Actor { name: open.share.id.to_string(), address: leader_forwarding::verified_peer(&app, &parts).await };
+    let drawn = edits.iter().find(|edit| edit.feature.is_some()).map(|edit| edit.id.clone());
+    let topic = Topic::Material(material.clone());
+    let versions = annotating::propose(&app, Some(by), AnnotationEdits { material, author, edits }).await?;
+    if drawn.is_some()
+        && versions.iter().any(Option::is_some)
+        && !app.read_state(|view| open.has_waiting_note(view, &topic))?
+    {
+        let content =
+            app.read_state(|view| open.note(view, "The guest has annotated this slide.".to_owned(), drawn))?;
+        // The annotations are stored, so the request must not fail. The next change tries again.
+        if let Err(problem) = add_note(&app, &parts, topic, content).await {
+            tracing::warn!(%problem, "cannot tell a consultation's sender of new annotations");
+        }
+    }
+    Ok(axum::Json(ChangedAnnotations { versions }))
 }
