@@ -8,27 +8,22 @@ import { useRetried } from "../files/preview.tsx";
 import { store } from "../services.ts";
 import type { Child } from "../ui/controls.tsx";
 import { isUnderway } from "../upload/upload_queue.ts";
-import type { ViewerLayout } from "../viewer/viewer_layout.ts";
 
 const KEY = "microtome.last-input";
 const WARNING_S = 60;
 
-export function IdleLogout({ layout }: { layout: ViewerLayout }): Child {
+export function IdleLogout(): Child {
   const idleS = useRetried(() => (loadLogin()?.refresh && !linkToken() ? getLoginOptions() : undefined), [])?.idle_s;
-  return idleS && <Countdown idleS={idleS} layout={layout} />;
+  return idleS && <Countdown idleS={idleS} />;
 }
 
-function Countdown({ idleS, layout }: { idleS: number; layout: ViewerLayout }): Child {
+function Countdown({ idleS }: { idleS: number }): Child {
   const [leftS, setLeft] = useState(idleS);
   // The time is checked before input counts, or moving the mouse would wake a login that ended during sleep.
   const check = (isActive: boolean): void => {
     const [login, [stored, at]] = [loadLogin()?.id, (localStorage.getItem(KEY) ?? "").split(" ")];
     const idleForS = stored === login ? Math.floor((Date.now() - Number(at)) / 1000) : 0;
-    if (idleForS >= idleS && !isRestarting()) {
-      // Unsent shapes stay in the tab for the next login.
-      for (const { editor } of layout.panes) editor.finishDraft();
-      return logOut();
-    }
+    if (idleForS >= idleS && !isRestarting()) return logOut();
     if (login && (stored !== login || (isActive && idleForS !== 0))) localStorage.setItem(KEY, `${login} ${Date.now()}`);
     setLeft(isActive ? idleS : idleS - idleForS);
   };

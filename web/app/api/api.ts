@@ -67,8 +67,8 @@ export class Api {
   }
 
   /** Sends an idempotency key, so that a retry on another coordinator is safe. */
-  async post<T>(path: string, body?: unknown): Promise<T> {
-    const text = await this.call("POST", path, asText, { body, key: randomKey() });
+  async post<T>(path: string, body?: unknown, key = randomKey()): Promise<T> {
+    const text = await this.call("POST", path, asText, { body, key });
     return (text === "" ? undefined : JSON.parse(text)) as T;
   }
 

@@ -36,7 +36,7 @@ export function consultedMaterial(api: Api, id: string): Material {
 }
 
 export function guestAnnotations(api: Api, id: string): AnnotationApi {
-  const request = { key: consultationKey(), slide: consultedMaterial(api, id).name };
+  const request = { key: consultationKey(), slide: consulted.value?.slides.find((slide) => slide.id === id)?.name ?? id };
   const none: AnnotationPage = { items: [], may_change: false, more: false, version: 0 };
   return {
     get: async <T>(path: string) => (consulted.value?.annotates ? api.post<T>("/v1/consultation/annotations", { ...request, since: Number(/since=(\d+)/.exec(path)?.[1]) }) : (none as T)),

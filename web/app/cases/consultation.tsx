@@ -16,6 +16,7 @@ import { entriesOf } from "../ui/fields.tsx";
 import { takeFocus, useListener, useLoad } from "../ui/hooks.ts";
 import { Icon } from "../ui/icons.tsx";
 import { fileName, namesHidden } from "../ui/privacy.ts";
+import { sealingKey } from "../ui/sealed_storage.ts";
 
 const EVERY_MS = 5_000;
 
@@ -44,6 +45,8 @@ export function GuestPage(): Child {
     try {
       if (!consultationKey()) await unlockConsultation(api, passcode);
       consulted.value = await api.post<Consultation>("/v1/consultation/case", { key: consultationKey() });
+      // The 32 digits of the guest's secret.
+      sealingKey.value ??= new TextEncoder().encode(consultationKey()?.split(".")[1]);
       const [first] = consulted.value.slides;
       if (first && !store.state.openId) navigate(`/view/${first.id}`, true);
       else openMaterial.refreshNow();

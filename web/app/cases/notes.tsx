@@ -1,24 +1,28 @@
 // Signed notes on a case, and the questions and replies on a mark.
 
-import { signal } from "@preact/signals";
 import { useMemo, useState } from "preact/hooks";
+import { randomKey } from "../api/api.ts";
 import type { Case, CreateNote, Note } from "../api/generated.ts";
+import { inputProblem } from "../api/problem.ts";
 import { localTime } from "../format.ts";
 import { isAdministrator } from "../live/identity.ts";
 import { api, store } from "../services.ts";
 import { Button, type Child, ErrorText, IconButton } from "../ui/controls.tsx";
 import { confirm, useSending } from "../ui/dialog.tsx";
+import { drafts, setDraft } from "../ui/drafts.ts";
 import { Labelled, Select } from "../ui/fields.tsx";
 import { reloadAll, useLive } from "../ui/hooks.ts";
+import { notices } from "../ui/notices.tsx";
 import { namesHidden } from "../ui/privacy.ts";
 import { colleagueChoices, personName } from "./colleagues.ts";
 
 /** In case events do not arrive. */
 const EVERY_MS = 30_000;
-const TEXT_LENGTH_MAX = 4_000;
+const UNCHOSEN = "unchosen";
 
-/** Unsent texts outlive the panel that they were typed in. */
-const drafts = signal<Record<string, string>>({});
+export function draftName(path: string, annotation = ""): string {
+  return `${path} ${annotation}`;
+}
 
 /** Loads a list that changes with notes. It stays during an outage. */
 export function useNotes<T = Note>(path: string | undefined): T[] {
@@ -27,17 +31,32 @@ export function useNotes<T = Note>(path: string | undefined): T[] {
   return (known.items = value ?? known.items);
 }
 
-export function Thread({ path, notes, annotation, team }: { path: string; notes: Note[]; annotation?: string; team: string | undefined }): Child {
+interface ThreadProps {
+  path: string;
+  notes: Note[];
+  annotation?: string;
+  team: string | undefined;
+  /** Resolves when the annotation is stored. */
+  whenStored?: () => Promise<void>;
+}
+
+export function Thread({ path, notes, annotation, team, whenStored }: ThreadProps): Child {
   const { me } = store.state;
-  const [own, key] = [me?.user?.id ?? me?.name ?? "", `${path} ${annotation}`];
+  const own = me?.user?.id ?? me?.name ?? "";
+  const key = draftName(path, annotation);
+  const text = drafts().get(key) ?? "";
   const { [own]: _, ...people } = colleagueChoices(team);
   const [chosen, choose] = useState<string>();
-  const to = chosen ?? notes.findLast(({ by, to }) => by in people && (annotation || to?.id === own))?.by ?? "";
+  const to = chosen ?? notes.findLast(({ by, to }) => by in people && (annotation || to?.id === own))?.by ?? (annotation && Object.keys(people).length > 0 ? UNCHOSEN : "");
+  // After a lost response, sending again must not double the note.
+  const request = useMemo(randomKey, [text, to]);
   const { isSending, error, send } = useSending();
-  const type = (text: string): void => void (drafts.value = { ...drafts.value, [key]: text });
   const add = async (): Promise<void> => {
-    await api.post(path, { text: drafts.value[key] ?? "", ...(annotation && { annotation }), ...(to && { to }) } satisfies CreateNote);
-    type("");
+    if (to === UNCHOSEN) throw inputProblem("Not sent", "nobody would be told", "Choose whom to ask, or “Notify nobody”.");
+    await whenStored?.();
+    await api.post(path, { text, ...(annotation && { annotation }), ...(to && { to }) } satisfies CreateNote, request);
+    setDraft(key, "");
+    if (annotation && !to) notices.show("The note is saved. Nobody was notified.");
     await reloadAll();
   };
   const remove = ({ number, text }: Note): void => void confirm("Delete this note?", text, "Delete", () => api.delete(`${path}/${number}`)).then(reloadAll);
@@ -54,10 +73,10 @@ export function Thread({ path, notes, annotation, team }: { path: string; notes:
         ))}
       </div>
       <Labelled title={annotation ? (notes.length > 0 ? "Reply" : "Ask a colleague") : "New note"}>
-        <textarea class="prose" rows={2} required readonly={isSending} maxLength={TEXT_LENGTH_MAX} value={drafts.value[key] ?? ""} onInput={(event) => type(event.currentTarget.value)} />
+        <textarea class="prose" rows={2} required readonly={isSending} value={text} onInput={(event) => setDraft(key, event.currentTarget.value)} />
       </Labelled>
       <div class="control-row">
-        <div class="field"><Select aria-label="Person to notify" options={{ "": "Notify nobody", ...people }} value={to} choose={choose} /></div>
+        <div class="field"><Select aria-label="Person to notify" options={{ ...(to === UNCHOSEN && { [UNCHOSEN]: "Whom to ask?" }), ...people, "": "Notify nobody" }} value={to} choose={choose} /></div>
         <Button type="submit" aria-disabled={isSending}>Send</Button>
       </div>
       <ErrorText text={error} />

@@ -10,6 +10,7 @@ import { inNaturalOrder } from "../files/slide_names.ts";
 import { showSide } from "../frame/sidebars.ts";
 import { isGuest, navigate, openCase, searches, store } from "../services.ts";
 import { type Child, Disclosure, IconButton, Tabs } from "../ui/controls.tsx";
+import { drafts } from "../ui/drafts.ts";
 import { SearchBox } from "../ui/fields.tsx";
 import { follow, useSearch } from "../ui/hooks.ts";
 import { namesHidden } from "../ui/privacy.ts";
@@ -17,7 +18,7 @@ import { dropTarget } from "../upload/file_selection.tsx";
 import { UploadsPanel } from "../upload/uploads_panel.tsx";
 import { CaseHeader } from "./case_header.tsx";
 import { finishAndOpenNext } from "./next_case.ts";
-import { CaseNotes } from "./notes.tsx";
+import { CaseNotes, draftName } from "./notes.tsx";
 
 const FILES_PER_PAGE = 50;
 type Tab = "case" | MaterialKind;
@@ -42,7 +43,7 @@ export function Sidebar(): Child {
       {tab === "case" ? (
         <div class="list-part" {...(found && dropTarget(found.case))}>
           {found && <CaseHeader found={found} Heading="h2" actions={[["Finish and open next", finishAndOpenNext]]} />}
-          {found && <Disclosure title={found.has_notes ? <strong>Notes</strong> : "Add a note"} kind="case-notes"><CaseNotes of={found.case} /></Disclosure>}
+          {found && <Disclosure title={found.has_notes ? <strong>Notes</strong> : "Add a note"} kind="case-notes" opens={drafts().has(draftName(`/v1/cases/${found.case.id}/notes`))}><CaseNotes of={found.case} /></Disclosure>}
           <FileCards search={openCase.slides} layout="rows" withinCase empty="This case has no slides." />
         </div>
       ) : (

@@ -55,7 +55,7 @@ export function Frame(): Child {
     <div class={classes({ frame: true, "no-list": !list, "no-side": !side })}>
       <TopBar has={has} help={() => showShortcuts(shortcuts)} />
       <ConnectionBanner />
-      {layout && <IdleLogout layout={layout} />}
+      <IdleLogout />
       {has.list && (consulted.value ? <GuestSidebar of={consulted.value} /> : <Sidebar />)}
       <main class="stage" aria-label="Viewer" onPointerDown={closeDrawers}>
         <Viewer layout={layout} onReady={setLayout} />

@@ -1,7 +1,7 @@
 // Buttons, links and small displays that all screens share.
 
 import type { ComponentChildren, ComponentProps } from "preact";
-import { useState } from "preact/hooks";
+import { useLayoutEffect, useState } from "preact/hooks";
 import { Icon, type IconName } from "./icons.tsx";
 import { attempt } from "./notices.tsx";
 
@@ -70,10 +70,13 @@ export function ErrorText({ text }: { text: string | undefined }): Child {
   return text && <p class="error-text" role="alert">{text}</p>;
 }
 
-/** Its children exist, and load, only while it is open. */
-export function Disclosure({ title, kind, children }: { title: Child; kind: string; children: Child }): Child {
-  const [isOpen, setOpen] = useState(false);
-  return <details class={kind} onToggle={(event) => setOpen(event.currentTarget.open)}><summary>{title}</summary>{isOpen && children}</details>;
+/** Its children exist, and load, only while it is open. It opens by itself when `opens` becomes true. */
+export function Disclosure({ title, kind, opens = false, children }: { title: Child; kind: string; opens?: boolean; children: Child }): Child {
+  const [isOpen, setOpen] = useState(opens);
+  useLayoutEffect(() => {
+    if (opens) setOpen(true);
+  }, [opens]);
+  return <details class={kind} open={isOpen} onToggle={(event) => setOpen(event.currentTarget.open)}><summary>{title}</summary>{isOpen && children}</details>;
 }
 
 export function MessageCard({ icon, title, kind = "", code, children }: { icon: IconName; title: string; kind?: string; code?: string; children: Child }): Child {

@@ -6,6 +6,7 @@ import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { problemText } from "../api/problem.ts";
 import { Button, type Child, ErrorText, IconButton } from "./controls.tsx";
 import type { Input } from "./dialog_fields.tsx";
+import { FormDraft } from "./form_draft.tsx";
 
 interface DialogProps {
   title: string;
@@ -90,6 +91,7 @@ export async function openForm<Values, Result>({ title, text = [], action, dange
       <Dialog title={title} close={close} submit={() => send(submit)} footer={<><ErrorText text={error} />{buttons}</>}>
         {text.map(paragraph)}
         {inputs.map(([, input]) => input.element)}
+        {!danger && <FormDraft title={title} />}
       </Dialog>
     );
   });

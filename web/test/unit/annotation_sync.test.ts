@@ -130,8 +130,7 @@ test("unsent edits return once, to their author only, and those that do not fit 
     removeItem: (key: string) => values.delete(key),
     setItem: (key: string, text: string) => (text.length > 60 ? assert.fail("full") : values.set(key, text)),
   };
-  keepUnsent("ada", [["m-1", [..."abcd"].map((id) => ({ id }))]], storage);
-  assert.deepEqual(takeUnsent("bob", storage).slides, []);
-  assert.deepEqual(takeUnsent("ada", storage), { slides: [["m-1", [{ id: "c" }, { id: "d" }]]], lost: 2 });
+  keepUnsent([["m-1", [..."abcd"].map((id) => ({ id }))]], storage);
+  assert.deepEqual(takeUnsent(storage), { slides: [["m-1", [{ id: "c" }, { id: "d" }]]], lost: 2 });
   assert.equal(values.size, 0);
 });

@@ -33,6 +33,7 @@ export class AnnotationEditor implements GestureHandler {
     private readonly index: SpatialIndex,
     private readonly viewer: SlideViewer,
   ) {
+    model.finishDrawing = () => this.finishDraft();
     model.onChange((change) => (change.delete.includes(this.selectedId ?? "") ? this.select(undefined) : this.notify()));
   }
 
@@ -74,8 +75,7 @@ export class AnnotationEditor implements GestureHandler {
     if (this.selected) this.model.edit({ delete: [this.selected.id] });
   }
 
-  /** Keeps an outline that is only begun. */
-  finishDraft(): void {
+  private finishDraft(): void {
     if (this.points.length < 2) return;
     this.preview(this.points);
     this.commit();

@@ -28,6 +28,8 @@ export class AnnotationModel {
   onConflict: (conflict: Conflict) => void = () => {};
   /** Applies text that is still being typed. Called before the slide or the page is left. */
   finishInput: () => void = () => {};
+  /** Keeps an outline that is only begun. Called when the page is left. */
+  finishDrawing: () => void = () => {};
   private readonly annotations = new Map<string, Annotation>();
   private undoSteps: Step[] = [];
   private redoSteps: Step[] = [];

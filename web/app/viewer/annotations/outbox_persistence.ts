@@ -10,25 +10,25 @@ export interface Unsent {
 
 type TabStorage = Pick<Storage, "getItem" | "setItem" | "removeItem">;
 
-const keyOf = (user: string): string => `microtome.unsent-annotations.${user}`;
+const KEY = "edits";
 const countEdits = (slides: Unsent["slides"]): number => slides.reduce((total, [, edits]) => total + edits.length, 0);
 
-export function keepUnsent(user: string, all: Unsent["slides"], storage: TabStorage = sessionStorage): void {
-  storage.removeItem(keyOf(user));
+export function keepUnsent(all: Unsent["slides"], storage: TabStorage): void {
+  storage.removeItem(KEY);
   const total = countEdits(all);
   if (total === 0) return;
   for (let limit = total; ; limit >>= 1) {
     const slides: Unsent["slides"] = limit === 0 ? [] : all.map(([id, edits]) => [id, edits.slice(-limit)]);
     try {
-      return storage.setItem(keyOf(user), JSON.stringify({ slides, lost: total - countEdits(slides) }));
+      return storage.setItem(KEY, JSON.stringify({ slides, lost: total - countEdits(slides) }));
     } catch {
       if (limit === 0) return;
     }
   }
 }
 
-export function takeUnsent(user: string, storage: TabStorage = sessionStorage): Unsent {
-  const text = storage.getItem(keyOf(user));
-  storage.removeItem(keyOf(user));
+export function takeUnsent(storage: TabStorage): Unsent {
+  const text = storage.getItem(KEY);
+  storage.removeItem(KEY);
   return text === null ? { slides: [], lost: 0 } : (JSON.parse(text) as Unsent);
 }

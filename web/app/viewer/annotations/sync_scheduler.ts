@@ -6,6 +6,7 @@ import { isRestarting } from "../../api/session.ts";
 import { plural } from "../../format.ts";
 import { api, isGuest, store } from "../../services.ts";
 import { notices } from "../../ui/notices.tsx";
+import { SealedStorage, sealingKey } from "../../ui/sealed_storage.ts";
 import { saveAnnotations } from "./export_file.ts";
 import type { AnnotationModel, Conflict } from "./model.ts";
 import { keepUnsent, takeUnsent } from "./outbox_persistence.ts";
@@ -93,11 +94,10 @@ export class AnnotationStorage {
     }, EXCHANGE_EVERY_MS);
     store.watch(["annotationEvents", "live"], ({ live }) => live && !isRestarting() && storages.forEach(({ current }) => void current?.catchUp()));
     const finishAll = (): AnnotationSync[] => [...storages].flatMap(({ model, slides }) => (model.finishInput(), [...slides.values()]));
-    let user: string | undefined;
-    store.watch(["me"], ({ me }) => {
-      if (!me || user !== undefined) return;
-      user = me.user?.id ?? me.name;
-      const { slides, lost } = takeUnsent(user);
+    const kept = new SealedStorage(sessionStorage, "annotations");
+    sealingKey.subscribe((key) => {
+      if (!key) return;
+      const { slides, lost } = takeUnsent(kept);
       for (const [id, edits] of slides) if (edits.length > 0) this.syncOf(id).resume(edits);
       if (lost > 0) notices.show(`The browser had no room to keep ${plural(lost, "unsaved annotation")}. `, "warn");
     });
@@ -106,7 +106,8 @@ export class AnnotationStorage {
       if (finishAll().some(({ unsaved }) => unsaved > 0) && !isRestarting()) event.preventDefault();
     });
     window.addEventListener("pagehide", () => {
-      if (user !== undefined) keepUnsent(user, finishAll().map(({ slideId, outbox }) => [slideId, [...outbox.edits.values()]]));
+      for (const { model } of storages) model.finishDrawing();
+      keepUnsent(finishAll().map(({ slideId, outbox }) => [slideId, [...outbox.edits.values()]]), kept);
     });
   }
 
