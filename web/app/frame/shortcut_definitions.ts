@@ -3,12 +3,9 @@
 import { finishAndOpenNext } from "../cases/next_case.ts";
 import { focusSearch, stepSlide } from "../cases/sidebar.tsx";
 import { POWERS } from "../pixels/scale.ts";
-import { BOARDS } from "../router.ts";
-import { startAnalysis } from "../runs/form/analysis_dialog.tsx";
-import { isGuest, navigate, store } from "../services.ts";
+import { store } from "../services.ts";
 import { attempt } from "../ui/notices.tsx";
 import { toggleNames } from "../ui/privacy.ts";
-import { chooseUploads } from "../upload/file_selection.tsx";
 import { type Tool, TOOLS } from "../viewer/annotations/drawing_tools.ts";
 import type { AnnotationEditor } from "../viewer/annotations/editor.ts";
 import { DOCK_PANELS, toggleTool } from "../viewer/dock.tsx";
@@ -16,7 +13,6 @@ import type { Point } from "../viewer/position_encoding.ts";
 import type { SlideViewer } from "../viewer/slide_viewer.ts";
 import { ZOOM_STEP } from "../viewer/viewer.tsx";
 import type { ViewerLayout } from "../viewer/viewer_layout.ts";
-import { copyLink } from "./connection_banner.tsx";
 import { isOnSlide, onKey, onLetter, onlyIf, type Shortcut } from "./shortcut_listener.ts";
 import { showShortcuts } from "./shortcuts_dialog.tsx";
 import { openTool, showSide } from "./sidebars.ts";
@@ -34,10 +30,6 @@ const PANS: Record<string, [number, number]> = {
 };
 
 export function createShortcuts(layout: ViewerLayout): Shortcut[] {
-  const nextBoard = (step: 1 | -1): void => {
-    const boards = ["", ...BOARDS];
-    if (!isGuest) navigate(`/${boards.at((boards.indexOf(store.state.route.board ?? "") + step) % boards.length)}`);
-  };
   const onSlide = [...viewShortcuts(layout), ...annotationShortcuts(layout)].map((shortcut) => onlyIf(() => layout.main.viewer.slide, shortcut));
   return [
     ...onSlide,
@@ -46,12 +38,7 @@ export function createShortcuts(layout: ViewerLayout): Shortcut[] {
     // Not while the next case is still opening: a second press would close it unseen.
     onlyIf(() => store.state.slide ?? store.state.route.case, onLetter("N", "Finish the case and open the next", () => attempt(finishAndOpenNext))),
     onLetter("Z", "Hide labels, names and case numbers", toggleNames),
-    onLetter("A", "Start an analysis", () => startAnalysis({ inputs: layout.active.id ? [layout.active.id] : [] })),
-    onLetter("C", "Copy a link to this view", copyLink),
-    onLetter("U", "Upload files", () => chooseUploads()),
     onKey("/", "Search", ["/"], focusSearch),
-    onKey("B", "Next section", ["b"], () => nextBoard(1)),
-    onKey("Shift B", "Previous section", ["B"], () => nextBoard(-1)),
     onLetter("L", "List of slides", () => showSide("list")),
     onLetter("I", "Details and analysis", () => showSide("side")),
     onKey("?", "This help", ["?"], () => showShortcuts(createShortcuts(layout))),
@@ -71,7 +58,6 @@ function viewShortcuts(layout: ViewerLayout): Shortcut[] {
     onKey("1 … 6", POWERS.map((power) => `${power}×`).join(", "), [..."123456789"], ({ key }) => viewer().zoomTo(viewer().steps[Number(key) - 1]?.zoom ?? viewer().zoom)),
     onKey("R", "Rotate right", ["r"], () => viewer().rotateBy(90)),
     onKey("Shift R", "Rotate left", ["R"], () => viewer().rotateBy(-90)),
-    onKey(", .", "Rotate by 5°", [",", "."], ({ key }) => viewer().rotateBy(key === "," ? -5 : 5)),
     onLetter("M", "Show or hide analysis results", () => layout.active.overlays.toggle()),
     onLetter("F", "Full screen", () => layout.toggleFullscreen()),
     ...DOCK_PANELS.map(({ key, title }) => onLetter(key, title, () => toggleTool(key))),
@@ -82,14 +68,13 @@ function annotationShortcuts(layout: ViewerLayout): Shortcut[] {
   const editor = (): AnnotationEditor => layout.active.editor;
   const centre = (): Point => [layout.active.viewer.position?.x ?? 0, layout.active.viewer.position?.y ?? 0];
   const onSelected = [
-    onLetter("T", "Edit the selected shape", () => editor().toggleEditing()),
     onlyIf(isOnSlide, onKey("Shift Enter", "Pick up the selected annotation or its corner", ["Enter"], () => editor().pickUp(centre()))),
     onKey("Esc", "Deselect the annotation", ["Escape"], () => (editor().setTool("select"), editor().select(undefined))),
     // Somebody who is only asked about a mark has neither chosen to edit nor opened the tools.
     onlyIf(() => editor().isEditing || openTool.value === "K", onKey("Del", "Delete the edited annotation", ["Delete", "Backspace"], () => editor().draft ?? editor().deleteSelected())),
   ];
   return [
-    ...(Object.keys(TOOLS) as Tool[]).map((tool) => onLetter(TOOLS[tool].key, TOOLS[tool].label, () => layout.chooseTool(tool))),
+    ...(Object.keys(TOOLS) as Tool[]).filter((tool) => TOOLS[tool].key).map((tool) => onLetter(TOOLS[tool].key, TOOLS[tool].label, () => layout.chooseTool(tool))),
     onlyIf((event) => !event.shiftKey && isOnSlide(event), onKey("Enter", "Click at the centre of the view", ["Enter"], () => layout.active.viewer.gestures.handler?.click(centre()))),
     onlyIf(() => layout.task, onKey("Esc", "Stop drawing or aligning", ["Escape"], () => layout.task?.stop())),
     onLetter("H", "Show or hide annotations", () => editor().toggleVisible()),

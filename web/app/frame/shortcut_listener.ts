@@ -1,20 +1,26 @@
 // Keyboard shortcuts: one table, which the help also shows.
 
+import { notices } from "../ui/notices.tsx";
+import { meaningsOf } from "./keyboard_layout.ts";
+import { isCharacter, isStrayText, isTyping, markAsStray } from "./typing.ts";
+
+export type KeyPress = Pick<KeyboardEvent, "key" | "shiftKey" | "repeat" | "target">;
+
 export interface Shortcut {
   /** Display form: `+`, `Shift R`, `← ↑ → ↓`. */
   keys: string;
   label: string;
-  matches: (event: KeyboardEvent) => boolean;
-  run: (event: KeyboardEvent) => void;
+  matches: (event: KeyPress) => boolean;
+  run: (event: KeyPress) => void;
 }
 
 /** Creates a shortcut that matches typed characters, regardless of keyboard layout. */
-export function onKey(keys: string, label: string, characters: string[], run: (event: KeyboardEvent) => void): Shortcut {
+export function onKey(keys: string, label: string, characters: string[], run: (event: KeyPress) => void): Shortcut {
   return { keys, label, matches: (event) => characters.includes(event.key), run };
 }
 
 /** Whether the key was pressed on a slide, and not on a control with its own use for it. */
-export function isOnSlide({ target }: KeyboardEvent): boolean {
+export function isOnSlide({ target }: KeyPress): boolean {
   return target === document.body || (target as Element).closest(".openseadragon-canvas") !== null;
 }
 
@@ -23,7 +29,7 @@ export function onLetter(letter: string, label: string, run: () => void): Shortc
   return onKey(letter, label, [letter, letter.toLowerCase()], ({ repeat }) => repeat || run());
 }
 
-export function onlyIf(condition: (event: KeyboardEvent) => unknown, shortcut: Shortcut): Shortcut {
+export function onlyIf(condition: (event: KeyPress) => unknown, shortcut: Shortcut): Shortcut {
   return { ...shortcut, matches: (event) => shortcut.matches(event) && Boolean(condition(event)) };
 }
 
@@ -32,10 +38,23 @@ export function runShortcut(shortcuts: readonly Shortcut[], event: KeyboardEvent
   const isComposed = event.altKey && "[]".includes(event.key);
   if ((event.altKey && !isComposed) || event.defaultPrevented) return;
   if (document.querySelector("dialog[open]")) return;
-  const field = (event.target as Element).closest<HTMLElement>("input, textarea, select");
-  if (field) return event.key === "Escape" && !event.isComposing && field.closest(".viewer, .list") ? field.blur() : undefined;
+  if (isStrayText(event)) {
+    event.preventDefault();
+    return notices.show("That text went nowhere. Click into a field first.", "warn", "typing");
+  }
   const control = event.metaKey || (event.ctrlKey && !isComposed);
-  const shortcut = shortcuts.find(({ keys, matches }) => control === keys.startsWith("Ctrl") && matches(event));
-  if (shortcut) event.preventDefault();
-  shortcut?.run(event);
+  const field = (event.target as Element).closest<HTMLElement>("input, textarea, select");
+  // Ctrl Z still takes back an arrow whose question has the focus.
+  if (field && !(control && field.matches("[data-untouched]"))) {
+    if (event.key === "Escape" && !event.isComposing && field.closest(".viewer, .list")) field.blur();
+    return;
+  }
+  for (const key of meaningsOf(event)) {
+    const press = { key, shiftKey: event.shiftKey, repeat: event.repeat, target: event.target };
+    const shortcut = shortcuts.find(({ keys, matches }) => control === keys.startsWith("Ctrl") && matches(press));
+    if (!shortcut) continue;
+    event.preventDefault();
+    return shortcut.run(press);
+  }
+  if (isCharacter(event) || (event.key === " " && isTyping() && isOnSlide(event))) markAsStray();
 }

@@ -14,7 +14,7 @@ import { uploadNew, uploads } from "./uploads.ts";
 const LISTED_MAX = 100;
 
 export function UploadsPanel(): Child {
-  return <section class="uploads" aria-label="Uploads"><Button kind="upload" icon="upload" title="Upload files (U)" onClick={() => chooseUploads()}>Upload</Button><UploadProgress /></section>;
+  return <section class="uploads" aria-label="Uploads"><Button kind="upload" icon="upload" title="Upload files" onClick={() => chooseUploads()}>Upload</Button><UploadProgress /></section>;
 }
 
 export function UploadProgress(): Child {

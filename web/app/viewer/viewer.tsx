@@ -2,7 +2,6 @@
 
 import type { ComponentProps } from "preact";
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
-import { copyLink } from "../frame/connection_banner.tsx";
 import { store } from "../services.ts";
 import { type Child, classes, IconButton } from "../ui/controls.tsx";
 import { follow, useListener } from "../ui/hooks.ts";
@@ -58,7 +57,6 @@ function ViewButtons({ layout }: { layout: ViewerLayout }): Child {
       <IconButton icon="rotateLeft" label="Rotate left" keys="Shift R" onClick={() => viewer.rotateBy(-90)} />
       <IconButton icon="rotateRight" label="Rotate right" keys="R" onClick={() => viewer.rotateBy(90)} />
       <hr />
-      <IconButton icon="link" label="Copy a link to this view" keys="C" onClick={copyLink} />
       <IconButton icon="fullscreen" label="Full screen" keys="F" onClick={() => layout.toggleFullscreen()} />
     </div>
   );

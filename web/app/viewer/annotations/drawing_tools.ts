@@ -7,11 +7,11 @@ import type { Geometry } from "./annotation.ts";
 
 /** `points` is the number of clicks that complete the shape. */
 export const TOOLS = {
-  select: { key: "V", label: "Select and move", points: 0, instruction: "" },
+  select: { key: "", label: "Select and move", points: 0, instruction: "" },
   length: { key: "D", label: "Measure a length", points: 2, instruction: "Drag, or click both ends." },
-  angle: { key: "G", label: "Measure an angle", points: 3, instruction: "Click one arm, the corner, then the other arm." },
+  angle: { key: "", label: "Measure an angle", points: 3, instruction: "Click one arm, the corner, then the other arm." },
   rectangle: { key: "Q", label: "Draw a rectangle", points: 2, instruction: "Drag, or click two opposite corners." },
-  ellipse: { key: "E", label: "Draw an ellipse", points: 2, instruction: "Drag, or click two opposite corners." },
+  ellipse: { key: "", label: "Draw an ellipse", points: 2, instruction: "Drag, or click two opposite corners." },
   region: { key: "O", label: "Outline a region", points: Infinity, instruction: "Drag around it, or click its corners, the last one twice." },
   arrow: { key: "W", label: "Draw an arrow", points: 2, instruction: "Drag towards what it points at, or click its tail and its tip." },
   point: { key: "P", label: "Count points", points: 1, instruction: "Click each object to count it." },

@@ -21,6 +21,8 @@ export class AnnotationEditor implements GestureHandler {
   /** Whether the selected shape can be dragged. Otherwise a drag moves the view. */
   isEditing = false;
   visible = true;
+  /** Whether the selected annotation is an arrow that has just been drawn, and waits for its text. */
+  wantsText = false;
   /** The annotation being drawn or changed. It enters the model when it is finished. */
   draft: Annotation | undefined;
   private points: Point[] = [];
@@ -68,6 +70,7 @@ export class AnnotationEditor implements GestureHandler {
   select(id: string | undefined, isEditing = this.isEditing && id === this.selectedId): void {
     this.isEditing = isEditing;
     this.selectedId = id;
+    this.wantsText = false;
     this.notify();
   }
 
@@ -166,7 +169,8 @@ export class AnnotationEditor implements GestureHandler {
     else this.model.edit({ put: [changed] });
     this.select(draft.id, true);
     // An arrow is drawn to say something about it.
-    if (this.tool === "arrow") this.setTool("select");
+    this.wantsText = this.tool === "arrow";
+    if (this.wantsText) this.setTool("select");
   }
 
   private discard(): void {

@@ -14,6 +14,7 @@ import { follow } from "../../ui/hooks.ts";
 import type { Pane } from "../pane.tsx";
 import { type Annotation, classOf, colourOf, COMMENT, commentOf, type Properties, withProperties } from "./annotation.ts";
 import { classNamed } from "./classes.ts";
+import { AnnotationEditor } from "./editor.ts";
 import { isArea } from "./geometry.ts";
 import { EditButton, MarkThread } from "./mark_card.tsx";
 import { kindOf, measureText } from "./measure.ts";
@@ -63,9 +64,15 @@ export function AnnotationForm({ pane, annotation }: { pane: Pane; annotation: A
       {mayChange && !locked && <Disclosure key={stored?.version} kind="versions" title="Earlier versions"><Versions pane={pane} of={annotation.id} /></Disclosure>}
       {store.state.access === "full" && editor.model.slideId && isArea(annotation.geometry) && <Button onClick={() => analyseRegion(pane, annotation)}>Analyse this region</Button>}
       {!locked && <div class="control-row"><EditButton editor={editor} /><Button onClick={() => (editor.deleteSelected(), viewer.focus())}>Delete</Button></div>}
-      <MarkThread pane={pane} id={annotation.id} />
+      <MarkThread pane={pane} id={annotation.id} isFolded />
     </div>
   );
+}
+
+/** A guest has no colleagues to ask, and says it here. */
+export function CommentField({ editor, annotation }: { editor: AnnotationEditor; annotation: Annotation }): Child {
+  const bind = useTyping(editor.model, annotation);
+  return <Labelled title="Comment"><textarea class="prose" rows={2} maxLength={COMMENT_LENGTH_MAX} {...bind(PROPERTIES.comment)} /></Labelled>;
 }
 
 /** Gives a control its value and handlers. Typed text enters the model as one change, when the field is left. */

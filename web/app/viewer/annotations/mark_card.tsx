@@ -1,13 +1,16 @@
 // The selected mark's comment, questions and replies, over the slide. A link to a mark opens with it.
 
-import { Thread, useNotes } from "../../cases/notes.tsx";
+import { useLayoutEffect } from "preact/hooks";
+import { draftName, Thread, useNotes } from "../../cases/notes.tsx";
 import { isGuest } from "../../services.ts";
-import { Button, type Child, IconButton } from "../../ui/controls.tsx";
+import { Button, type Child, Disclosure, IconButton } from "../../ui/controls.tsx";
+import { drafts } from "../../ui/drafts.ts";
 import { follow } from "../../ui/hooks.ts";
 import type { Pane } from "../pane.tsx";
 import { useCaseOf } from "../pane_controls.tsx";
 import { commentOf } from "./annotation.ts";
 import type { AnnotationEditor } from "./editor.ts";
+import { CommentField } from "./form.tsx";
 import { titleOf } from "./list.tsx";
 import { storedIdOf } from "./server_versions.ts";
 
@@ -23,7 +26,7 @@ export function MarkCard({ pane }: { pane: Pane }): Child {
         {editor.isEditing && editor.model.canUndo && <IconButton icon="undo" label="Undo" keys="Ctrl Z" onClick={() => editor.undo()} />}
         <IconButton icon="close" label="Deselect" keys="Esc" onClick={() => editor.select(undefined)} />
       </div>
-      {commentOf(selected) && <p class="note-text">{commentOf(selected)}</p>}
+      {isGuest && editor.isEditing ? <CommentField editor={editor} annotation={selected} /> : commentOf(selected) && <p class="note-text">{commentOf(selected)}</p>}
       <MarkThread pane={pane} id={selected.id} />
     </section>
   );
@@ -31,13 +34,30 @@ export function MarkCard({ pane }: { pane: Pane }): Child {
 
 export function EditButton({ editor }: { editor: AnnotationEditor }): Child {
   follow(editor);
-  return <Button title="Move the shape or its corners (T)" aria-pressed={editor.isEditing} onClick={() => editor.toggleEditing()}>Edit shape</Button>;
+  return <Button title="Move the shape or its corners" aria-pressed={editor.isEditing} onClick={() => editor.toggleEditing()}>Edit shape</Button>;
 }
 
-export function MarkThread({ pane, id }: { pane: Pane; id: string }): Child {
+/** `isFolded` hides a thread that has nothing in it. */
+export function MarkThread({ pane, id, isFolded }: { pane: Pane; id: string; isFolded?: boolean }): Child {
   follow(pane.storage);
-  const [sync, annotation, team] = [pane.storage.current, storedIdOf(id), useCaseOf(pane)?.team];
-  const path = !isGuest && sync?.mayChange && sync.storedVersion(id) ? `/v1/materials/${sync.slideId}/notes` : undefined;
+  const sync = pane.storage.current;
+  const annotation = storedIdOf(id);
+  const team = useCaseOf(pane)?.team;
+  const path = !isGuest && sync?.mayChange ? `/v1/materials/${sync.slideId}/notes` : undefined;
   const notes = useNotes(path).filter((note) => note.annotation === annotation);
-  return path && <Thread path={path} notes={notes} annotation={annotation} team={team} />;
+  useLayoutEffect(() => focusTextOfArrow(pane.editor));
+  if (!sync || !path) return null;
+  const thread = <Thread path={path} notes={notes} annotation={annotation} team={team} whenStored={() => sync.catchUp()} />;
+  if (!isFolded) return thread;
+  return <Disclosure kind="versions" title="Questions" opens={pane.editor.wantsText || notes.length > 0 || drafts().has(draftName(path, annotation))}>{thread}</Disclosure>;
+}
+
+function focusTextOfArrow(editor: AnnotationEditor): void {
+  if (!editor.wantsText) return;
+  const field = [...document.querySelectorAll<HTMLElement>(":is(.mark-card, .annotation-form) textarea")].at(-1);
+  if (!field) return;
+  editor.wantsText = false;
+  field.toggleAttribute("data-untouched", true);
+  field.addEventListener("input", () => field.removeAttribute("data-untouched"));
+  field.focus();
 }

@@ -48,7 +48,7 @@ export function AnalysisPanel({ pane }: { pane: Pane }): Child {
       <h2>Analysis</h2>
       <div class="starts">
         {store.state.pipelines?.filter((pipeline) => pipeline.built_in).map(start)}
-        <Button title="Other pipelines, parameters, several slides (A)" onClick={() => startAnalysis({ inputs: [id] })}>Other …</Button>
+        <Button title="Other pipelines, parameters, several slides" onClick={() => startAnalysis({ inputs: [id] })}>Other …</Button>
       </div>
       {scoring && <ScorePreview pane={pane} pipeline={scoring} />}
       <ErrorText text={error} />
