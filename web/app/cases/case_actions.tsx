@@ -1,4 +1,4 @@
-// Creates, edits and deletes cases, and sets their status.
+// Creates, edits and deletes cases, and marks them as read.
 
 import type { Case, CaseState, CreateCase, FoundCase, Me, PatchAssignment, PatchCase, PatchCaseStatus, Team } from "../api/generated.ts";
 import { fetchAll } from "../api/paging.ts";
@@ -18,8 +18,8 @@ export function mayEdit(me: Me | undefined, of: Case): boolean {
   return mayDelete(me, of) || of.created_by === (me?.user?.id ?? me?.name);
 }
 
-export function setStatus(id: string, status: PatchCaseStatus): Promise<void> {
-  return searches.after(api.patch(`/v1/cases/${id}/status`, status));
+export function markRead(id: string, read: boolean): Promise<void> {
+  return searches.after(api.patch(`/v1/cases/${id}/status`, { read } satisfies PatchCaseStatus));
 }
 
 export async function createCase(): Promise<void> {

@@ -1,27 +1,14 @@
 // A case's number and description, with the controls that every member of its team has.
 
-import type { FoundCase, PatchAssignment } from "../api/generated.ts";
+import type { FoundCase } from "../api/generated.ts";
 import { dotted, localTime, plural } from "../format.ts";
-import { api, searches } from "../services.ts";
 import { ActionButtons, type Actions } from "../ui/actions.tsx";
 import { type Child, Chip } from "../ui/controls.tsx";
-import { SavedSelect } from "../ui/fields.tsx";
 import { caseName, namesHidden } from "../ui/privacy.ts";
-import { CASE_STATES, setStatus } from "./case_actions.tsx";
-import { colleagueChoices, nameOfLogin, personName } from "./colleagues.ts";
+import { CaseMenus } from "./case_menus.tsx";
+import { nameOfLogin } from "./colleagues.ts";
+import { NEEDS_A_CASE } from "./intake/filing.tsx";
 import { MissingSlides } from "./intake/missing_slides.tsx";
-
-/** Its priority, assignee and state. */
-export function caseControls({ case: of, priority = "routine", assignee, state }: FoundCase): Child[] {
-  const assign = (patch: PatchAssignment): Promise<void> => searches.after(api.patch(`/v1/cases/${of.id}/assignment`, patch));
-  const people = { "": "Unassigned", ...(assignee && { [assignee.id]: personName(assignee) }), ...colleagueChoices(of.team) };
-  const name = caseName(of);
-  return [
-    <SavedSelect aria-label={`Priority of ${name}`} class={priority} options={{ routine: "Routine", urgent: "Urgent" }} value={priority} choose={(priority) => assign({ priority })} />,
-    <SavedSelect aria-label={`Assignee of ${name}`} options={people} value={assignee?.id ?? ""} choose={(id) => assign({ assignee: id || null })} />,
-    <SavedSelect aria-label={`State of ${name}`} options={CASE_STATES} value={state} choose={(state) => setStatus(of.id, { state })} />,
-  ];
-}
 
 export function CaseHeader({ found, Heading, actions }: { found: FoundCase; Heading: "h1" | "h2"; actions: Actions }): Child {
   return (
@@ -29,10 +16,11 @@ export function CaseHeader({ found, Heading, actions }: { found: FoundCase; Head
       <div class="case-text">
         <div class="case-title"><Heading><a href={`/cases/${found.case.id}`}>{caseName(found.case)}</a></Heading><Chip tone="busy" text={isUnread(found) && "Unread"} /></div>
         <p class="case-description">{!namesHidden.value && found.case.description}</p>
-        <p class="muted">{dotted(plural(found.slide_count, "slide"), completeness(found), nameOfLogin(found.creator), localTime(found.active_at))}</p>
+        <p class="muted">{dotted(progressOf(found), Heading === "h1" && dotted(nameOfLogin(found.creator), localTime(found.active_at)))}</p>
+        <OpenWorkChips found={found} />
         <MissingSlides found={found} />
       </div>
-      <div class="case-controls">{caseControls(found).map((control) => <div class="field">{control}</div>)}<ActionButtons of={actions} /></div>
+      <div class="case-controls"><CaseMenus of={[found]} /><ActionButtons of={actions} /></div>
     </div>
   );
 }
@@ -41,6 +29,20 @@ export function isUnread({ read, state }: FoundCase): boolean {
   return !read && state !== "closed";
 }
 
-export function completeness({ complete, expected_slides: expected }: FoundCase): string | undefined {
-  return expected === undefined ? undefined : complete ? "Complete" : `${expected} expected`;
+/** Such as "4 of 6, 1 seen". */
+export function progressOf({ progress, expected_slides: expected, slide_count: scans }: FoundCase): string {
+  if (!progress) return plural(scans, "slide");
+  const slides = progress.seen + progress.unseen;
+  if (expected === undefined) return `${plural(slides, "slide")}, ${progress.seen} seen`;
+  const others = slides > progress.arrived ? ` and ${plural(slides - progress.arrived, "other")}` : "";
+  return `${progress.arrived} of ${expected}${others}, ${progress.seen} seen`;
+}
+
+export function OpenWorkChips({ found: { progress } }: { found: FoundCase }): Child {
+  return progress && (
+    <>
+      <Chip tone="warn" text={progress.waiting > 0 && `${progress.waiting} in “${NEEDS_A_CASE}”`} />
+      <Chip tone="busy" text={progress.open_questions > 0 && plural(progress.open_questions, "open question")} />
+    </>
+  );
 }

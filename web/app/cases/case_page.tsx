@@ -9,7 +9,7 @@ import type { Child } from "../ui/controls.tsx";
 import { follow, useSearch } from "../ui/hooks.ts";
 import { namesHidden } from "../ui/privacy.ts";
 import { chooseUploads, dropTarget } from "../upload/file_selection.tsx";
-import { deleteCase, editCase, expectSlides, mayDelete, mayEdit, setStatus } from "./case_actions.tsx";
+import { deleteCase, editCase, expectSlides, markRead, mayDelete, mayEdit } from "./case_actions.tsx";
 import { CaseHeader } from "./case_header.tsx";
 import { createConsultation } from "./consultation.tsx";
 import { NEEDS_A_CASE } from "./intake/filing.tsx";
@@ -30,7 +30,7 @@ export function CasePage(): Child {
   // Their dialogs show names.
   const me = namesHidden.value ? undefined : store.state.me;
   const actions: Actions = [
-    [found.read ? "Mark as unread" : "Mark as read", () => setStatus(id, { read: !found.read })],
+    [found.read ? "Mark as unread" : "Mark as read", () => markRead(id, !found.read)],
     me && name !== NEEDS_A_CASE && ["Consultation link", () => createConsultation(found.case)],
     name !== NEEDS_A_CASE && ["Expected slides", () => expectSlides(found)],
     ["Add files", () => chooseUploads(id)],

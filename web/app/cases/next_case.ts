@@ -3,10 +3,10 @@
 import { type CaseQuery, dayPeriod, findCases } from "../api/search.ts";
 import { isRestarting, PLACE_KEYS } from "../api/session.ts";
 import { inNaturalOrder } from "../files/slide_names.ts";
+import { endText, markAsStray, standsAlone } from "../frame/typing.ts";
 import { api, navigate, openCase, store } from "../services.ts";
-import { offerUndo } from "../ui/notices.tsx";
-import { caseName } from "../ui/privacy.ts";
-import { setStatus } from "./case_actions.tsx";
+import { notices } from "../ui/notices.tsx";
+import { changeCases } from "./case_changes.ts";
 import { NEEDS_A_CASE } from "./intake/filing.tsx";
 
 const CASES_PER_PAGE = 30;
@@ -35,20 +35,37 @@ export function worklistQuery(filters: URLSearchParams): CaseQuery {
 
 let isFinishing = false;
 
+export async function finishByKey(): Promise<void> {
+  const { id } = openCase;
+  if (id === undefined) return;
+  markAsStray();
+  notices.show("Finishing the case. Any key stops that.", "plain", "typing");
+  if (!(await standsAlone()) || openCase.id !== id) {
+    return notices.show("The case is not finished: N counts only by itself. To write, click into a field first.", "warn", "typing");
+  }
+  notices.hide("typing");
+  endText();
+  await finishAndOpenNext();
+}
+
 export async function finishAndOpenNext(): Promise<void> {
   const { found } = openCase;
   if (!found || isFinishing) return;
   isFinishing = true;
+  // Otherwise the next space would press the button again.
+  (document.activeElement as HTMLElement | null)?.blur();
   try {
     const [{ id }, here, filters] = [found.case, location.pathname, sessionStorage.getItem(FILTERS_KEY) ?? ""];
     const { items } = await findCases(api, { ...worklistQuery(new URLSearchParams(filters)), closed: false });
     const at = items.findIndex((other) => other.case.id === id);
     const waiting = [...items.slice(at + 1), ...items].filter((other) => other.case.id !== id && other.slides.length > 0 && other.case.name !== NEEDS_A_CASE);
     const next = waiting.find(({ priority }) => priority === "urgent") ?? waiting[0];
-    await setStatus(id, { state: "closed" });
-    navigate(next ? `/view/${inNaturalOrder(next.slides)[0]?.material.id}` : worklistPath());
-    const undo = (): Promise<void> => setStatus(id, { state: found.state, read: found.read }).then(() => navigate(here));
-    offerUndo(`${caseName(found.case)} is closed.${next ? "" : " No other case with slides is waiting."}`, id, undo, false);
+    if (!(await changeCases([id], "state", "closed", () => navigate(here)))) return;
+    const slides = next?.slides.filter(({ material }) => !next.progress?.rescanned.includes(material.id)) ?? [];
+    const [first] = inNaturalOrder(slides);
+    if (next) return navigate(first ? `/view/${first.material.id}` : `/cases/${next.case.id}`);
+    navigate(worklistPath());
+    notices.show("No other case with slides is waiting.");
   } finally {
     isFinishing = false;
   }

@@ -1,6 +1,6 @@
 // The home page: one row for each case, and the slides that are in none.
 
-import { useLayoutEffect } from "preact/hooks";
+import { useLayoutEffect, useState } from "preact/hooks";
 import { FirstDay } from "../administration/first_day.tsx";
 import type { FoundCase } from "../api/generated.ts";
 import { dayPeriod } from "../api/search.ts";
@@ -21,15 +21,16 @@ import { Pager } from "../ui/pager.tsx";
 import { caseName, fileName, namesHidden } from "../ui/privacy.ts";
 import { chooseUploads, dropTarget } from "../upload/file_selection.tsx";
 import { CASE_STATES, createCase } from "./case_actions.tsx";
-import { caseControls, completeness, isUnread } from "./case_header.tsx";
-import { colleagueChoices } from "./colleagues.ts";
+import { isUnread, OpenWorkChips, progressOf } from "./case_header.tsx";
+import { CaseMenus } from "./case_menus.tsx";
+import { colleagueChoices, personName } from "./colleagues.ts";
 import { IntakeChips, NEEDS_A_CASE } from "./intake/filing.tsx";
 import { FileWaiting } from "./intake/rule_section.tsx";
 import { rememberWorklist, worklistQuery } from "./next_case.ts";
 
 const SLIDES_PER_PAGE = 24;
-const THUMBNAILS_MAX = 5;
-const COLUMNS = ["Case", "Description", "Slides", "Stains", "Age", "Priority", "Assignee", "State"];
+const THUMBNAILS_MAX = 4;
+const COLUMNS = ["Case", "Description", "Slides", "Progress", "Stains", "Age", "Assignee", "State"];
 
 const [cases, waiting, loose] = [searches.create("cases"), searches.create("cases"), searches.create("materials")];
 
@@ -43,6 +44,14 @@ export function Worklist(): Child {
   useLayoutEffect(() => rememberWorklist(filters), [filters]);
   useSearch(waiting, { for_name: NEEDS_A_CASE, limit: 10 });
   const rows = cases.page?.items.filter((found) => found.case.name !== NEEDS_A_CASE) ?? [];
+  const [chosen, choose] = useState<string[]>([]);
+  // Only what is on the screen is ever changed.
+  const selected = rows.filter((found) => chosen.includes(found.case.id));
+  const tickBox = (label: string, of: FoundCase[]): Child => {
+    const isTicked = of.every((found) => selected.includes(found));
+    const toggle = (): void => choose(rows.filter((found) => (of.includes(found) ? !isTicked : selected.includes(found))).map((found) => found.case.id));
+    return <td class="tick"><label class="checkbox-field"><input type="checkbox" aria-label={label} checked={isTicked} onChange={toggle} /></label></td>;
+  };
   return (
     <div class="library-page">
       <div class="library-head">
@@ -66,12 +75,13 @@ export function Worklist(): Child {
       {rows.length > 0 && (
         <div class="table-scroll worklist" aria-busy={cases.outdated}>
           <table aria-label="Cases">
-            <thead><tr>{COLUMNS.map((title) => <th scope="col">{title}</th>)}</tr></thead>
-            <tbody>{rows.map((found) => <CaseRow key={found.case.id} found={found} now={now} />)}</tbody>
+            <thead><tr>{tickBox("Select these cases", rows)}{COLUMNS.map((title) => <th scope="col" class={`of-${title.toLowerCase()}`}>{title}</th>)}</tr></thead>
+            <tbody>{rows.map((found) => <CaseRow key={found.case.id} found={found} now={now}>{tickBox(`Select ${caseName(found.case)}`, [found])}</CaseRow>)}</tbody>
           </table>
         </div>
       )}
       {!onlyLoose && <Pager search={cases} empty={isFiltered ? "No case matches." : ""} />}
+      {selected.length > 0 && <div class="case-controls chosen-cases glass"><p role="status">{selected.length} selected</p><CaseMenus of={selected} /><IconButton icon="close" label="Select none" onClick={() => choose([])} /></div>}
       {(onlyLoose || loose.materials.length > 0) && <div><h2>Slides without a case</h2><FileCards search={loose} layout="grid" empty="None found." /></div>}
       {!isFiltered && [cases, loose].every(({ page, outdated }) => page?.total === 0 && !outdated) && <>{isAdministrator() && <FirstDay />}<FirstUpload /></>}
     </div>
@@ -85,7 +95,7 @@ function QuickFilter({ label, name, value }: { label: string; name: string; valu
   return <Button aria-pressed={isOn} onClick={() => setParameters(changes)}>{label}</Button>;
 }
 
-function CaseRow({ found, now }: { found: FoundCase; now: number }): Child {
+function CaseRow({ found, now, children }: { found: FoundCase; now: number; children: Child }): Child {
   const { id, description, created_at: created } = found.case;
   const slides = inNaturalOrder(found.slides).map(({ material }) => material);
   const [stains, about] = [[...new Set(slides.flatMap((slide) => stainOf(slide) ?? []))].join(", "), namesHidden.value ? "" : description];
@@ -94,12 +104,15 @@ function CaseRow({ found, now }: { found: FoundCase; now: number }): Child {
   const link = (slide: Material): Child => <a key={slide.id} href={`/view/${slide.id}`} title={fileName(slide)} data-open={slide.id}><Preview material={slide} /></a>;
   return (
     <tr aria-label={caseName(found.case)} class={found.state} {...dropTarget(found.case)}>
-      <th scope="row"><a href={`/cases/${id}`}>{caseName(found.case)}</a> <Chip tone="busy" text={isUnread(found) && "Unread"} /> <IntakeChips intake={worst} /></th>
-      <td title={about}><Chip text={found.has_notes && "Notes"} /><Chip text={completeness(found)} /> {about}</td>
-      <td><div class="case-slides">{slides.slice(0, THUMBNAILS_MAX).map(link)}{found.slide_count > THUMBNAILS_MAX && `+${found.slide_count - THUMBNAILS_MAX}`}</div></td>
-      <td title={stains}>{stains}</td>
-      <td title={localTime(created)}>{duration((now - Date.parse(created)) / 1000)}</td>
-      {caseControls(found).map((control) => <td>{control}</td>)}
+      {children}
+      <th scope="row"><a href={`/cases/${id}`}>{caseName(found.case)}</a> <Chip tone="bad" text={found.priority === "urgent" && "Urgent"} /> <Chip tone="busy" text={isUnread(found) && "Unread"} /> <IntakeChips intake={worst} /></th>
+      <td class="of-description" title={about}><Chip text={found.has_notes && "Notes"} /> {about}</td>
+      <td class="of-slides"><div class="case-slides">{slides.slice(0, THUMBNAILS_MAX).map(link)}</div></td>
+      <td class="of-progress">{progressOf(found)} <OpenWorkChips found={found} /></td>
+      <td class="of-stains" title={stains}>{stains}{stains && found.slide_count > found.slides.length && ", …"}</td>
+      <td class="of-age" title={localTime(created)}>{duration((now - Date.parse(created)) / 1000)}</td>
+      <td class="of-assignee">{found.assignee && personName(found.assignee)}</td>
+      <td>{CASE_STATES[found.state]}</td>
     </tr>
   );
 }

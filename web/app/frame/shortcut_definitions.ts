@@ -1,6 +1,6 @@
 // Keyboard shortcut definitions.
 
-import { finishAndOpenNext } from "../cases/next_case.ts";
+import { finishByKey } from "../cases/next_case.ts";
 import { focusSearch, stepSlide } from "../cases/sidebar.tsx";
 import { POWERS } from "../pixels/scale.ts";
 import { store } from "../services.ts";
@@ -36,7 +36,7 @@ export function createShortcuts(layout: ViewerLayout): Shortcut[] {
     onKey("[", "Previous slide of the case", ["["], () => stepSlide(-1)),
     onKey("]", "Next slide of the case", ["]"], () => stepSlide(1)),
     // Not while the next case is still opening: a second press would close it unseen.
-    onlyIf(() => store.state.slide ?? store.state.route.case, onLetter("N", "Finish the case and open the next", () => attempt(finishAndOpenNext))),
+    onlyIf(() => store.state.slide ?? store.state.route.case, onLetter("N", "Finish the case and open the next", () => attempt(finishByKey))),
     onLetter("Z", "Hide labels, names and case numbers", toggleNames),
     onKey("/", "Search", ["/"], focusSearch),
     onLetter("L", "List of slides", () => showSide("list")),

@@ -17,7 +17,7 @@ export function isCharacter({ key, ctrlKey, metaKey, altKey }: KeyboardEvent): b
   return /^(\S|Dead|Process)$/u.test(key) && !metaKey && (!ctrlKey || altKey);
 }
 
-function endText(): void {
+export function endText(): void {
   length = 0;
   isStray = false;
 }

@@ -1,9 +1,8 @@
 // Form controls, with labels, hints and errors.
 
 import { cloneElement, type VNode } from "preact";
-import { useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
+import { useLayoutEffect, useMemo, useState } from "preact/hooks";
 import { type Child, ErrorText } from "./controls.tsx";
-import { showError } from "./dialog.tsx";
 import { Icon } from "./icons.tsx";
 
 const TYPING_PAUSE_MS = 100;
@@ -35,19 +34,6 @@ export type SelectProps<K extends string> = { options: Partial<Record<K, string>
 export function Select<K extends string>({ options, choose, ...rest }: SelectProps<K>): Child {
   const items = (Object.keys(options) as K[]).map((key) => <option key={key} value={key}>{options[key]}</option>);
   return <select onChange={(event) => choose(event.currentTarget.value as K)} {...rest}>{items}</select>;
-}
-
-/** Shows a choice until the server confirms or refuses it. */
-export function SavedSelect<K extends string>({ value, choose, ...rest }: SelectProps<K>): Child {
-  const [chosen, setChosen] = useState<K>();
-  const saving = useRef<Promise<unknown>>(Promise.resolve());
-  useLayoutEffect(() => setChosen(undefined), [value]);
-  const save = (key: K): void => {
-    setChosen(key);
-    // Arrow keys choose several values in quick succession, and the last one must win.
-    saving.current = saving.current.then(() => choose(key)).catch((thrown: unknown) => (setChosen(undefined), showError("Not saved", thrown)));
-  };
-  return <Select {...rest} value={chosen ?? value} choose={save} />;
 }
 
 type SearchProps = { value: string; find: (words: string) => void; placeholder?: string; "aria-label"?: string; list?: string };

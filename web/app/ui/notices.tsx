@@ -26,7 +26,10 @@ export const notices = {
   /** Replaces any notice with the same `key`. */
   show(text: string, tone: NoticeTone = "plain", key = text, action?: NoticeAction): void {
     const notice = { key, text, tone, action };
-    shown.value = [...shown.peek().filter((other) => other.key !== key), notice].slice(-NOTES_MAX);
+    const all = [...shown.peek().filter((other) => other.key !== key), notice];
+    // A message must not push out an Undo.
+    const surplus = all.filter((other) => !other.action === !action).slice(0, -NOTES_MAX);
+    shown.value = all.filter((other) => !surplus.includes(other));
     setTimeout(() => shown.peek().includes(notice) && notices.hide(key), action ? ACTION_SHOWN_FOR_MS : SHOWN_FOR_MS);
   },
   /** Without a key, hides all. */
@@ -41,7 +44,15 @@ export function attempt(task: () => unknown): void {
 }
 
 export function offerUndo(text: string, key: string, undo: () => Promise<unknown>, focus = true): void {
-  notices.show(text, "plain", key, { label: "Undo", run: () => attempt(undo), focus });
+  const run = async (): Promise<void> => {
+    try {
+      await undo();
+    } catch (thrown) {
+      offerUndo(text, key, undo, false);
+      throw thrown;
+    }
+  };
+  notices.show(text, "plain", key, { label: "Undo", run: () => attempt(run), focus });
 }
 
 export async function copyText(text: string, what = "Link"): Promise<void> {
