@@ -18,7 +18,7 @@ export function ConnectionBanner(): Child {
   const isCutOff = offline !== undefined && [0, 502, 504].includes(offline.status);
   const link = <FreshLink address={workingLink}>Open this view on another server</FreshLink>;
   const remedy = isCutOff
-    ? `${slide ? "You can keep viewing this slide. " : ""}Do not reload: the page reconnects automatically. If this lasts, ask for a link to another server.`
+    ? `${slide ? "Parts of the slide that cannot be loaded are hatched. " : ""}Do not reload: the page reconnects automatically. If this lasts, ask for a link to another server.`
     : <>You can go on working, but links to this address and reloading will fail. {link} (you may have to log in there).</>;
   return (isCutOff || originDown) && <p class="connection-banner" role="alert">The server at {location.host} is not responding. {remedy}</p>;
 }

@@ -17,8 +17,8 @@ export function reportFailover(): void {
     const next = material.replicas.find((replica) => {
       return replica.state === "verified" && replica.live && health.isHealthy(replica.url);
     });
-    const now = next ? `switched to ${nodeName(next.url)}. You can keep working.` : "no other server has the slide available yet. Retrying.";
-    const plain = next ? "A server has failed; you can go on working." : "The server with this slide has failed. Retrying.";
+    const now = next ? `switched to ${nodeName(next.url)}.` : "no other server has the slide available yet. Retrying.";
+    const plain = next ? "A server has failed. Trying another." : "The server with this slide has failed. Retrying.";
     notices.show(isAdministrator() ? `${nodeName(url)} is not responding; ${now}` : plain, "warn", url);
   };
   api.onFailover = (from, to) => {

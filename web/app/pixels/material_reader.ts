@@ -5,6 +5,7 @@ import { NO_AUTH, type TokenProvider } from "../api/material_tokens.ts";
 import { withToken } from "../api/credential_storage.ts";
 import type { Replica } from "../api/types.ts";
 import { type SendRequest, hedged } from "./hedge.ts";
+import { isDamagedJpeg } from "./jpeg_check.ts";
 import { NodeHealth, replicaOrder } from "./replicas.ts";
 
 /** Delays after which a request is hedged, and after which it fails. */
@@ -22,6 +23,8 @@ const BODY_TIMEOUT_MS = 30_000;
 
 export class MaterialSource {
   private replicas: readonly Replica[] = [];
+  /** URLs for which the browser may have cached a damaged response. */
+  private readonly spoiled = new Set<string>();
 
   constructor(
     readonly health: NodeHealth,
@@ -66,8 +69,7 @@ export class MaterialSource {
 
   /** Like `image`, but decodes outside the page's thread, which keeps panning smooth. */
   async bitmap(path: string, signal: AbortSignal, timeouts = DEFAULT_TIMEOUTS): Promise<ImageBitmap> {
-    const readBody = async (response: Response): Promise<ImageBitmap> => createImageBitmap(await response.blob()).catch(() => Promise.reject(undecodable()));
-    return this.read(path, readBody, signal, timeouts);
+    return this.read(path, readBitmap, signal, timeouts);
   }
 
   private async read<T>(
@@ -90,7 +92,7 @@ export class MaterialSource {
     const { token, headers } = await this.tokenProvider.credentials();
     signal.throwIfAborted();
     const send: SendRequest<T> = async (url, abort, responseStarted, progressed) => {
-      const response = await fetch(withToken(url + path, token), { signal: abort, headers });
+      const response = await fetch(withToken(url + path, token), { signal: abort, headers, cache: this.spoiled.delete(url + path) ? "reload" : "default" });
       responseStarted();
       if (!response.ok) throw await problemFrom(response);
       return readBody(response, progressed);
@@ -105,7 +107,8 @@ export class MaterialSource {
         onFailed: (url, thrown, responseStarted) => {
           // A 4xx (no such tile, damaged, not a slide) means the node is healthy. Another replica may still succeed.
           const rejected = thrown instanceof Problem && thrown.status < 500;
-          if (!responseStarted) this.health.recordFailure(url, Date.now());
+          if (isDamage(thrown)) this.spoiled.add(url + path);
+          else if (!responseStarted) this.health.recordFailure(url, Date.now());
           else if (!rejected) this.health.recordSlow(url, Date.now());
         },
       });
@@ -114,6 +117,22 @@ export class MaterialSource {
       throw asProblem(thrown, urls.join(", "));
     }
   }
+}
+
+async function readBitmap(response: Response): Promise<ImageBitmap> {
+  const blob = await response.blob();
+  const decoding = createImageBitmap(blob).catch(() => undefined);
+  // A node has decoded the tiles that it makes itself.
+  const isDamaged = response.url.includes("/tiles/") && isDamagedJpeg(new Uint8Array(await blob.arrayBuffer()));
+  const image = await decoding;
+  if (image && !isDamaged) return image;
+  image?.close();
+  throw undecodable();
+}
+
+/** Whether the data is at fault, and not the way to it. */
+export function isDamage(thrown: unknown): boolean {
+  return thrown instanceof Problem && ["undecodable", "damaged_slide"].includes(thrown.code);
 }
 
 function readWithProgress({ body, headers }: Response, progressed: () => void): Promise<Blob> {

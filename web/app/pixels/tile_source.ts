@@ -6,10 +6,10 @@ import { Problem } from "../api/problem.ts";
 import type { SlideInfo } from "../api/types.ts";
 import { Grid } from "./grid.ts";
 import { type PyramidLevel, pyramid } from "./pyramid.ts";
-import { RENDER_TIMEOUTS, type MaterialSource, DEFAULT_TIMEOUTS } from "./material_reader.ts";
+import { DEFAULT_TIMEOUTS, isDamage, type MaterialSource, RENDER_TIMEOUTS } from "./material_reader.ts";
 
-/** Message prefix of tile failures that should not be retried. */
-export const FINAL = "final";
+/** Begins the message of a tile that is damaged. */
+export const DAMAGED = "damaged";
 
 export interface TileRequest {
   /** Resolves to a function that hands the tile, or its failure, to OpenSeadragon. */
@@ -94,9 +94,8 @@ export class SlideTileSource extends OpenSeadragon.TileSource {
     const succeed = (image: ImageBitmap): void => (abort.signal.aborted ? image.close() : job.finish(image, null, "imageBitmap"));
     const fail = (thrown: unknown): void => {
       if (abort.signal.aborted) return;
-      const final = thrown instanceof Problem && !thrown.retryable;
-      job.fail(`${final ? FINAL : "later"}: ${String(thrown)}`, null);
-      if (final && thrown.code === "bad_icc_profile") this.onUnusableProfile();
+      job.fail(`${isDamage(thrown) ? DAMAGED : "missing"}: ${String(thrown)}`, null);
+      if (thrown instanceof Problem && thrown.code === "bad_icc_profile") this.onUnusableProfile();
     };
     const timeouts = this.isSlow(job.tile.level) ? RENDER_TIMEOUTS : DEFAULT_TIMEOUTS;
     this.schedule(job.tile, {

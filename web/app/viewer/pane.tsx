@@ -13,10 +13,13 @@ import { OriginChoice } from "./annotations/origin_choice.tsx";
 import { SpatialIndex } from "./annotations/spatial_index.ts";
 import { AnnotationStorage } from "./annotations/sync_scheduler.ts";
 import type { Alignment } from "./compare/alignment.ts";
+import { Hatching } from "./hatching.ts";
 import { Overlays } from "./overlays/overlays.ts";
 import { PaneControls } from "./pane_controls.tsx";
 import type { Point } from "./position_encoding.ts";
+import { markWhenSeen } from "./seen.ts";
 import { SlideViewer } from "./slide_viewer.ts";
+import { viewWarning } from "./view_state.ts";
 import type { ViewerLayout } from "./viewer_layout.ts";
 
 const DESCRIBE_AFTER_MS_MAX = 600;
@@ -29,6 +32,9 @@ export class Pane {
   readonly origins: OriginChoice;
   readonly importer: FileImport;
   readonly overlays: Overlays;
+  readonly hatching: Hatching;
+  /** Set while the view is not sharp. */
+  readonly warning = signal<string | undefined>(undefined);
   /** Set once the viewer has opened it. */
   readonly slide = signal<SlideInfo | undefined>(undefined);
   /** Follows `slide` once it is sharp. The panels and their pictures would delay the tiles. */
@@ -50,6 +56,7 @@ export class Pane {
     const index = new SpatialIndex(model);
     this.editor = new AnnotationEditor(model, index, viewer);
     new AnnotationLayer(this.editor, index, viewer);
+    this.hatching = new Hatching(viewer);
     this.origins = new OriginChoice(viewer);
     this.importer = new FileImport(model, this.storage, this.origins, viewer);
     this.overlays = new Overlays(viewer);
@@ -62,7 +69,12 @@ export class Pane {
       this.slide.value = viewer.slide;
       setTimeout(describe, DESCRIBE_AFTER_MS_MAX);
     });
-    viewer.onChange(() => this.described.peek() !== viewer.slide && viewer.isSharp && setTimeout(describe));
+    viewer.onChange(() => this.described.peek() !== viewer.slide && viewer.state.isSettled && setTimeout(describe));
+    viewer.onChange(() => {
+      if (this.element.dataset["view"] !== viewer.state.name) this.element.dataset["view"] = viewer.state.name;
+      this.warning.value = viewer.slide && viewWarning(viewer.state);
+    });
+    markWhenSeen(viewer);
     // Replicas may have moved, so failed tiles may be available now.
     open.store.watch(["material"], () => viewer.slide && viewer.retryMissing());
     for (const event of ["focusin", "pointerdown", "wheel"]) this.element.addEventListener(event, () => layout.activate(this), { capture: true, passive: true });

@@ -7,7 +7,7 @@ import { IntakeChips } from "../cases/intake/filing.tsx";
 import { SlideStepper } from "../cases/sidebar.tsx";
 import { useRetried } from "../files/preview.tsx";
 import { openTool } from "../frame/sidebars.ts";
-import { api, openCase, searches, store } from "../services.ts";
+import { api, openCase, store } from "../services.ts";
 import { Button, type Child, Chip, classes } from "../ui/controls.tsx";
 import { follow } from "../ui/hooks.ts";
 import { caseName } from "../ui/privacy.ts";
@@ -18,10 +18,8 @@ import { Legend } from "./overlays/legend.tsx";
 import type { Pane } from "./pane.tsx";
 import { explainProblem } from "./problem_text.ts";
 import { CursorReadout, ScaleBar } from "./readouts.tsx";
+import { ViewSign } from "./view_sign.tsx";
 import type { ViewerLayout } from "./viewer_layout.ts";
-
-/** A slide that is skipped has not been seen. */
-const SEEN_AFTER_MS = 1_000;
 
 export interface PaneProps {
   pane: Pane;
@@ -32,18 +30,14 @@ export function PaneControls({ pane, layout }: PaneProps): Child {
   const { comparison, main } = layout;
   follow(comparison);
   const [isMain, isActive, isComparing] = [pane === main, pane === layout.active, comparison.panes.length > 0];
-  const [slide, { problem }, isKnown] = [pane.slide.value, pane.open.store.state, store.state.me !== undefined];
+  const slide = pane.slide.value;
+  const { problem } = pane.open.store.state;
   // OpenSeadragon owns these elements.
   useLayoutEffect(() => {
     pane.element.className = classes({ "slide-pane": true, compared: !isMain, active: isActive });
     pane.viewer.element.inert = !isMain && comparison.mode === "over";
     pane.viewer.element.style.opacity = pane.viewer.element.inert ? `${pane.opacity / 100}` : "";
   });
-  useLayoutEffect(() => {
-    const markSeen = (): unknown => searches.after(api.put(`/v1/materials/${slide?.id}/seen`, undefined)).catch(() => {});
-    const timer = slide && isKnown ? setTimeout(markSeen, SEEN_AFTER_MS) : undefined;
-    return () => clearTimeout(timer);
-  }, [slide, isKnown]);
   const isOver = comparison.mode === "over";
   return (
     <>
@@ -83,6 +77,7 @@ function PaneTitle({ pane, main, children }: { pane: Pane; main: Pane; children:
         <IntakeChips intake={useIntake(pane)} />
       </div>
       {children}
+      <ViewSign pane={pane} />
     </div>
   );
 }

@@ -11,6 +11,7 @@ import type { Position } from "./position_encoding.ts";
 import { SlideColours } from "./slide_colours.ts";
 import { TileRetry } from "./tile_retry.ts";
 import { TileScheduler } from "./tile_scheduler.ts";
+import { BESIDE_THE_SLIDE, LOADING, viewStateOf } from "./view_state.ts";
 
 /** Number of decoded tiles cached. A large screen shows up to 500. */
 const TILES_CACHED_MAX = 800;
@@ -45,6 +46,8 @@ export type Transform = [number, number, number, number, number, number];
 export class SlideViewer {
   /** The current slide, set once it has opened. */
   slide: SlideInfo | undefined;
+  /** That of the last frame. */
+  state = LOADING;
   readonly gestures: Gestures;
   readonly colours: SlideColours;
   /** From top to bottom. */
@@ -89,13 +92,17 @@ export class SlideViewer {
     this.osd.canvas.setAttribute("role", "application");
     this.osd.canvas.setAttribute("aria-label", "Slide");
     this.osd.addHandler("open", () => this.opened());
+    const scheduler = new TileScheduler(this.osd);
+    this.osd.addHandler("update-viewport", () => {
+      const image = this.osd.world.getItemAt(0);
+      this.state = image && !image.getDrawArea() ? BESIDE_THE_SLIDE : viewStateOf(scheduler.sharpTiles(), this.retry.failures);
+    });
     for (const event of ["update-viewport", "animation-finish"] as const) this.osd.addHandler(event, () => this.notify());
     this.osd.addHandler("viewport-change", () => this.limitZoom());
     // Without a graphics card, interpolation takes most of a frame. It is not missed while the slide moves.
     const interpolate = (isOn: boolean): void => void (this.osd.drawer.getType() === "canvas" && this.osd.drawer.setImageSmoothingEnabled(isOn));
     this.osd.addHandler("animation-start", () => interpolate(false));
     this.osd.addHandler("animation-finish", () => interpolate(true));
-    new TileScheduler(this.osd);
     this.retry = new TileRetry(this.osd);
     this.colours = new SlideColours(this.osd);
     this.gestures = new Gestures(this.osd, () => this.slide?.width ?? 1);
@@ -137,6 +144,7 @@ export class SlideViewer {
 
   close(): void {
     this.slide = this.opening = undefined;
+    this.state = LOADING;
     this.retry.clear();
     this.colours.close();
     this.osd.close();
@@ -209,11 +217,6 @@ export class SlideViewer {
   get isHome(): boolean {
     const { viewport } = this.osd;
     return viewport.getRotation() % 360 === 0 && Math.abs(viewport.getZoom() / viewport.getHomeZoom() - 1) < 1e-3;
-  }
-
-  /** Whether all tiles of the view have arrived. */
-  get isSharp(): boolean {
-    return !this.slide || this.osd.world.getItemAt(0)?.getFullyLoaded() === true;
   }
 
   /** Draws with this many pixels per CSS pixel, from a finer level if there is one. It holds for all viewers. */

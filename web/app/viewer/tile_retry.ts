@@ -1,11 +1,15 @@
 // Requests failed tiles again, which OpenSeadragon would leave empty.
 
 import type OpenSeadragon from "openseadragon";
-import { FINAL } from "../pixels/tile_source.ts";
+import { DAMAGED } from "../pixels/tile_source.ts";
 
 const RETRY_DELAY_MS = 1_000;
+/** A replica may be repaired, or another may return. */
+const DAMAGED_DELAY_MS = 10_000;
 
 export class TileRetry {
+  /** Why a tile has failed. The entry stays while the tile is tried again. */
+  readonly failures = new WeakMap<OpenSeadragon.Tile, "damaged" | "missing">();
   private readonly missing = new Set<OpenSeadragon.Tile>();
   private timer: ReturnType<typeof setTimeout> | undefined;
 
@@ -35,14 +39,22 @@ export class TileRetry {
 
   private watch(viewer: OpenSeadragon.Viewer): void {
     viewer.addHandler("tile-load-failed", ({ tile, message }) => {
-      if (!message.startsWith(FINAL)) this.add(tile);
+      this.fail(tile, message.startsWith(DAMAGED));
     });
     // This is the only way to detect a tile that was downloaded but could not be prepared for drawing.
     for (const event of ["tile-loaded", "tile-unloaded"] as const) {
       viewer.addHandler(event, ({ tile }) => {
-        if (!tile.exists) this.add(tile);
+        if (!tile.exists) this.fail(tile, false);
+        else if (event === "tile-loaded") this.failures.delete(tile);
       });
     }
+  }
+
+  private fail(tile: OpenSeadragon.Tile, isDamaged: boolean): void {
+    this.failures.set(tile, isDamaged ? "damaged" : "missing");
+    this.osd.forceRedraw();
+    if (isDamaged) setTimeout(() => this.osd.isOpen() && this.add(tile), DAMAGED_DELAY_MS);
+    else this.add(tile);
   }
 
   private add(tile: OpenSeadragon.Tile): void {

@@ -82,7 +82,8 @@ export class TileScheduler {
     return tile.tiledImage?.viewer !== this.osd;
   }
 
-  private sharpTiles(): Tile[] {
+  /** The tiles that make the view sharp. */
+  sharpTiles(): Tile[] {
     return [...this.inView].filter(({ level }) => level === this.sharpLevel);
   }
 

@@ -34,11 +34,13 @@ export function IntakePanel({ pane, material }: { pane: Pane; material: Material
   const [intake, of] = [useIntake(pane), useCaseOf(pane)];
   if (consulted.value || !intake || !(intake.scan || intake.mismatch)) return null;
   const { scan, filed_by: source, rescan_of: first, mismatch } = intake;
+  const isIncomplete = pane.warning.value && pane.viewer.state.name === "incomplete";
+  const verdict = isIncomplete ? "This view is incomplete, although the check on arrival found nothing." : "Good: the check on arrival found nothing.";
   const undo = ({ team, name }: Case): Promise<void> => changeEach([material], `moved to “${NEEDS_A_CASE}”`, ({ id }) => fileSlide(team, id, NEEDS_A_CASE), ({ id }) => fileSlide(team, id, name));
   return (
     <section class="panel" aria-label="Scan">
       <h2>Scan</h2>
-      {scan?.verdict !== "look" && <p>{scan?.verdict ? "Good: the check has found nothing." : "Not checked."}</p>}
+      {scan?.verdict !== "look" && <p>{scan?.verdict ? verdict : "Not checked."}</p>}
       {scan?.defects.map((defect) => <Defect key={defect.kind} defect={defect} viewer={pane.viewer} />)}
       {mismatch && <p>Links to this case leave the slide out, and consultations mark it.</p>}
       {first && <a class="button" href={`/view/${first}`}>Open the first scan</a>}

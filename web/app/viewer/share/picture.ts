@@ -2,10 +2,12 @@
 
 import { dotted, length } from "../../format.ts";
 import { isNeutral } from "../../pixels/adjustment.ts";
+import { notices } from "../../ui/notices.tsx";
 import { createContext } from "../canvas_helpers.ts";
 import { caseWarning } from "../pane_controls.tsx";
 import { magnificationText, scaleBarOf } from "../readouts.tsx";
 import type { SlideViewer } from "../slide_viewer.ts";
+import { viewWarning } from "../view_state.ts";
 import type { ViewerLayout } from "../viewer_layout.ts";
 
 const LOAD_TIMEOUT_MS = 30_000;
@@ -21,11 +23,12 @@ export async function takePicture(layout: ViewerLayout, width: number): Promise<
   try {
     for (const viewer of viewers) viewer.setDensity(Math.max(density, devicePixelRatio));
     // Resizing, choosing tiles and drawing them take a frame each.
-    for (let sharpFrames = 0; sharpFrames < 3; sharpFrames = viewers.every(({ isSharp }) => isSharp) ? sharpFrames + 1 : 0) {
+    for (let settledFrames = 0; settledFrames < 3; settledFrames = viewers.every(({ slide, state }) => !slide || state.isSettled) ? settledFrames + 1 : 0) {
       if (Date.now() > end) throw new Error("parts of the view did not load. Try again, or choose a smaller size");
       await new Promise(requestAnimationFrame);
     }
     if (layout.main.viewer.slide !== slide) throw new Error("another slide was opened meanwhile");
+    if (viewers.some(({ state }) => state.name === "incomplete")) notices.show("The picture is incomplete: its hatched parts show no tissue.", "warn");
     const blob = await new Promise<Blob | null>((resolve) => drawPicture(layout, density).toBlob(resolve));
     if (!blob) throw new Error("the browser is short of memory. Choose a smaller size");
     return blob;
@@ -48,7 +51,7 @@ function drawPicture(layout: ViewerLayout, density: number): HTMLCanvasElement {
   const numbered = slides.length > 1 && !over;
   const lines = slides.map((pane, index) => {
     const adjusted = !isNeutral(pane.viewer.colours.adjustment) && "colours adjusted";
-    return dotted(`${numbered ? `${index + 1}: ` : ""}${pane.name}`, caseWarning(pane, layout.main), magnificationText(pane.viewer), adjusted);
+    return dotted(`${numbered ? `${index + 1}: ` : ""}${pane.name}`, caseWarning(pane, layout.main), magnificationText(pane.viewer), adjusted, viewWarning(pane.viewer.state));
   });
   lines.push(new Date().toLocaleString(undefined, { dateStyle: "medium", timeStyle: "short" }));
 
@@ -72,6 +75,7 @@ function drawPicture(layout: ViewerLayout, density: number): HTMLCanvasElement {
     inPane(viewer, () => context.drawImage(viewer.canvas, 0, 0, viewer.size.x, viewer.size.y));
   }
   context.globalAlpha = 1;
+  if (over) for (const { viewer, hatching } of slides.slice(1)) inPane(viewer, () => hatching.paintInto(context));
   for (const [index, { viewer }] of (over ? slides.slice(0, 1) : slides).entries()) {
     for (const layer of [...viewer.layers].reverse()) inPane(viewer, () => layer.paintInto(context));
     inPane(viewer, () => drawScaleBar(context, viewer));

@@ -1,0 +1,53 @@
+// Marks a slide as seen once its reader has had a sharp view of it.
+
+import { signal } from "@preact/signals";
+import { Problem } from "../api/problem.ts";
+import { isRestarting } from "../api/session.ts";
+import { api, isGuest, searches, store } from "../services.ts";
+import { SealedStorage } from "../ui/sealed_storage.ts";
+import type { SlideViewer } from "./slide_viewer.ts";
+
+/** A slide that is skipped has not been seen. */
+const SEEN_AFTER_MS = 1_000;
+const CHECK_EVERY_MS = 100;
+const RETRY_DELAY_MS = 2_000;
+
+/** The server keeps no record of what a guest has seen. */
+const ofGuests = new SealedStorage(localStorage, "seen");
+const guestChanges = signal(0);
+
+export function seenByGuest(): string[] {
+  void guestChanges.value;
+  return ofGuests.getItem("slides")?.split(" ") ?? [];
+}
+
+export function isLookedAt({ state, element }: SlideViewer): boolean {
+  return state.name === "sharp" && state.showsSlide && !document.hidden && element.style.opacity !== "0";
+}
+
+export function markWhenSeen(viewer: SlideViewer): void {
+  let timer: ReturnType<typeof setInterval> | undefined;
+  viewer.onSlide(() => {
+    clearInterval(timer);
+    const id = viewer.slide?.id;
+    if (id === undefined) return;
+    let sharpMs = 0;
+    timer = setInterval(() => {
+      if (isLookedAt(viewer)) sharpMs += CHECK_EVERY_MS;
+      if (sharpMs < SEEN_AFTER_MS || !(store.state.me || isGuest)) return;
+      clearInterval(timer);
+      void markSeen(id);
+    }, CHECK_EVERY_MS);
+  });
+}
+
+async function markSeen(id: string): Promise<void> {
+  try {
+    if (isGuest) {
+      ofGuests.setItem("slides", [...new Set([...seenByGuest(), id])].join(" "));
+      guestChanges.value += 1;
+    } else if (!isRestarting()) await searches.after(api.put(`/v1/materials/${id}/seen`, undefined));
+  } catch (thrown) {
+    if (thrown instanceof Problem && thrown.retryable) setTimeout(() => markSeen(id), RETRY_DELAY_MS);
+  }
+}
