@@ -21,15 +21,12 @@ export function scaleBar(micrometresPerPx: number, widthPxMax: number): Bar | un
 /** Common objective powers. */
 const OBJECTIVES = [1, 2.5, 5, 10, 20, 40, 60, 100];
 
-/**
- * Returns the magnification at 1:1 zoom: the scanner's value, or an estimate from the pixel size (0.25 µm is 40×), or
- * undefined.
- */
+/** Returns the magnification at 1:1 zoom, where 0.5 µm is 20×. One objective gives other pixel sizes with other cameras. */
 export function nativeMagnification(objectivePower?: number, mpp?: number): number | undefined {
-  if (objectivePower !== undefined && objectivePower > 0) return objectivePower;
-  if (mpp === undefined || !(mpp > 0)) return undefined;
+  if (mpp === undefined || !(mpp > 0)) return objectivePower || undefined;
   const estimate = 10 / mpp;
-  const near = OBJECTIVES.find((objective) => Math.abs(objective - estimate) / objective < 0.15);
+  // A difference that nobody sees is not worth resampling every pixel.
+  const near = OBJECTIVES.find((objective) => Math.abs(objective - estimate) / objective < 0.012);
   return near ?? estimate;
 }
 
@@ -50,12 +47,12 @@ const RATIOS = [32, 16, 8, 4, 2, 1];
 /** Returns the fixed steps, and the scan's own magnification if it is above them. */
 export function magnificationSteps(native: number | undefined): Step[] {
   if (native === undefined) return RATIOS.map((ratio) => ({ label: `1:${ratio}`, zoom: 1 / ratio, enlarged: false }));
-  const powers = native > Math.max(...POWERS) * 1.1 ? [...POWERS, native] : POWERS;
+  const powers = native > Math.max(...POWERS) * 1.25 ? [...POWERS, native] : POWERS;
   return powers.map((power) => ({ label: `${Math.round(power)}×`, zoom: power / native, enlarged: isEnlarged(power / native) }));
 }
 
 export function isEnlarged(zoom: number): boolean {
-  return zoom > 1.02;
+  return zoom > 1.1;
 }
 
 /** Micrometres per pixel of level 0, across and down. */

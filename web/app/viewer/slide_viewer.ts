@@ -2,7 +2,7 @@
 
 import OpenSeadragon from "openseadragon";
 import type { SlideInfo } from "../api/types.ts";
-import { type Step, magnificationSteps, nativeMagnification } from "../pixels/scale.ts";
+import { magnificationSteps, nativeMagnification, pixelSize, type Step } from "../pixels/scale.ts";
 import type { MaterialSource } from "../pixels/material_reader.ts";
 import type { PlaneSelection } from "../pixels/plane_selection.ts";
 import { chooseDrawer } from "./canvas_or_webgl.ts";
@@ -12,6 +12,7 @@ import { SlideColours } from "./slide_colours.ts";
 import { TileRetry } from "./tile_retry.ts";
 import { TileScheduler } from "./tile_scheduler.ts";
 import { BESIDE_THE_SLIDE, LOADING, viewStateOf } from "./view_state.ts";
+import { zoomByWheel } from "./wheel_zoom.ts";
 
 /** Number of decoded tiles cached. A large screen shows up to 500. */
 const TILES_CACHED_MAX = 800;
@@ -76,7 +77,6 @@ export class SlideViewer {
       timeout: IMAGE_TIMEOUT_MS,
       animationTime: matchMedia("(prefers-reduced-motion: reduce)").matches ? 0 : 0.6,
       springStiffness: 9,
-      zoomPerScroll: 1.3,
       preserveImageSizeOnResize: true,
       preserveViewport: true, // Switching the colour profile replaces the image.
       visibilityRatio: 0.4,
@@ -103,6 +103,7 @@ export class SlideViewer {
     const interpolate = (isOn: boolean): void => void (this.osd.drawer.getType() === "canvas" && this.osd.drawer.setImageSmoothingEnabled(isOn));
     this.osd.addHandler("animation-start", () => interpolate(false));
     this.osd.addHandler("animation-finish", () => interpolate(true));
+    zoomByWheel(this.osd);
     this.retry = new TileRetry(this.osd);
     this.colours = new SlideColours(this.osd);
     this.gestures = new Gestures(this.osd, () => this.slide?.width ?? 1);
@@ -173,7 +174,7 @@ export class SlideViewer {
 
   /** The magnification at zoom 1, if the slide has a scale. */
   get nativeMagnification(): number | undefined {
-    return nativeMagnification(this.slide?.objective_power, this.slide?.mpp_x);
+    return nativeMagnification(this.slide?.objective_power, pixelSize(this.slide)?.[0]);
   }
 
   get steps(): Step[] {

@@ -26,7 +26,9 @@ test("without a known pixel size there is no bar", () => {
 });
 
 test("the objective power comes from the scanner or is estimated from the pixel size", () => {
-  assert.equal(nativeMagnification(20, 0.25), 20);
+  assert.equal(nativeMagnification(20, 0.25), 40);
+  assert.equal(nativeMagnification(20, 0.4), 25);
+  assert.equal(nativeMagnification(20, undefined), 20);
   assert.equal(nativeMagnification(undefined, 0.499), 20);
   assert.equal(nativeMagnification(undefined, 0.2527), 40);
   assert.equal(nativeMagnification(0, undefined), undefined);
