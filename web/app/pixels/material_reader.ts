@@ -123,7 +123,7 @@ async function readBitmap(response: Response): Promise<ImageBitmap> {
   const blob = await response.blob();
   const decoding = createImageBitmap(blob).catch(() => undefined);
   // A node has decoded the tiles that it makes itself.
-  const isDamaged = response.url.includes("/tiles/") && isDamagedJpeg(new Uint8Array(await blob.arrayBuffer()));
+  const isDamaged = response.headers.get("microtome-tile") !== "rendered" && isDamagedJpeg(new Uint8Array(await blob.arrayBuffer()));
   const image = await decoding;
   if (image && !isDamaged) return image;
   image?.close();

@@ -13,7 +13,8 @@ export function ViewSign({ pane }: { pane: Pane }): Child {
   const [isSlow, setSlow] = useState(false);
   useLayoutEffect(() => {
     setSlow(false);
-    const timer = warning && setTimeout(() => setSlow(true), LOADING_SHOWN_AFTER_MS);
+    if (!warning) return undefined;
+    const timer = setTimeout(() => setSlow(true), LOADING_SHOWN_AFTER_MS);
     return () => clearTimeout(timer);
   }, [warning]);
   const { name, gaps } = pane.viewer.state;
