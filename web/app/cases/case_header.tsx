@@ -8,7 +8,6 @@ import { caseName, namesHidden } from "../ui/privacy.ts";
 import { CaseMenus } from "./case_menus.tsx";
 import { nameOfLogin } from "./colleagues.ts";
 import { NEEDS_A_CASE } from "./intake/filing.tsx";
-import { MissingSlides } from "./intake/missing_slides.tsx";
 
 export function CaseHeader({ found, Heading, actions }: { found: FoundCase; Heading: "h1" | "h2"; actions: Actions }): Child {
   return (
@@ -18,7 +17,6 @@ export function CaseHeader({ found, Heading, actions }: { found: FoundCase; Head
         <p class="case-description">{!namesHidden.value && found.case.description}</p>
         <p class="muted">{dotted(progressOf(found), Heading === "h1" && dotted(nameOfLogin(found.creator), localTime(found.active_at)))}</p>
         <OpenWorkChips found={found} />
-        <MissingSlides found={found} />
       </div>
       <div class="case-controls"><CaseMenus of={[found]} /><ActionButtons of={actions} /></div>
     </div>

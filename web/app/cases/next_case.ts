@@ -2,12 +2,12 @@
 
 import { type CaseQuery, dayPeriod, findCases } from "../api/search.ts";
 import { isRestarting, PLACE_KEYS } from "../api/session.ts";
-import { inNaturalOrder } from "../files/slide_names.ts";
 import { endText, markAsStray, standsAlone } from "../frame/typing.ts";
 import { api, navigate, openCase, store } from "../services.ts";
 import { notices } from "../ui/notices.tsx";
 import { changeCases } from "./case_changes.ts";
 import { NEEDS_A_CASE } from "./intake/filing.tsx";
+import { trayOf } from "./tray/tray_slides.ts";
 
 const CASES_PER_PAGE = 30;
 /** The filters with which this tab showed the worklist last. */
@@ -61,8 +61,7 @@ export async function finishAndOpenNext(): Promise<void> {
     const waiting = [...items.slice(at + 1), ...items].filter((other) => other.case.id !== id && other.slides.length > 0 && other.case.name !== NEEDS_A_CASE);
     const next = waiting.find(({ priority }) => priority === "urgent") ?? waiting[0];
     if (!(await changeCases([id], "state", "closed", () => navigate(here)))) return;
-    const slides = next?.slides.filter(({ material }) => !next.progress?.rescanned.includes(material.id)) ?? [];
-    const [first] = inNaturalOrder(slides);
+    const first = next && trayOf(next).find(({ isRescanned }) => !isRescanned);
     if (next) return navigate(first ? `/view/${first.material.id}` : `/cases/${next.case.id}`);
     navigate(worklistPath());
     notices.show("No other case with slides is waiting.");

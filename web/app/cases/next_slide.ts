@@ -1,7 +1,7 @@
 // Gets the next slide of the case ready while the open one is read.
 
-import { inNaturalOrder } from "../files/slide_names.ts";
 import { openCase, openMaterial, store } from "../services.ts";
+import { openTray } from "./tray/tray_slides.ts";
 
 /** By then the open slide is sharp. */
 const AFTER_MS = 1_500;
@@ -10,7 +10,7 @@ export function prepareNextSlide(): void {
   let timer: ReturnType<typeof setTimeout> | undefined;
   let nextId: string | undefined;
   const follow = (): void => {
-    const slides = inNaturalOrder(openCase.slides.materials).map(({ material }) => material);
+    const slides = (openTray() ?? []).map(({ material }) => material);
     const at = slides.findIndex(({ id }) => id === store.state.slide?.id);
     const next = at < 0 ? undefined : slides.slice(at + 1).find(({ content }) => content?.kind === "slide");
     if (next?.id === nextId) return;
@@ -20,4 +20,5 @@ export function prepareNextSlide(): void {
   };
   store.watch(["slide"], follow);
   openCase.slides.onChange(follow);
+  openCase.summary.onChange(follow);
 }

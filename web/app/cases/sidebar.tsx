@@ -2,7 +2,6 @@
 
 import { signal } from "@preact/signals";
 import { useLayoutEffect, useState } from "preact/hooks";
-import { consulted } from "../api/consultation.ts";
 import type { MaterialKind } from "../api/search.ts";
 import type { Material } from "../api/types.ts";
 import { FileCards } from "../files/file_cards.tsx";
@@ -15,10 +14,11 @@ import { SearchBox } from "../ui/fields.tsx";
 import { follow, useSearch } from "../ui/hooks.ts";
 import { namesHidden } from "../ui/privacy.ts";
 import { dropTarget } from "../upload/file_selection.tsx";
-import { UploadsPanel } from "../upload/uploads_panel.tsx";
+import { UploadProgress, UploadsPanel } from "../upload/uploads_panel.tsx";
 import { CaseHeader } from "./case_header.tsx";
 import { finishAndOpenNext } from "./next_case.ts";
 import { CaseNotes, draftName } from "./notes.tsx";
+import { openTray } from "./tray/tray_slides.ts";
 
 const FILES_PER_PAGE = 50;
 type Tab = "case" | MaterialKind;
@@ -38,7 +38,7 @@ export function Sidebar(): Child {
   const options = { ...(openCase.id && { case: "Case" }), slide: "Slides", output: "Results", other: "Other" };
   return (
     <nav class="list" aria-label="Slides and files">
-      <UploadsPanel />
+      {tab === "case" ? <UploadProgress /> : <UploadsPanel />}
       <Tabs<Tab> label="Kind" options={options} value={tab} choose={(key) => (chosenTab.value = key)} />
       {tab === "case" ? (
         <div class="list-part" {...(found && dropTarget(found.case))}>
@@ -64,7 +64,8 @@ export function focusSearch(): void {
 }
 
 function sequence(): string[] {
-  if (consulted.value) return consulted.value.slides.map(({ id }) => id);
+  const tray = openTray();
+  if (tray) return tray.map(({ material }) => material.id);
   const files = openCase.id === undefined ? search.materials.filter(({ material }) => !material.case) : inNaturalOrder(openCase.slides.materials);
   return files.map(({ material }) => material.id);
 }

@@ -7,7 +7,6 @@ import { dayPeriod } from "../api/search.ts";
 import type { Material } from "../api/types.ts";
 import { FileCards } from "../files/file_cards.tsx";
 import { Preview } from "../files/preview.tsx";
-import { inNaturalOrder, stainOf } from "../files/slide_names.ts";
 import { duration, localTime, plural } from "../format.ts";
 import { isAdministrator } from "../live/identity.ts";
 import { parameter, parameters, setParameters } from "../router.ts";
@@ -27,6 +26,7 @@ import { colleagueChoices, personName } from "./colleagues.ts";
 import { IntakeChips, NEEDS_A_CASE } from "./intake/filing.tsx";
 import { FileWaiting } from "./intake/rule_section.tsx";
 import { rememberWorklist, worklistQuery } from "./next_case.ts";
+import { trayOf } from "./tray/tray_slides.ts";
 
 const SLIDES_PER_PAGE = 24;
 const THUMBNAILS_MAX = 4;
@@ -97,9 +97,11 @@ function QuickFilter({ label, name, value }: { label: string; name: string; valu
 
 function CaseRow({ found, now, children }: { found: FoundCase; now: number; children: Child }): Child {
   const { id, description, created_at: created } = found.case;
-  const slides = inNaturalOrder(found.slides).map(({ material }) => material);
-  const [stains, about] = [[...new Set(slides.flatMap((slide) => stainOf(slide) ?? []))].join(", "), namesHidden.value ? "" : description];
-  const intake = Object.values(found.intake ?? {});
+  const tray = trayOf(found).filter(({ isRescanned }) => !isRescanned);
+  const slides = tray.map(({ material }) => material);
+  const stains = [...new Set(tray.flatMap(({ stain }) => stain || []))].join(", ");
+  const about = namesHidden.value ? "" : description;
+  const intake = tray.flatMap((slide) => slide.intake ?? []);
   const worst = intake.find(({ mismatch }) => mismatch) ?? intake.find(({ scan }) => scan?.verdict === "look");
   const link = (slide: Material): Child => <a key={slide.id} href={`/view/${slide.id}`} title={fileName(slide)} data-open={slide.id}><Preview material={slide} /></a>;
   return (

@@ -2,10 +2,11 @@
 
 import { useState } from "preact/hooks";
 import type { FoundMaterial } from "../api/generated.ts";
-import type { Material } from "../api/types.ts";
 import { nameOfLogin } from "../cases/colleagues.ts";
 import { Candidates, IntakeChips, NEEDS_A_CASE } from "../cases/intake/filing.tsx";
-import { age, dotted, expiry, fileSize, localTime } from "../format.ts";
+import { Tray } from "../cases/tray/tray.tsx";
+import { openTray, stainOf } from "../cases/tray/tray_slides.ts";
+import { age, dotted, fileSize, localTime } from "../format.ts";
 import type { LiveSearch } from "../live/live_search.ts";
 import { openCase, store } from "../services.ts";
 import { ActionButtons } from "../ui/actions.tsx";
@@ -15,10 +16,10 @@ import { follow } from "../ui/hooks.ts";
 import { Pager } from "../ui/pager.tsx";
 import { caseNameOf, fileName, namesHidden } from "../ui/privacy.ts";
 import { showFileActions } from "./file_actions.tsx";
-import { materialState } from "./material_state.ts";
+import { lifetimeText, materialState } from "./material_state.ts";
 import { Preview } from "./preview.tsx";
 import { selectionActions } from "./selection_actions.tsx";
-import { inNaturalOrder, stainOf } from "./slide_names.ts";
+import { inNaturalOrder } from "./slide_names.ts";
 
 interface Props {
   search: LiveSearch<"materials">;
@@ -32,31 +33,34 @@ interface Props {
 export function FileCards(props: Props): Child {
   const { search, layout, withinCase, empty } = props;
   follow(search);
-  const files = withinCase ? inNaturalOrder(search.materials) : search.materials;
+  const tray = withinCase && search === openCase.slides ? openTray() : undefined;
+  const byId = new Map(search.materials.map((found) => [found.material.id, found]));
+  const files = tray?.flatMap(({ material }) => byId.get(material.id) ?? []) ?? (withinCase ? inNaturalOrder(search.materials) : search.materials);
   const mayChange = (found: FoundMaterial): boolean => found.may_change && !namesHidden.value;
   const selectable = layout === "grid" ? files.filter((found) => mayChange(found) && found.material.state !== "receiving") : [];
   const ids = selectable.map(({ material }) => material.id);
   const [chosen, choose] = useState<string[]>([]);
   // Only what is on the screen is ever changed.
-  const selected = selectable.filter(({ material }) => chosen.includes(material.id));
+  const selected = selectable.filter(({ material }) => chosen.includes(material.id)).map((found) => ({ ...found, stain: stainOf(found.material, search.page?.intake?.[found.material.id]) }));
   const toggle = (id: string, isRange: boolean): void => {
     const ends = [ids.indexOf(id), ids.indexOf(chosen.at(-1) ?? id)];
     const range = isRange && !ends.includes(-1) ? ids.slice(Math.min(...ends), Math.max(...ends) + 1) : [];
     choose(chosen.includes(id) ? chosen.filter((other) => other !== id) : [...chosen, ...range, id]);
   };
-  const card = (found: FoundMaterial): Child => {
+  const controls = (found: FoundMaterial | undefined): Child => {
+    if (!found) return null;
     const { id, name } = found.material;
     const [intake, of] = [search.page?.intake?.[id], openCase.found?.case];
     const needsCase = layout === "grid" && of?.name === NEEDS_A_CASE && of.id === found.material.case && !namesHidden.value;
     return (
-      <div key={id} class="file-card">
-        {cardLink(found, props)}
+      <>
         {needsCase && intake && <Candidates material={found.material} intake={intake} of={of} />}
         {ids.includes(id) && <label class="card-select"><input type="checkbox" aria-label={`Select ${name}`} checked={chosen.includes(id)} onClick={(event) => toggle(id, event.shiftKey)} /></label>}
         {mayChange(found) && <IconButton icon="more" label={`Actions: ${name}`} aria-haspopup="dialog" onClick={() => showFileActions(found.material)} />}
-      </div>
+      </>
     );
   };
+  const card = (found: FoundMaterial): Child => <div key={found.material.id} class="file-card">{cardLink(found, props)}{controls(found)}</div>;
   return (
     <div class="file-results">
       {ids.length > 0 && (
@@ -65,7 +69,7 @@ export function FileCards(props: Props): Child {
           {selected.length > 0 && <><p role="status">{selected.length} selected</p><ActionButtons of={selectionActions(selected)} /></>}
         </div>
       )}
-      <div class={`file-${layout}`} aria-busy={search.outdated}>{files.map(card)}</div>
+      {tray ? <Tray slides={tray} layout={layout} controls={({ material }) => controls(byId.get(material.id))} /> : <div class={`file-${layout}`} aria-busy={search.outdated}>{files.map(card)}</div>}
       <Pager search={search} empty={empty} />
     </div>
   );
@@ -75,7 +79,6 @@ function cardLink(found: FoundMaterial, { search: { page }, layout, withinCase }
   const [{ material }, now] = [found, Date.now()];
   const { id, content, trashed_until: until } = material;
   const origin = !withinCase && dotted(caseNameOf(found), nameOfLogin(material.owner), fileSize(material));
-  const end = (!namesHidden.value && holdText(material, now)) || expiry(material, now);
   const { tone, text, progress } = materialState(material);
   return (
     <a class="card" href={`/view/${id}`} data-open={id} aria-current={id === store.state.openId ? "page" : undefined}>
@@ -85,9 +88,9 @@ function cardLink(found: FoundMaterial, { search: { page }, layout, withinCase }
       </span>
       <span class="card-text">
         <span class="card-name">{fileName(material)}</span>
-        <span class="card-meta">{dotted(origin, age(material.created_at, now), end, until && `can be restored until ${localTime(until)}`)}</span>
+        <span class="card-meta">{dotted(origin, age(material.created_at, now), lifetimeText(material, namesHidden.value), until && `can be restored until ${localTime(until)}`)}</span>
         <span class="card-chips">
-          <Chip tone="stain" text={content?.kind !== "other" && !material.origin && (stainOf(material) ?? (!namesHidden.value && page?.intake?.[id]?.readings.find(({ stain }) => stain)?.stain))} />
+          <Chip tone="stain" text={content?.kind !== "other" && !material.origin && stainOf(material, page?.intake?.[id])} />
           <Chip tone={tone} text={text} />
           <IntakeChips intake={page?.intake?.[id]} />
           <Chip text={page?.seen?.includes(id) && "Seen"} />
@@ -98,9 +101,4 @@ function cardLink(found: FoundMaterial, { search: { page }, layout, withinCase }
       </span>
     </a>
   );
-}
-
-function holdText({ legal_hold: reason, keep_until: until }: Material, now: number): string | undefined {
-  if (reason !== undefined) return `legal hold: ${reason}`;
-  return until !== undefined && Date.parse(until) > now ? `kept until ${localTime(until)}` : undefined;
 }

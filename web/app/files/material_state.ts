@@ -1,7 +1,7 @@
 // A material's state in a few words and a colour.
 
 import type { Material } from "../api/types.ts";
-import { plural } from "../format.ts";
+import { expiry, localTime, plural } from "../format.ts";
 import { isAdministrator } from "../live/identity.ts";
 
 export type Tone = "good" | "busy" | "warn" | "bad" | "quiet";
@@ -50,4 +50,11 @@ function transferProgress(material: Material, state: "copying" | "receiving"): n
   const known = offsets.filter((offset) => offset !== undefined);
   if (known.length === 0 || material.size === 0) return "unknown";
   return Math.min(1, Math.max(...known) / material.size);
+}
+
+/** Its hold, or else its expiry. */
+export function lifetimeText(material: Material, hidesReason: boolean): string {
+  const { legal_hold: reason, keep_until: until } = material;
+  if (reason !== undefined) return hidesReason ? "legal hold" : `legal hold: ${reason}`;
+  return until !== undefined && Date.parse(until) > Date.now() ? `kept until ${localTime(until)}` : expiry(material, Date.now());
 }

@@ -2,11 +2,14 @@
 
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { loadPreview } from "../api/archive.ts";
+import { consultedPath } from "../api/consultation.ts";
+import { NO_AUTH } from "../api/material_tokens.ts";
 import { ifAbsent } from "../api/problem.ts";
 import type { Material, SlideInfo } from "../api/types.ts";
 import { concurrencyLimit } from "../live/concurrency_limit.ts";
 import { MaterialSource } from "../pixels/material_reader.ts";
-import { api, health, tokens } from "../services.ts";
+import { deepZoomPath } from "../pixels/pyramid.ts";
+import { api, health, isGuest, tokens } from "../services.ts";
 import type { Child } from "../ui/controls.tsx";
 import { useLoad } from "../ui/hooks.ts";
 import { Icon } from "../ui/icons.tsx";
@@ -80,23 +83,27 @@ async function load(material: Material, kind: Kind): Promise<string | undefined>
     if (preview) URL.revokeObjectURL(preview.src);
     return preview && pictureAddress(preview);
   }
-  const source = new MaterialSource(health, tokens.of(id));
+  const source = new MaterialSource(health, isGuest ? NO_AUTH : tokens.of(id));
   source.update(material.replicas);
   if (isPlainImage(material)) return kind === "label" || material.size > IMAGE_BYTES_MAX ? undefined : pictureAddress(await source.image(`/v1/materials/${id}/file`, signal));
   if (material.origin || (content && content.kind !== "slide")) return undefined;
-  const slide = await source.json<SlideInfo>(`/v1/materials/${id}/slide`, signal);
+  const slide = await source.json<SlideInfo>(isGuest ? `${consultedPath("slides", material.name)}/-/slide` : `/v1/materials/${id}/slide`, signal);
   const path = kind === "label" ? slide.associated.find(({ name }) => name === "label")?.url : thumbnailPath(slide);
-  const image = path === undefined ? undefined : await source.image(path, signal);
-  return image && pictureAddress(image, kind === "label" ? labelTurns(image, slide) : 0);
+  if (path === undefined) return undefined;
+  // A damaged profile leaves the colours as they are stored.
+  const corrected = kind === "thumbnail" && slide.icc ? await source.image(`${path}${path.includes("?") ? "&" : "?"}icc=srgb`, signal).catch(ifAbsent) : undefined;
+  const image = corrected ?? (await source.image(path, signal));
+  return pictureAddress(image, kind === "label" ? labelTurns(image, slide) : 0);
 }
 
 /** The scanner's own thumbnail, or the smallest Deep Zoom level that fills the frame. */
 function thumbnailPath(slide: SlideInfo): string | undefined {
   const embedded = slide.associated.find((image) => image.name === "thumbnail");
-  if (embedded) return embedded.url;
+  // The profile is that of the levels.
+  if (embedded && !slide.icc) return embedded.url;
   const smallest = slide.levels.at(-1);
-  if (!smallest || Math.max(smallest.width, smallest.height) > LEVEL_SIDE_MAX) return undefined;
-  return `/dzi/${slide.id}_files/8/0_0.jpg?tile_size=256&overlap=0`;
+  if (!smallest || Math.max(smallest.width, smallest.height) > LEVEL_SIDE_MAX) return embedded?.url;
+  return `${deepZoomPath(slide)}/8/0_0.jpg?tile_size=256&overlap=0`;
 }
 
 /** A small copy, so that the cache takes little memory. */

@@ -16,7 +16,7 @@ import { notices, offerUndo } from "../ui/notices.tsx";
 import { namesByPattern } from "./name_pattern.ts";
 import { inNaturalOrder } from "./slide_names.ts";
 
-export function selectionActions(selected: FoundMaterial[]): Actions {
+export function selectionActions(selected: (FoundMaterial & { stain: string })[]): Actions {
   const files = selected.map(({ material }) => material);
   if (files.some((file) => file.trashed_until)) return [["Restore", () => restoreFiles(files)]];
   return [["Move to a case", () => moveFiles(files)], ["Rename by pattern", () => renameByPattern(selected)], ["Delete", () => trashFiles(files)]];
@@ -69,7 +69,7 @@ export function renameFiles(files: Material[], newNames: string[]): Promise<void
   return changeEach(files, "renamed", (file) => rename(file, newNames[files.indexOf(file)]), (file) => rename(file, file.name));
 }
 
-function renameByPattern(selected: FoundMaterial[]): Promise<unknown> {
+function renameByPattern(selected: (FoundMaterial & { stain: string })[]): Promise<unknown> {
   const sorted = inNaturalOrder(selected);
   const files = sorted.map(({ material }) => material);
   const pattern = text("Pattern", { value: "{name}", hint: "May contain {name}, {case}, {stain} and the number {n}. The extension is kept" });

@@ -83,7 +83,7 @@ function smallestTiles(levels: readonly GridLevel[]): number {
 function renderedLevel({ id, width, height, image, tiles }: SlideInfo, halvings: number, tileSize: number): Omit<PyramidLevel, "isSlow"> {
   // Deep Zoom counts from a single pixel up: as many levels as it takes to halve the longer side down to 1.
   const top = Math.ceil(Math.log2(Math.max(width, height)));
-  const base = tiles.startsWith("/t/") ? tiles.replace(/\/-\/tiles\/.*/, "/-/dzi") : `/dzi/${id}_files`;
+  const base = deepZoomPath({ id, tiles });
   // Rounding up once gives the same result as rounding up after each halving.
   const side = (of: number): number => Math.ceil(of / 2 ** halvings);
   return {
@@ -95,4 +95,8 @@ function renderedLevel({ id, width, height, image, tiles }: SlideInfo, halvings:
     rows: Math.ceil(side(height) / tileSize),
     tiles: `${base}/${top - halvings}/{col}_{row}.jpg?tile_size=${tileSize}&overlap=0${image ? `&image=${image}` : ""}`,
   };
+}
+
+export function deepZoomPath({ id, tiles }: Pick<SlideInfo, "id" | "tiles">): string {
+  return tiles.startsWith("/t/") ? tiles.replace(/\/-\/tiles\/.*/, "/-/dzi") : `/dzi/${id}_files`;
 }

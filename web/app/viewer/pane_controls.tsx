@@ -5,9 +5,10 @@ import type { Case } from "../api/generated.ts";
 import { ifAbsent, problemText } from "../api/problem.ts";
 import { IntakeChips } from "../cases/intake/filing.tsx";
 import { SlideStepper } from "../cases/sidebar.tsx";
+import { openTray, trayLabel } from "../cases/tray/tray_slides.ts";
 import { useRetried } from "../files/preview.tsx";
 import { openTool } from "../frame/sidebars.ts";
-import { api, openCase, store } from "../services.ts";
+import { api, isGuest, openCase, store } from "../services.ts";
 import { Button, type Child, Chip, classes } from "../ui/controls.tsx";
 import { follow } from "../ui/hooks.ts";
 import { caseName } from "../ui/privacy.ts";
@@ -68,11 +69,18 @@ export function useCaseOf({ material }: Pane): Case | undefined {
 
 function PaneTitle({ pane, main, children }: { pane: Pane; main: Pane; children: Child }): Child {
   const [of, Heading] = [useCaseOf(pane), pane === main ? ("h1" as const) : ("h2" as const)];
+  const tray = openTray() ?? [];
+  const own = tray.find(({ material }) => material.id === pane.id);
+  // A slide in doubt keeps its whole name, which may show the other number.
+  const title = own && (isGuest || !own.intake?.mismatch) ? trayLabel(own) : pane.name;
+  const rescan = own?.isRescanned && tray.find(({ isRescanned, intake }) => !isRescanned && intake?.rescan_of === (own.intake?.rescan_of ?? pane.id));
   return (
     <div class="pane-head">
       <div class="pane-title glass">
-        {of && <span class="slide-case">{caseName(of)}</span>}
-        <Heading class="slide-title" title={pane.name}>{pane.name}</Heading>
+        {of && (pane === main || caseWarning(pane, main)) && <span class="slide-case">{caseName(of)}</span>}
+        <Heading class="slide-title" title={pane.name}>{title}</Heading>
+        <Chip tone="warn" text={own?.isRescanned && "Has a rescan"} />
+        {rescan && <a href={`/view/${rescan.material.id}`}>Open it</a>}
         <Chip tone="bad" text={caseWarning(pane, main)} />
         <IntakeChips intake={useIntake(pane)} />
       </div>

@@ -1,22 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { namesByPattern } from "../../app/files/name_pattern.ts";
-import { inNaturalOrder, stainOf } from "../../app/files/slide_names.ts";
+import { inNaturalOrder } from "../../app/files/slide_names.ts";
 
 test("slides sort by their numbers, whatever the separators and letter case", () => {
   const names = ["S26-1 A1.svs", "S26-1 A1 HE.svs", "s26_1_a2.svs", "S26-1 A10.svs", "S26-1 B1.svs"];
   const slides = names.map((name) => ({ material: { id: name, name } })).reverse();
   assert.deepEqual(inNaturalOrder(slides).map(({ material }) => material.name), names);
-});
-
-test("the stain comes from the metadata, or else from the name", () => {
-  const stains = { "1 B1 H&E.svs": "H&E", "1_he_2.ome.tif": "H&E", "1 Ki-67.svs": "Ki-67", "1 pas-d.svs": "PAS-D", "1 cd79a.svs": "CD79a", "1 CK5-6": "CK5/6", "HE.svs": "H&E" };
-  for (const [name, stain] of Object.entries(stains)) assert.equal(stainOf({ name }), stain, name);
-  assert.equal(stainOf({ name: "1 HE.svs", metadata: { Stain: "Orcein" } }), "Orcein");
-});
-
-test("case numbers and parts of words are not stains", () => {
-  for (const name of ["PR-1202 A1.svs", "S100 B1.svs", "1 Heller.svs", "2026-ER-1202.svs", ""]) assert.equal(stainOf({ name }), undefined, name);
 });
 
 test("a block's H&E comes before its other stains", () => {
@@ -25,7 +15,7 @@ test("a block's H&E comes before its other stains", () => {
 });
 
 test("a pattern keeps extensions, and takes what it replaces as plain text", () => {
-  const files = ["a.1 (x) HE.ome.tiff", "S26.A1", "b.mrxs.tar"].map((name) => ({ material: { name }, case_name: "$& {n}" }));
+  const files = ["a.1 (x) HE.ome.tiff", "S26.A1", "b.mrxs.tar"].map((name) => ({ material: { name }, case_name: "$& {n}", stain: name.includes("HE") ? "H&E" : "" }));
   assert.deepEqual(namesByPattern(files, "{CASE} {n} {name}", "(x)", "$1"), ["$& {n} 1 a.1 $1 HE.ome.tiff", "$& {n} 2 S26.A1", "$& {n} 3 b.mrxs.tar"]);
   assert.throws(() => namesByPattern(files, "{stain}", "", ""), /S26.A1 has no \{stain\}/);
 });

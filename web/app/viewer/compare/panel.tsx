@@ -3,6 +3,7 @@
 import { useState } from "preact/hooks";
 import { consulted } from "../../api/consultation.ts";
 import { findMaterials } from "../../api/search.ts";
+import { openTray, trayLabel } from "../../cases/tray/tray_slides.ts";
 import { dotted } from "../../format.ts";
 import { api, isGuest, store } from "../../services.ts";
 import { Button, type Child, IconButton } from "../../ui/controls.tsx";
@@ -60,7 +61,7 @@ function SlideChoice({ pick }: { pick: (id: string) => void }): Child {
 async function findCandidates(q: string): Promise<[id: string, label: string][]> {
   const [linked, { material: open, access }] = [/\/view\/([a-z0-9-]+)/.exec(q)?.[1], store.state];
   if (linked) return [[linked, "The slide of this link"]];
-  if (consulted.value) return consulted.value.slides.map((slide) => [slide.id, fileName(slide)]);
+  if (consulted.value) return (openTray() ?? []).map((slide) => [slide.material.id, trayLabel(slide)]);
   if (access !== "full") return open ? [[open.id, fileName(open)]] : [];
   const filters = [...(open?.case ? [{ case: open.case, sort: "name" }] : []), {}];
   const pages = await Promise.all(filters.map((filter) => findMaterials(api, { kind: "slide", q, limit: ROWS_MAX, ...filter })));
