@@ -7,6 +7,7 @@ import { type Child, Chip } from "../ui/controls.tsx";
 import { caseName, namesHidden } from "../ui/privacy.ts";
 import { CaseMenus } from "./case_menus.tsx";
 import { nameOfLogin } from "./colleagues.ts";
+import { SentConsultations } from "./consultation.tsx";
 import { NEEDS_A_CASE } from "./intake/filing.tsx";
 
 export function CaseHeader({ found, Heading, actions }: { found: FoundCase; Heading: "h1" | "h2"; actions: Actions }): Child {
@@ -17,6 +18,7 @@ export function CaseHeader({ found, Heading, actions }: { found: FoundCase; Head
         <p class="case-description">{!namesHidden.value && found.case.description}</p>
         <p class="muted">{dotted(progressOf(found), Heading === "h1" && dotted(nameOfLogin(found.creator), localTime(found.active_at)))}</p>
         <OpenWorkChips found={found} />
+        <SentConsultations of={found.case} />
       </div>
       <div class="case-controls"><CaseMenus of={[found]} /><ActionButtons of={actions} /></div>
     </div>

@@ -1,8 +1,8 @@
 // Creates a guest link to a case, and shows the case to its guest.
 
 import { useState } from "preact/hooks";
-import { consultationKey, consulted, consultedPath, unlockConsultation } from "../api/consultation.ts";
-import type { Case, Consultation, ConsultedSlide, CreatedConsultation } from "../api/generated.ts";
+import { consultationKey, consulted, unlockConsultation } from "../api/consultation.ts";
+import type { Case, Consultation, CreatedConsultation, SentConsultation } from "../api/generated.ts";
 import { asProblem, type Problem } from "../api/problem.ts";
 import { HIDDEN } from "../files/share_dialog.ts";
 import { localTime } from "../format.ts";
@@ -11,21 +11,23 @@ import { failureText } from "../runs/run_format.ts";
 import { api, navigate, openMaterial, store } from "../services.ts";
 import { Button, type Child, Chip, ErrorText, MessageCard } from "../ui/controls.tsx";
 import { openForm, showSecret } from "../ui/dialog.tsx";
-import { amount, checkbox, choice, DAY_S, text } from "../ui/dialog_fields.tsx";
+import { amount, checkbox, choice, DAY_S, prose, text } from "../ui/dialog_fields.tsx";
 import { entriesOf } from "../ui/fields.tsx";
-import { takeFocus, useListener, useLoad } from "../ui/hooks.ts";
-import { Icon } from "../ui/icons.tsx";
-import { fileName, namesHidden } from "../ui/privacy.ts";
+import { takeFocus, useListener, useLive } from "../ui/hooks.ts";
+import { namesHidden } from "../ui/privacy.ts";
 import { sealingKey } from "../ui/sealed_storage.ts";
+import { nameOfLogin } from "./colleagues.ts";
+import { useNotes } from "./notes.tsx";
 
 const EVERY_MS = 5_000;
 
 export async function createConsultation({ id, name }: Case): Promise<void> {
   const created = await openForm({
     title: `Consultation on ${name}`,
-    text: ["The link opens the case's slides without an account. You can end it under Manage, Grants."],
+    text: ["The link opens the case's slides without an account. You can end it under Manage, Grants.", "The guest reads your question as you write it, whatever the link hides."],
     fields: {
       label: text("For whom"),
+      question: prose("Question"),
       expires_in_s: amount("Valid for (days)", DAY_S, 7, 90),
       hide: choice("Hide", HIDDEN, "identifiers"),
       passcode: text("Passcode", { optional: true, hint: "At least 6 characters. Send it another way than the link" }),
@@ -33,7 +35,7 @@ export async function createConsultation({ id, name }: Case): Promise<void> {
       downloads: checkbox("Let them download"),
     },
     action: "Create the link",
-    send: ({ passcode, ...rest }) => api.post<CreatedConsultation>(`/v1/cases/${id}/consultations`, { ...rest, ...(passcode && { passcode }) }),
+    send: ({ passcode, question, ...rest }) => api.post<CreatedConsultation>(`/v1/cases/${id}/consultations`, { ...rest, ...(passcode && { passcode }), ...(question && { question }) }),
   });
   if (created) await showSecret("Consultation link", api.server + created.path);
 }
@@ -58,7 +60,7 @@ export function GuestPage(): Child {
       return problem;
     }
   };
-  const [{ value: problem }, [refusal, refuse]] = [useLoad(load, [], EVERY_MS), useState<Problem>()];
+  const [{ value: problem }, [refusal, refuse]] = [useLive(load, [], EVERY_MS), useState<Problem>()];
   if (consulted.value?.slides.length) return <Frame />;
   const submit = (event: Event): void => (event.preventDefault(), void load(entriesOf(event.target as HTMLFormElement)["passcode"]).then(refuse));
   return (
@@ -76,19 +78,14 @@ export function GuestPage(): Child {
   );
 }
 
-export function GuestSidebar({ of: { name, slides, downloads, expires_at: end } }: { of: Consultation }): Child {
-  const card = ({ id, name, mismatch }: ConsultedSlide, at: number): Child => (
-    <div key={id} class="file-card">
-      <a class="card" href={`/view/${id}`} aria-current={id === store.state.openId ? "page" : undefined}><span class="card-text"><span class="card-name">Slide {at + 1}</span><span class="card-meta">{fileName({ id, name })}</span><Chip tone="bad" text={mismatch && "Names another case"} /></span></a>
-      {downloads && <a class="tool" href={consultedPath("files", name)} target="_blank" aria-label={`Download slide ${at + 1}`}><Icon name="download" /></a>}
-    </div>
-  );
-  return (
-    <nav class="list" aria-label="Slides">
-      <div class="list-part">
-        <div class="case-header"><strong>{!namesHidden.value && name}</strong><p class="muted">This link ends on {localTime(end)}.</p></div>
-        <div class="file-results">{slides.map(card)}</div>
-      </div>
-    </nav>
-  );
+/** The links to a case that still work. */
+export function SentConsultations({ of: { id } }: { of: Case }): Child {
+  const sent = useNotes<SentConsultation>(`/v1/cases/${id}/consultations`);
+  return !namesHidden.value && sent.map(({ guest, sender, question, answered, expires_at: end }) => (
+    <details class="muted consultation">
+      <summary>Consultation: {guest} <Chip tone={answered ? "good" : "busy"} text={answered ? "Answered in the notes" : "No opinion yet"} /></summary>
+      <p class="note-text">{question}</p>
+      <p>Sent by {nameOfLogin(sender)}. The link ends on {localTime(end)}.</p>
+    </details>
+  ));
 }

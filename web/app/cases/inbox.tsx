@@ -1,14 +1,14 @@
 // The questions and replies that wait for this user.
 
-import { useLayoutEffect, useRef } from "preact/hooks";
+import { useLayoutEffect } from "preact/hooks";
 import type { NoteNotice } from "../api/generated.ts";
 import { dotted, localTime } from "../format.ts";
-import { api, navigate } from "../services.ts";
+import { api, navigate, store } from "../services.ts";
 import { ActionButton } from "../ui/actions.tsx";
 import { Button, type Child } from "../ui/controls.tsx";
 import { Dialog, openDialog } from "../ui/dialog.tsx";
 import { notices } from "../ui/notices.tsx";
-import { namesHidden } from "../ui/privacy.ts";
+import { caseName, namesHidden } from "../ui/privacy.ts";
 import { useNotes } from "./notes.tsx";
 
 const PATH = "/v1/me/notices";
@@ -19,11 +19,14 @@ function addressOf({ on, note: { annotation } }: NoteNotice): string {
 
 export function Inbox(): Child {
   const waiting = useNotes<NoteNotice>(PATH);
-  const [newest, announced] = [waiting[0], useRef(0)];
+  const [newest] = waiting;
   useLayoutEffect(() => {
-    if (!newest || newest.note.number <= announced.current) return;
-    announced.current = newest.note.number;
-    notices.show(`${newest.note.signature} has written to you.`, "plain", "note", { label: "Open", run: () => navigate(addressOf(newest)) });
+    const key = `microtome.announced.${store.state.me?.user?.id}`;
+    if (!newest || Date.parse(newest.note.at) <= Number(localStorage.getItem(key))) return;
+    localStorage.setItem(key, String(Date.parse(newest.note.at)));
+    const isFromIntake = newest.note.by === "";
+    const text = isFromIntake ? `All slides of ${caseName({ id: newest.on, name: newest.name })} have arrived.` : `${newest.note.signature} has written to you.`;
+    notices.show(text, "plain", "note", { label: "Open", run: () => navigate(addressOf(newest)) });
   });
   return waiting.length > 0 && <Button kind="primary inbox" onClick={() => openDialog(InboxDialog)}>{waiting.length} for you</Button>;
 }

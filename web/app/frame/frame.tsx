@@ -6,7 +6,7 @@ import { LoginCard } from "../account/login_card.tsx";
 import { Administration } from "../administration/administration.tsx";
 import { consulted } from "../api/consultation.ts";
 import { isRestarting } from "../api/session.ts";
-import { GuestSidebar } from "../cases/consultation.tsx";
+import { GuestSidebar } from "../cases/guest_sidebar.tsx";
 import { Sidebar } from "../cases/sidebar.tsx";
 import { Library } from "../files/library.tsx";
 import { SharedFolders } from "../files/shared_folders.tsx";
