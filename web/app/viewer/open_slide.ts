@@ -8,6 +8,7 @@ import { openMaterial, store } from "../services.ts";
 import { notices } from "../ui/notices.tsx";
 import { isSameJson } from "./annotations/model.ts";
 import { linkSelection } from "./annotations/selection_in_url.ts";
+import { Comparison } from "./compare/comparison.ts";
 import { linkOverlays } from "./overlays/overlays_in_url.ts";
 import type { Pane } from "./pane.tsx";
 import { formatPosition, parsePosition } from "./position_encoding.ts";
@@ -16,12 +17,12 @@ import { imageInAddress, writePosition } from "./url_fragment.ts";
 
 const viewKey = ({ id, image = 0 }: SlideInfo): string => `${PLACE_KEYS}${id}.${image}`;
 
-export function followAddress(pane: Pane): void {
+export function followAddress(pane: Pane, comparison: Comparison): void {
   const { viewer } = pane;
   const selectionOf = (slide: SlideInfo): PlaneSelection => parseSelection(slide, new URLSearchParams(location.hash.slice(1)));
   store.watch(["slide"], ({ slide, material }) => {
     if (slide && slide === viewer.slide) return;
-    rememberView(viewer);
+    rememberView(viewer, comparison);
     if (!slide) return viewer.close();
     const left = location.hash ? null : sessionStorage.getItem(viewKey(slide));
     if (left) history.replaceState(history.state, "", left);
@@ -40,9 +41,10 @@ export function followAddress(pane: Pane): void {
   linkOverlays(pane);
 }
 
-function rememberView({ slide, position, isHome, colours }: SlideViewer): void {
+function rememberView({ slide, position, isHome, colours }: SlideViewer, { inAddress }: Comparison): void {
   if (!slide || !position || isRestarting()) return;
-  const view = [!isHome && formatPosition(position).slice(1), String(selectionQuery(slide, colours.selection))].filter(Boolean).join("&");
+  const compared = Object.entries(inAddress).flatMap(([key, values]) => values.map((value) => `${key}=${value}`));
+  const view = [!isHome && formatPosition(position).slice(1), String(selectionQuery(slide, colours.selection)), ...compared].filter(Boolean).join("&");
   if (view) sessionStorage.setItem(viewKey(slide), `#${view}`);
   else sessionStorage.removeItem(viewKey(slide));
 }

@@ -28,7 +28,7 @@ export class ViewerLayout {
     this.main.viewer.refitOnResize();
     this.comparison = new Comparison(this);
     this.aligner = new PointAligner(this.comparison, this.main);
-    followAddress(this.main);
+    followAddress(this.main, this.comparison);
   }
 
   get panes(): Pane[] {

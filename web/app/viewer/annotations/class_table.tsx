@@ -14,6 +14,7 @@ import { CLASS_LIST, leaveAtEnter, NAME_LENGTH_MAX } from "./form.tsx";
 const ROWS_MAX = 50;
 
 export function ClassTable({ editor }: { editor: AnnotationEditor }): Child {
+  follow(editor);
   const counts = useMemo(() => countByClass(editor.model.all()), [follow(editor.model)]);
   const [typed, setTyped] = useState(editor.classification?.name ?? "");
   const choose = (name: string): void => {
@@ -29,7 +30,7 @@ export function ClassTable({ editor }: { editor: AnnotationEditor }): Child {
   );
   return (
     <div class="control-group">
-      <Labelled title="Class of new annotations"><input maxLength={NAME_LENGTH_MAX} onKeyDown={leaveAtEnter} list={CLASS_LIST} placeholder="No class" value={typed} onInput={(event) => choose(event.currentTarget.value)} /></Labelled>
+      {(!editor.selected || editor.tool !== "select") && <Labelled title="Class of new annotations"><input maxLength={NAME_LENGTH_MAX} onKeyDown={leaveAtEnter} list={CLASS_LIST} placeholder="No class" value={typed} onInput={(event) => choose(event.currentTarget.value)} /></Labelled>}
       <datalist id={CLASS_LIST}>{shown.map(({ name }) => name && <option value={name} />)}</datalist>
       {counts.some(({ name, points }) => name !== "" || points > 0) && (
         <table class="class-counts">

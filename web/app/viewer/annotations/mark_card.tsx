@@ -1,6 +1,6 @@
 // The selected mark's comment, questions and replies, over the slide. A link to a mark opens with it.
 
-import { useLayoutEffect } from "preact/hooks";
+import { useLayoutEffect, useMemo } from "preact/hooks";
 import { draftName, Thread, useNotes } from "../../cases/notes.tsx";
 import { isGuest } from "../../services.ts";
 import { Button, type Child, Disclosure, IconButton } from "../../ui/controls.tsx";
@@ -9,6 +9,7 @@ import { follow } from "../../ui/hooks.ts";
 import type { Pane } from "../pane.tsx";
 import { useCaseOf } from "../pane_controls.tsx";
 import { commentOf } from "./annotation.ts";
+import { moveBesideCard } from "./beside_card.ts";
 import type { AnnotationEditor } from "./editor.ts";
 import { CommentField } from "./form.tsx";
 import { titleOf } from "./list.tsx";
@@ -17,9 +18,13 @@ import { storedIdOf } from "./server_versions.ts";
 export function MarkCard({ pane }: { pane: Pane }): Child {
   const { editor, editor: { selected }, storage } = pane;
   for (const model of [editor, storage]) follow(model);
+  const watchSize = useMemo(() => {
+    const observer = new ResizeObserver(([entry]) => entry && editor.selected && moveBesideCard(editor.selected, pane.viewer, entry.target));
+    return (card: Element | null): void => (card ? observer.observe(card) : observer.disconnect());
+  }, [selected?.id]);
   // It would be in the way of somebody who measures or counts.
   return selected && editor.visible && editor.tool === "select" && (
-    <section key={selected.id} class="mark-card glass" aria-label="Selected mark">
+    <section key={selected.id} ref={watchSize} class="mark-card glass" aria-label="Selected annotation">
       <div class="control-row">
         <strong>{titleOf(selected)}</strong>
         {!editor.model.isLocked(selected.id) && <EditButton editor={editor} />}

@@ -42,8 +42,8 @@ export function AnnotationPanel({ pane, layout }: PaneProps): Child {
       <SaveStatus storage={storage} />
       {!pixelSize(pane.slide.value) && <p class="muted">This slide does not state its pixel size, so lengths and areas are in pixels.</p>}
       <ClassTable editor={editor} />
-      {selected && <AnnotationForm key={selected.id} pane={pane} annotation={selected} />}
       <AnnotationList pane={pane} selectedId={editor.selectedId} />
+      {selected && <AnnotationForm key={selected.id} pane={pane} annotation={selected} />}
       {!isGuest && storage.current?.mayChange && <Disclosure kind="versions" title="Deleted annotations"><Versions pane={pane} /></Disclosure>}
     </Fragment>
   );

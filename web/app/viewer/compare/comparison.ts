@@ -145,11 +145,15 @@ export class Comparison {
   }
 
   private updateAddress(): void {
+    writeAddress(this.main, this.inAddress);
+  }
+
+  get inAddress(): Record<string, string[]> {
     const entries = this.panes.map((pane) => {
       const alignment = this.currentAlignment(pane);
       return [pane.id, Math.round(pane.opacity), ...(alignment ? [formatAlignment(alignment)] : [])].join(",");
     });
-    writeAddress(this.main, { with: entries, compare: this.mode === "together" ? [] : [this.mode] });
+    return { with: entries, compare: this.mode === "together" ? [] : [this.mode] };
   }
 
   private changed(): void {

@@ -7,7 +7,7 @@ import type { Material } from "../../api/types.ts";
 import { SHARE_ACTION, shareFiles } from "../../files/share_dialog.ts";
 import { copyLink } from "../../frame/connection_banner.tsx";
 import { api, isGuest, store } from "../../services.ts";
-import { Button, type Child } from "../../ui/controls.tsx";
+import { Button, type Child, Disclosure } from "../../ui/controls.tsx";
 import { useSending } from "../../ui/dialog.tsx";
 import { Labelled, Select } from "../../ui/fields.tsx";
 import { useLoad } from "../../ui/hooks.ts";
@@ -45,8 +45,14 @@ export function SharePanel({ pane, layout }: PaneProps): Child {
       <Button aria-disabled={isSending} onClick={() => send(copy)}>Copy a picture</Button>
       <Button onClick={() => window.print()}>Print</Button>
       {!isGuest && <Button onClick={copyLink}>Copy the link</Button>}
-      {material && mayShare && <Button onClick={() => shareFiles(api, { material: material.id }, material.name)}>{SHARE_ACTION}</Button>}
-      {!isGuest && <GuestLinks key={pane.id} pane={pane} />}
+      {!isGuest && (
+        <Disclosure kind="versions" title="Share outside the team">
+          <div class="control-group">
+            {material && mayShare && <Button onClick={() => shareFiles(api, { material: material.id }, material.name)}>{SHARE_ACTION}</Button>}
+            <GuestLinks key={pane.id} pane={pane} />
+          </div>
+        </Disclosure>
+      )}
     </>
   );
 }
