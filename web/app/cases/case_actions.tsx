@@ -55,6 +55,15 @@ export function editCase(edited: Case): Promise<unknown> {
   });
 }
 
+export function describeCase({ id, name, description }: Case): Promise<unknown> {
+  return openForm({
+    title: `Describe ${name}`,
+    fields: { description: prose("Description", description) },
+    action: "Save",
+    send: (values) => searches.after(api.patch(`/v1/cases/${id}`, values satisfies PatchCase)),
+  });
+}
+
 export function expectSlides(found: FoundCase): Promise<unknown> {
   return openForm({
     title: "Expected slides",

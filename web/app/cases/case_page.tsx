@@ -9,7 +9,7 @@ import type { Child } from "../ui/controls.tsx";
 import { follow, useSearch } from "../ui/hooks.ts";
 import { namesHidden } from "../ui/privacy.ts";
 import { chooseUploads, dropTarget } from "../upload/file_selection.tsx";
-import { deleteCase, editCase, expectSlides, markRead, mayDelete, mayEdit } from "./case_actions.tsx";
+import { deleteCase, describeCase, editCase, expectSlides, markRead, mayDelete, mayEdit } from "./case_actions.tsx";
 import { CaseHeader } from "./case_header.tsx";
 import { createConsultation } from "./consultation.tsx";
 import { NEEDS_A_CASE } from "./intake/filing.tsx";
@@ -36,6 +36,7 @@ export function CasePage(): Child {
     ["Add files", () => chooseUploads(id)],
     mayEdit(me, found.case) && [SHARE_ACTION, () => shareFiles(api, { case: id }, name)],
     mayEdit(me, found.case) && ["Edit", () => editCase(found.case)],
+    me && found.may_describe && !mayEdit(me, found.case) && ["Describe", () => describeCase(found.case)],
     mayDelete(me, found.case) && ["Delete case", () => deleteCase(found)],
   ];
   return (

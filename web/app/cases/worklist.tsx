@@ -13,6 +13,7 @@ import { parameter, parameters, setParameters } from "../router.ts";
 import { searches, store } from "../services.ts";
 import { ActionButton } from "../ui/actions.tsx";
 import { Button, type Child, Chip, IconButton, MessageCard } from "../ui/controls.tsx";
+import { Labelled, SearchBox, Select } from "../ui/fields.tsx";
 import { ChoiceFilter, DayFilter, TextFilter } from "../ui/filters.tsx";
 import { useNow, useSearch } from "../ui/hooks.ts";
 import { copyText } from "../ui/notices.tsx";
@@ -25,11 +26,13 @@ import { CaseMenus } from "./case_menus.tsx";
 import { colleagueChoices, personName } from "./colleagues.ts";
 import { IntakeChips, NEEDS_A_CASE } from "./intake/filing.tsx";
 import { FileWaiting } from "./intake/rule_section.tsx";
+import { useListPlace } from "./list_place.ts";
 import { rememberWorklist, worklistQuery } from "./next_case.ts";
 import { trayOf } from "./tray/tray_slides.ts";
 
 const SLIDES_PER_PAGE = 24;
 const THUMBNAILS_MAX = 4;
+const SHOWN: Record<string, string> = { "": "All cases", unfinished: "Not closed", ...CASE_STATES, unread: "Unread", read: "Read", loose: "Without a case" };
 const COLUMNS = ["Case", "Description", "Slides", "Progress", "Stains", "Age", "Assignee", "State"];
 
 const [cases, waiting, loose] = [searches.create("cases"), searches.create("cases"), searches.create("materials")];
@@ -39,11 +42,14 @@ export function Worklist(): Child {
   const [isFiltered, onlyLoose] = [[...filters.keys()].some((name) => name !== "sort"), parameter("show") === "loose"];
   const withLoose = onlyLoose || !["state", "show", "assignee", "priority"].some(parameter);
   const words = { q: parameter("q"), sender: parameter("person"), ...dayPeriod(parameter("day")) };
+  useListPlace(cases);
   useSearch(cases, onlyLoose ? undefined : worklistQuery(filters));
   useSearch(loose, withLoose ? { ...words, kind: "slide", in_case: false, limit: SLIDES_PER_PAGE } : undefined);
   useLayoutEffect(() => rememberWorklist(filters), [filters]);
   useSearch(waiting, { for_name: NEEDS_A_CASE, limit: 10 });
   const rows = cases.page?.items.filter((found) => found.case.name !== NEEDS_A_CASE) ?? [];
+  const [showsFilters, showFilters] = useState(false);
+  const activeFilters = ["state", "show", "assignee", "day", "person"].filter(parameter).length;
   const [chosen, choose] = useState<string[]>([]);
   // Only what is on the screen is ever changed.
   const selected = rows.filter((found) => chosen.includes(found.case.id));
@@ -55,23 +61,25 @@ export function Worklist(): Child {
   return (
     <div class="library-page">
       <div class="library-head">
-        <h1>Cases</h1>
+        <h1>Worklist</h1>
+        <SearchBox aria-label="Search" placeholder="Number, description or slide" value={parameter("q")} find={(q) => setParameters({ q })} />
         {me?.user && <QuickFilter label="Mine" name="assignee" value="me" />}
         <QuickFilter label="Urgent" name="priority" value="urgent" />
+        <Button aria-expanded={showsFilters} onClick={() => showFilters(!showsFilters)}>Filters{activeFilters > 0 && <span class="count">{activeFilters}</span>}</Button>
         <p class="muted">{cases.page && plural(cases.page.total - (cases.page.items.length - rows.length), "case")}</p>
         {waiting.page?.items.map((found) => found.slide_count > 0 && <a class="button primary" href={`/cases/${found.case.id}`}>{NEEDS_A_CASE}: {found.slide_count}</a>)}
         {loose.materials.length > 0 && !namesHidden.value && me?.teams?.map(({ team }) => <FileWaiting key={team} team={team} />)}
         {(me?.user || me?.administrator) && <ActionButton label="New case" run={createCase} />}
       </div>
-      <div class="library-filters">
-        <TextFilter title="Search" name="q" placeholder="Number, description or slide" />
-        <DayFilter title="Day" name="day" />
-        <TextFilter title="Sender" name="person" placeholder="Anybody" />
-        <ChoiceFilter title="Assignee" name="assignee" options={{ "": "Anybody", ...(me?.user && { me: "Me" }), none: "Nobody", ...colleagueChoices() }} />
-        <ChoiceFilter title="State" name="state" options={{ "": "Any", unfinished: "Not closed", ...CASE_STATES }} />
-        <ChoiceFilter title="Show" name="show" options={{ "": "All cases", unread: "Unread", read: "Read", loose: "Without a case" }} />
-        <ChoiceFilter title="Sort by" name="sort" options={{ "": "Latest activity", priority: "Urgent first", oldest: "Oldest first", name: "Number" }} />
-      </div>
+      {showsFilters && (
+        <div class="library-filters">
+          <Labelled title="Show"><Select options={SHOWN} value={parameter("show") || parameter("state")} choose={chooseShown} /></Labelled>
+          <ChoiceFilter title="Assignee" name="assignee" options={{ "": "Anybody", ...(me?.user && { me: "Me" }), none: "Nobody", ...colleagueChoices() }} />
+          <DayFilter title="Day" name="day" />
+          <TextFilter title="Sender" name="person" placeholder="Anybody" />
+          <ChoiceFilter title="Sort by" name="sort" options={{ "": "Latest activity", priority: "Urgent first", oldest: "Oldest first", name: "Number" }} />
+        </div>
+      )}
       {rows.length > 0 && (
         <div class="table-scroll worklist" aria-busy={cases.outdated}>
           <table aria-label="Cases">
@@ -86,6 +94,11 @@ export function Worklist(): Child {
       {!isFiltered && [cases, loose].every(({ page, outdated }) => page?.total === 0 && !outdated) && <>{isAdministrator() && <FirstDay />}<FirstUpload /></>}
     </div>
   );
+}
+
+function chooseShown(key: string): void {
+  const isState = key === "unfinished" || key in CASE_STATES;
+  setParameters(isState ? { state: key, show: "" } : { state: "", show: key });
 }
 
 /** It lists work that waits, unless the user has chosen another state or order. */

@@ -10,6 +10,12 @@ import type { Material } from "../api/types.ts";
 /** The shortest time between two requests that events cause. */
 export const THROTTLE_MS = 2_000;
 
+/** A query, and the way to one of its pages. */
+export interface SearchPlace {
+  key: string;
+  cursors: string[];
+}
+
 export class LiveSearch<S extends keyof Queries> {
   /** Undefined until loaded. */
   page: SearchPage<Found[S]> | undefined;
@@ -19,7 +25,8 @@ export class LiveSearch<S extends keyof Queries> {
   private query: Queries[S] | undefined;
   /** The cursors that led to the current page. */
   private cursors: string[] = [];
-  private stopped: { key: string; cursors: string[] } | undefined;
+  /** The search returns here if it is started with the same query. */
+  stopped: SearchPlace | undefined;
   private readonly listeners: (() => void)[] = [];
   private loading = false;
   private wanted: "now" | "soon" | undefined;
@@ -33,6 +40,10 @@ export class LiveSearch<S extends keyof Queries> {
   /** The number of results on earlier pages. */
   get offset(): number {
     return this.cursors.length * (this.query?.limit ?? 0);
+  }
+
+  get place(): SearchPlace {
+    return { key: JSON.stringify(this.query), cursors: this.cursors };
   }
 
   get materials(): FoundMaterial[] {
@@ -49,7 +60,7 @@ export class LiveSearch<S extends keyof Queries> {
     const [key, before] = [JSON.stringify(query), JSON.stringify(this.query)];
     if (key === before) return;
     const cursors = query && this.stopped?.key === key ? [...this.stopped.cursors] : [];
-    this.stopped = query ? undefined : { key: before, cursors: this.cursors };
+    this.stopped = query ? undefined : this.place;
     this.query = query;
     if (!query) this.page = undefined;
     this.goTo(cursors);
