@@ -15,7 +15,7 @@ import { Table, type TableOptions } from "../ui/table.tsx";
 import { Section } from "./layout.tsx";
 
 const MATERIAL_VERBS = ["view", "download", "analyse", "annotate", "create", "delete", "expire", "archive", "hold", "release"];
-const COMMON_ACTIONS = [...MATERIAL_VERBS.map((verb) => `${verb} material`), "view label", "publish result", "create share"];
+const COMMON_ACTIONS = [...MATERIAL_VERBS.map((verb) => `${verb} file`), "view label", "publish result", "create share"];
 
 export function AuditPart(): Child {
   const query = filterQuery();
@@ -26,7 +26,7 @@ export function AuditPart(): Child {
     columns: [
       ["Time", ({ at }) => localTime(at, "medium")],
       ["Who", ({ by, by_name: name }) => withName(by, name && dotted(nameOfLogin(name) !== name && nameOfLogin(name), name))],
-      ["Action", ({ act }) => act.replaceAll("_", " ")],
+      ["Action", ({ act }) => act.replaceAll("_", " ").replace("material", "file")],
       ["Object", ({ object = "", object_name: name }) => withName(object, name)],
       ["Case", ({ case_name: name }) => name],
       ["Details", ({ detail }) => detail],
@@ -44,7 +44,7 @@ export function AuditPart(): Child {
         <TextFilter title="User" name="user" placeholder="Name or id" />
         <TextFilter title="File or other object" name="object" placeholder="File name or id" />
         <TextFilter title="Case" name="case" placeholder="Case number or id" />
-        <TextFilter title="Action" name="action" placeholder="view material" list="audit-actions" />
+        <TextFilter title="Action" name="action" placeholder="view file" list="audit-actions" />
         <DayFilter title="First day" name="from" />
         <DayFilter title="Last day" name="to" />
         <datalist id="audit-actions">{COMMON_ACTIONS.map((action) => <option value={action} />)}</datalist>
@@ -61,7 +61,7 @@ function withName(id: string, name: string | undefined): Child {
 function filterQuery(): string {
   const values = {
     ...Object.fromEntries(["user", "object", "case"].map((name) => [name, parameter(name).trim()])),
-    action: parameter("action").trim().replaceAll(" ", "_"),
+    action: parameter("action").trim().replace(/ file$/, " material").replaceAll(" ", "_"),
     from: dayPeriod(parameter("from")).from ?? "",
     before: dayPeriod(parameter("to")).before ?? "",
   };

@@ -1,13 +1,15 @@
 // The logins, service tokens, links and S3 key pairs that the user may end.
 
-import type { Grant, GrantKind } from "../api/generated.ts";
+import type { Case, Grant, GrantKind } from "../api/generated.ts";
 import { serverPages } from "../api/paging.ts";
+import type { Material } from "../api/types.ts";
 import { nameOfLogin } from "../cases/colleagues.ts";
 import { SHARE_ACTION } from "../files/share_dialog.ts";
-import { localTime } from "../format.ts";
+import { localTime, plainWords } from "../format.ts";
 import { api } from "../services.ts";
 import type { Child } from "../ui/controls.tsx";
 import { confirm } from "../ui/dialog.tsx";
+import { useLoad } from "../ui/hooks.ts";
 import { tableSection } from "./layout.tsx";
 
 const KINDS: Record<GrantKind, string> = {
@@ -28,7 +30,7 @@ export function GrantsPart(): Child {
       ["Purpose", ({ label, kind }) => label ?? KINDS[kind]],
       ["Kind", ({ kind }) => KINDS[kind]],
       ["Of", ({ parent }) => nameOfLogin(parent)],
-      ["Allows", ({ scope, suspended }) => (suspended ? `nothing now, because ${suspended}` : scope)],
+      ["Allows", ({ scope, suspended }) => (suspended ? `nothing now, because ${suspended}` : <Scope text={scope} />)],
       ["Created", (grant) => localTime(grant.created_at)],
       ["Expires", (grant) => localTime(grant.expires_at)],
       ["Last used", lastUse],
@@ -42,4 +44,11 @@ export function GrantsPart(): Child {
 function lastUse({ kind, used_at: usedAt }: Grant): string {
   if (usedAt) return localTime(usedAt);
   return kind === "share_link" || kind === "s3_key" ? "Never" : "";
+}
+
+/** Names the case or file whose id is in the text. */
+function Scope({ text }: { text: string }): Child {
+  const id = text.includes("space") ? undefined : /\b(case-\d+|m-\w+)/.exec(text)?.[0];
+  const { value } = useLoad(() => (id ? api.get<Case | Material>(`/v1/${id.startsWith("m-") ? "materials" : "cases"}/${id}`) : undefined), [id]);
+  return id && value ? plainWords(text).replace(id, () => value.name) : text;
 }

@@ -4,11 +4,11 @@ import type { Alert, Alerts, Evidence } from "../api/generated.ts";
 import { age, localTime, plainWords, plural } from "../format.ts";
 import { api } from "../services.ts";
 import { Pending } from "../ui/actions.tsx";
-import { type Child, Chip } from "../ui/controls.tsx";
+import { type Child, Chip, Disclosure } from "../ui/controls.tsx";
 import { useLive } from "../ui/hooks.ts";
 import { type Column, Table } from "../ui/table.tsx";
 import { FirstDay } from "./first_day.tsx";
-import { Section, tableSection, WATCH_EVERY_MS } from "./layout.tsx";
+import { Section, WATCH_EVERY_MS } from "./layout.tsx";
 import { TrendCharts } from "./trend_charts.tsx";
 
 const STATES: Record<Alert["state"], string> = { pending: "New", active: "Active", ending: "Resolved" };
@@ -37,6 +37,9 @@ export function Overview(): Child {
   if (!loaded.value) return <Section title={loaded.error ? "The cluster's state is unknown." : "Checking …"}><Pending of={loaded} /></Section>;
   const { items, evidence = [], recipients } = loaded.value;
   const problems = items.filter(({ state }) => state !== "ending").length;
+  const good = evidence.filter(({ state }) => state === "good");
+  const others = evidence.filter(({ state }) => state !== "good");
+  const checks = (label: string, rows: Evidence[]): Child => <Table label={label} source={rows} id={({ topic, subject }) => `${topic} ${subject}`} columns={CHECK_COLUMNS} empty="" />;
   const isKnown = evidence.length > 0 && evidence.every(({ state }) => state !== "unknown");
   const verdict = problems > 0 ? `${plural(problems, "problem needs", "problems need")} you.` : isKnown ? "All is well." : "No problem was found, but not everything is known.";
   return (
@@ -47,7 +50,11 @@ export function Overview(): Child {
         <TrendCharts />
       </Section>
       <FirstDay />
-      {tableSection({ label: "Checks", source: evidence, id: ({ topic, subject }) => `${topic} ${subject}`, columns: CHECK_COLUMNS, empty: "The coordinators make no checks until they are upgraded." })}
+      <Section title="Checks">
+        {evidence.length === 0 && <p class="muted">The coordinators make no checks until they are upgraded.</p>}
+        {others.length > 0 && checks("Checks", others)}
+        {good.length > 0 && <Disclosure kind="versions" title={`${plural(good.length, "check is", "checks are")} good`}>{checks("Good checks", good)}</Disclosure>}
+      </Section>
     </>
   );
 }

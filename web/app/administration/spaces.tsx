@@ -41,7 +41,7 @@ export function SpacesPart(): Child {
       ["Files", ({ materials }) => count(materials)],
       ["Used", usage],
     ],
-    empty: "No spaces yet. A space is a shared folder with members and a quota.",
+    empty: "No spaces yet. A space is a place for files, with members and a quota.",
   };
   return tableSection(table, [isAdministrator() && ["New space", () => editSpace()]]);
 }

@@ -20,7 +20,7 @@ const LIST_PAGES: Record<List, { title: string; empty: string; query: Partial<Ma
   trash: { title: "Trash", empty: "The trash is empty. Deleted files stay here for 24 hours.", query: { trashed: true } },
 };
 
-const LINKS = { "/": "Cases", ...Object.fromEntries(LISTS.map((list) => [`/${list}`, LIST_PAGES[list].title])) };
+const LINKS = { "/": "Worklist", ...Object.fromEntries(LISTS.map((list) => [`/${list}`, LIST_PAGES[list].title])) };
 const SEARCHES = { slides: searches.create("materials"), files: searches.create("materials"), trash: searches.create("materials") };
 
 export function Library(): Child {

@@ -65,8 +65,8 @@ function FolderPage({ folder }: { folder: Folder | undefined }): Child {
   );
   const none = folder ? "No files." : <>No folder is shared with you. Your uploads are under <a href="/slides">All slides</a> and <a href="/files">Other files</a>.</>;
   return (
-    <section class="board" aria-label="Shared folders">
-      <header class="board-head"><h1><a href="/spaces">Shared folders</a>{crumbs}</h1><ActionButtons of={actions} /></header>
+    <section class="board" aria-label="Spaces">
+      <header class="board-head"><h1><a href="/spaces">Spaces</a>{crumbs}</h1><ActionButtons of={actions} /></header>
       <UploadProgress />
       {filter}
       <div class="cards">{matching.map(row)}</div>

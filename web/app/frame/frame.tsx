@@ -35,7 +35,7 @@ import { showShortcuts } from "./shortcuts_dialog.tsx";
 import { closeDrawers, isSideShown } from "./sidebars.ts";
 import { TopBar } from "./top_bar.tsx";
 
-const TITLES: Record<Board, string> = { spaces: "Shared folders", runs: "Runs", batches: "Batches", pipelines: "Pipelines", schedules: "Schedules", manage: "Manage" };
+const TITLES: Record<Board, string> = { spaces: "Spaces", runs: "Runs", batches: "Batches", pipelines: "Pipelines", schedules: "Schedules", manage: "Manage" };
 const SCREENS: Record<Board, () => Child> = { spaces: SharedFolders, runs: RunsBoard, batches: BatchesBoard, pipelines: PipelinesBoard, schedules: SchedulesBoard, manage: Administration };
 const ANALYSES = Object.fromEntries((["runs", "batches", "pipelines", "schedules"] as const).map((board) => [`/${board}`, TITLES[board]]));
 

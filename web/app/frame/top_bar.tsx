@@ -26,7 +26,7 @@ export function TopBar({ has, help }: { has: Record<Side, boolean>; help: () => 
   const analyses = <>Analyses{active > 0 && <span class="count" title={`${active} in progress`}>{active}</span>}</>;
   // From a slide, it leads back to the worklist as it was left.
   const slides = store.state.openId ? worklistPath() : "/";
-  const links = { [slides]: "Slides", "/spaces": "Shared folders", "/runs": analyses, "/manage": "Manage" };
+  const links = { [slides]: "Cases", "/spaces": "Spaces", "/runs": analyses, "/manage": "Manage" };
   const current = board ? `/${board}` : slides;
   return (
     <header class="top-bar">

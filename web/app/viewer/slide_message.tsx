@@ -51,7 +51,7 @@ function problemCard(problem: Problem, material: Material | undefined): Child {
       {file && isImage && <img class="preview" src={address()} alt={file.name} />}
       {file && address() && <FreshLink class="button primary" download={file.name} address={address}><Icon name="download" />Download the file</FreshLink>}
       {code === "trashed" && <ActionButton label="Restore" run={() => searches.after(api.post(`/v1/materials/${store.state.openId}/restore`))} />}
-      {!material && !retryable && <a class="button primary" href="/">Back to the slides</a>}
+      {!material && !retryable && <a class="button primary" href="/">Back to the worklist</a>}
       <details class="muted problem-details"><summary>Technical details</summary>{technical.map((line) => line && <p>{line}</p>)}</details>
     </MessageCard>
   );

@@ -281,7 +281,7 @@ test("a pipeline for several inputs takes them together or one by one", { skip }
   await dialog.getByLabel("together in one run").uncheck();
   await dialog.getByText("Start 2 runs").waitFor();
   await dialog.getByLabel("together in one run").check();
-  await dialog.getByText("Files in a shared folder").click();
+  await dialog.getByText("Files in a space").click();
   const request = page.waitForRequest((sent) => sent.method() === "POST" && sent.url().endsWith("/v1/batches"));
   await dialog.getByText("Start the batch").click();
   assert.equal((await request).postDataJSON().together, true);

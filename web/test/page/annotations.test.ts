@@ -223,7 +223,7 @@ test("a drawn region is analysed, and stays when the run is changed", async () =
   await ada.expectTexts(chosen, [description]);
 });
 
-test("the slides of a case are analysed into a shared folder", async () => {
+test("the slides of a case are analysed into a space", async () => {
   const { page } = ada;
   await press(page, "Slides of a case");
   await page.getByRole("radio", { name: "S26-1202" }).press("Space");
@@ -236,7 +236,7 @@ test("the slides of a case are analysed into a shared folder", async () => {
   await page.locator(".more-options summary").press("Enter");
   await page.getByLabel("Notify only if a run fails").press("Space");
   const request = page.waitForRequest((sent) => sent.method() === "POST" && sent.url().endsWith("/v1/batches"));
-  await submit(page, { Region: "Whole slide", "Shared folder for the results": "lab", "Path of each result": "{name}/{output}" });
+  await submit(page, { Region: "Whole slide", "Space for the results": "lab", "Path of each result": "{name}/{output}" });
   assert.deepEqual((await request).postDataJSON(), {
     pipeline: "stain",
     parameters: {},

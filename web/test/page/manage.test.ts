@@ -174,7 +174,7 @@ test("members get other roles and are removed, and empty teams and spaces are de
 });
 
 test("a CSV file is uploaded to a space, opens as a table, and is deleted", async () => {
-  await follow(ada, "Shared folders");
+  await follow(ada, "Spaces");
   await ada.getByRole("link", { name: "lab/skin" }).press("Enter");
   const buffer = Buffer.from('\ufeffRegion;Fläche\r\n"<i>a;b</i>";10,5\r\nc;9,75\r\n');
   await chooseFiles(ada, "Upload here", { name: "AREAS.CSV", mimeType: "text/csv", buffer });
@@ -257,7 +257,7 @@ test("schedules are set in local time, or follow another schedule", async () => 
   await follow(admin, "Schedules");
   for (const [name, when] of Object.entries({ first: "Every weekday at 2:30", second: "After first" })) {
     await press(admin, "New schedule");
-    await press(admin, "Files in a shared folder");
+    await press(admin, "Files in a space");
     await submit(admin, { "Name *": name, "How often": when });
   }
   await admin.getByText(/Next .* 0?2:30/).waitFor();

@@ -222,7 +222,7 @@ test("a MIRAX slide is dropped with its folder, and an empty folder is reported"
   for (const path of [`${name}.mrxs`, `${name}/Index.dat`]) assert.deepEqual(readFileSync(join(other, path)), readFileSync(join(folder, path)));
 });
 
-test("a folder that is dropped on a shared folder keeps its paths", async () => {
+test("a folder that is dropped on a space keeps its paths", async () => {
   const get = async (path: string): Promise<Buffer> => Buffer.from(await (await fetch(`${demo.server}${path}`)).arrayBuffer());
   const study = join(folder, "study");
   mkdirSync(study);

@@ -18,7 +18,7 @@ import { readOptions, RunOptions } from "./run_options.tsx";
 import { readSchedule, ScheduleFields } from "./schedule_fields.tsx";
 import { type Field, fieldsOf, type NamedInput, parseValidationErrors, valueOf } from "./schema.ts";
 
-const SOURCES = { slides: "Slides", case: "Slides of a case", folder: "Files in a shared folder" };
+const SOURCES = { slides: "Slides", case: "Slides of a case", folder: "Files in a space" };
 type Source = keyof typeof SOURCES;
 
 /** Initial values of the form. */

@@ -23,7 +23,7 @@ export function RunOptions({ kind, priority }: { kind: "run" | "batch" | "schedu
             <select name="parts"><option value="">As many as are free</option>{Array.from({ length: PARTS_MAX }, (_, at) => <option>{at + 1}</option>)}</select>
           </Labelled>
         )}
-        <Labelled title="Shared folder for the results" hint="By default, results are stored with their inputs">
+        <Labelled title="Space for the results" hint="By default, results are stored with their inputs">
           <input name="to" list={SPACE_LIST} autocomplete="off" onInput={(event) => setSpace(event.currentTarget.value.trim())} />
         </Labelled>
         {space !== "" && <Labelled title="Path of each result" hint="May contain the input's {name} or {key}, the file's name as {output}, {date} and {run}"><input name="key" placeholder={DEFAULT_KEY} /></Labelled>}

@@ -15,7 +15,7 @@ export function ScheduleFields({ cronError }: { cronError: string | undefined })
   const [first = ""] = Object.keys(PRESETS);
   const [{ trigger, cron }, set] = useState({ trigger: first, cron: first });
   const others = Object.fromEntries((store.state.schedules ?? []).map(({ id, name }) => [id, `After ${name}`]));
-  const options = { ...PRESETS, "": "Other times", [ON_ARRIVAL]: "When files arrive in the shared folder", ...others };
+  const options = { ...PRESETS, "": "Other times", [ON_ARRIVAL]: "When files arrive in the space", ...others };
   const type = (cron: string): void => set({ cron, trigger: Object.hasOwn(PRESETS, cron.trim()) ? cron.trim() : "" });
   return (
     <div class="fields">
