@@ -1,6 +1,6 @@
 // An annotation is a GeoJSON feature in level-0 pixels, with the properties that QuPath uses.
 
-import { type Rgb, toHex } from "../../pixels/adjustment.ts";
+import { fromHex, type Rgb, toHex } from "../../pixels/adjustment.ts";
 import type { Point } from "../position_encoding.ts";
 
 export type Geometry = { isEllipse?: boolean; plane?: { z?: number; t?: number } } & (
@@ -49,6 +49,17 @@ export const SHAPE = "microtome.shape";
 export const ARROWHEAD = "arrowhead";
 /** Contrasts with pink, violet and brown. */
 export const DEFAULT_COLOUR: Rgb = [0, 163, 122];
+export const CLASS_COLOURS = ["#e02020", "#0a64ff", "#f2b800", "#00b8d4", "#ff7a00", "#64c800", "#101014", "#8a5a2b"];
+const USUAL_CLASSES = [/^(tumou?r|positive)$/, /^negative$/];
+
+/** A class without a colour gets one from its name, so that it looks the same whether it is drawn or imported. */
+export function classColour(classification: Classification | undefined): Rgb {
+  if (classification?.color || !classification?.name) return classification?.color ?? DEFAULT_COLOUR;
+  const name = classification.name.toLowerCase();
+  const usual = USUAL_CLASSES.findIndex((pattern) => pattern.test(name));
+  const sum = [...name].reduce((total, letter) => total + letter.charCodeAt(0), 0);
+  return fromHex(CLASS_COLOURS.at(usual >= 0 ? usual : -1 - (sum % (CLASS_COLOURS.length - USUAL_CLASSES.length))) ?? "");
+}
 
 /** Avoids `crypto.randomUUID`, which pages served over plain HTTP do not have. */
 export function newId(): string {
@@ -62,7 +73,7 @@ export function classOf({ properties: { classification } }: Annotation): string 
 }
 
 export function colourOf({ properties }: Annotation): string {
-  return toHex(properties.color ?? properties.classification?.color ?? DEFAULT_COLOUR);
+  return toHex(properties.color ?? classColour(properties.classification));
 }
 
 export function commentOf({ properties }: Annotation): string {

@@ -6,7 +6,7 @@ import { toHex } from "../../pixels/adjustment.ts";
 import { type Child, Swatch } from "../../ui/controls.tsx";
 import { Labelled } from "../../ui/fields.tsx";
 import { follow } from "../../ui/hooks.ts";
-import { DEFAULT_COLOUR } from "./annotation.ts";
+import { classColour } from "./annotation.ts";
 import { type ClassCount, classNamed, countByClass } from "./classes.ts";
 import type { AnnotationEditor } from "./editor.ts";
 import { CLASS_LIST, leaveAtEnter, NAME_LENGTH_MAX } from "./form.tsx";
@@ -24,7 +24,7 @@ export function ClassTable({ editor }: { editor: AnnotationEditor }): Child {
   const [shown, allPoints] = [counts.slice(0, ROWS_MAX), counts.reduce((total, { points }) => total + points, 0)];
   const row = ({ name, classification, points, shapes }: ClassCount): Child => (
     <tr key={name}>
-      <td><button title="Use for new annotations" onClick={() => choose(name)}><Swatch colour={toHex(classification?.color ?? DEFAULT_COLOUR)} />{name || "No class"}</button></td>
+      <td><button title="Use for new annotations" onClick={() => choose(name)}><Swatch colour={toHex(classColour(classification))} />{name || "No class"}</button></td>
       {[count(points), points > 0 && percent(points / allPoints, 1), count(shapes)].map((figure) => <td>{figure}</td>)}
     </tr>
   );

@@ -2,9 +2,7 @@
 
 import { fromHex, toHex } from "../../pixels/adjustment.ts";
 import { isPoints, pathsOf } from "./geometry.ts";
-import { type Classification, type Annotation, classOf } from "./annotation.ts";
-
-const COLOURS = ["#e02020", "#0a64ff", "#f2b800", "#00b8d4", "#ff7a00", "#64c800", "#101014", "#8a5a2b"];
+import { type Annotation, CLASS_COLOURS, classColour, type Classification, classOf } from "./annotation.ts";
 
 export interface ClassCount {
   name: string;
@@ -31,7 +29,8 @@ export function classNamed(typed: string, annotations: readonly Annotation[]): C
   const name = typed.trim();
   if (name === "") return undefined;
   const known = countByClass(annotations);
-  const used = new Set(known.map(({ classification }) => classification?.color && toHex(classification.color)));
-  const colour = COLOURS.find((candidate) => !used.has(candidate)) ?? COLOURS[known.length % COLOURS.length] ?? "";
+  const used = new Set(known.map(({ classification }) => toHex(classColour(classification))));
+  const own = toHex(classColour({ name }));
+  const colour = [own, ...CLASS_COLOURS].find((candidate) => !used.has(candidate)) ?? own;
   return known.find((row) => row.name.toLowerCase() === name.toLowerCase())?.classification ?? { name, color: fromHex(colour) };
 }

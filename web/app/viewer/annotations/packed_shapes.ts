@@ -4,7 +4,7 @@ import type { BBox } from "rbush";
 import { createContext } from "../canvas_helpers.ts";
 import type { Point } from "../position_encoding.ts";
 import type { Transform } from "../slide_viewer.ts";
-import { type Annotation, DEFAULT_COLOUR } from "./annotation.ts";
+import { type Annotation, classColour } from "./annotation.ts";
 import { boundsOf, pathsOf } from "./geometry.ts";
 import { OUTLINE_MIN_PX } from "./painter.ts";
 
@@ -51,7 +51,7 @@ export class PackedShapes {
     if (size > GROUP_SIDE || geometry.type === "MultiPoint" || (properties.name && properties.objectType === "annotation")) return false;
     const [x, y] = [(minX + maxX) / 2, (minY + maxY) / 2];
     const [left, top] = [Math.floor(x / GROUP_SIDE) * GROUP_SIDE, Math.floor(y / GROUP_SIDE) * GROUP_SIDE];
-    const [red, green, blue] = properties.color ?? properties.classification?.color ?? DEFAULT_COLOUR;
+    const [red, green, blue] = properties.color ?? classColour(properties.classification);
     const [colour, extent] = [(blue << 16) | (green << 8) | red, size && 2 ** Math.ceil(Math.log2(size))];
     const key = `${left} ${top} ${extent} ${colour}`;
     let group = this.groups.get(key);

@@ -6,7 +6,7 @@ import { Warnings } from "../../runs/run_parts.tsx";
 import type { LegendClass } from "../../runs/run_result_format.ts";
 import { type Child, Facts, IconButton, Swatch } from "../../ui/controls.tsx";
 import { follow } from "../../ui/hooks.ts";
-import { DEFAULT_COLOUR } from "../annotations/annotation.ts";
+import { classColour } from "../annotations/annotation.ts";
 import type { ShapeSet } from "../annotations/shape_overlay.ts";
 import type { Pane } from "../pane.tsx";
 import { MASK_COLOURS, type Overlay, type Overlays } from "./overlays.ts";
@@ -45,7 +45,7 @@ function shapeRows(set: ShapeSet): Child {
   const named = [...set.classes.values()].filter(({ name }) => name !== "");
   return [
     <li>{plural(set.count, "shape")}</li>,
-    named.slice(0, CLASSES_MAX).map(({ name, classification, points, shapes }) => classRow({ colour: toHex(classification?.color ?? DEFAULT_COLOUR), label: `${name}: ${count(points + shapes)}` })),
+    named.slice(0, CLASSES_MAX).map(({ name, classification, points, shapes }) => classRow({ colour: toHex(classColour(classification)), label: `${name}: ${count(points + shapes)}` })),
     named.length > CLASSES_MAX && <li>and {count(named.length - CLASSES_MAX)} more</li>,
   ];
 }
