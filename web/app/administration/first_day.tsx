@@ -1,6 +1,6 @@
 // The steps that a new cluster needs. Each is ticked off from the cluster's own state, however it was done.
 
-import type { Alerts, AuditEntry, User } from "../api/generated.ts";
+import type { Alerts, AuditEntry, IntakeRule, Team, User } from "../api/generated.ts";
 import { serverPages } from "../api/paging.ts";
 import { api, store } from "../services.ts";
 import { type Child, Chip } from "../ui/controls.tsx";
@@ -18,12 +18,14 @@ export function FirstDay(): Child {
 }
 
 async function loadSteps(): Promise<Step[]> {
-  const [alerts, teams, users] = await Promise.all([api.get<Alerts>("/v1/alerts"), serverPages(api, "/v1/teams", 1)(), serverPages<User>(api, "/v1/users")()]);
+  const [alerts, teams, users] = await Promise.all([api.get<Alerts>("/v1/alerts"), serverPages<Team>(api, "/v1/teams")(), serverPages<User>(api, "/v1/users")()]);
   const [first, second] = users.items.filter(({ service }) => !service);
+  const rules = await Promise.all(teams.items.map(({ id }) => api.get<IntakeRule>(`/v1/teams/${id}/intake`)));
   const accounts: Step[] = [
     ["Replace the first password", first?.id === store.state.me?.user?.id ? "/manage/account" : "/manage/users", first !== undefined && (await hasOwnPassword(first))],
     ["Create a team", "/manage/teams", teams.items.length > 0],
     ["Add users", "/manage/users", second !== undefined],
+    ["Set up an intake rule", `/manage/teams/${teams.items[0]?.id ?? ""}`, rules.some((rule) => rule.from_members || rule.spaces.length > 0)],
   ];
   return [
     ...(store.state.me?.role === "everybody" ? [] : accounts),

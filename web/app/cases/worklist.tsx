@@ -20,11 +20,13 @@ import { copyText } from "../ui/notices.tsx";
 import { Pager } from "../ui/pager.tsx";
 import { caseName, fileName, namesHidden } from "../ui/privacy.ts";
 import { chooseUploads, dropTarget } from "../upload/file_selection.tsx";
+import { arrivals } from "../upload/uploads.ts";
 import { CASE_STATES, createCase } from "./case_actions.tsx";
 import { isUnread, OpenWorkChips, progressOf } from "./case_header.tsx";
 import { CaseMenus } from "./case_menus.tsx";
 import { colleagueChoices, personName } from "./colleagues.ts";
 import { IntakeChips, NEEDS_A_CASE } from "./intake/filing.tsx";
+import { RuleOffer } from "./intake/rule_offer.tsx";
 import { FileWaiting } from "./intake/rule_section.tsx";
 import { useListPlace } from "./list_place.ts";
 import { rememberWorklist, worklistQuery } from "./next_case.ts";
@@ -90,7 +92,7 @@ export function Worklist(): Child {
       )}
       {!onlyLoose && <Pager search={cases} empty={isFiltered ? "No case matches." : ""} />}
       {selected.length > 0 && <div class="case-controls chosen-cases glass"><p role="status">{selected.length} selected</p><CaseMenus of={selected} /><IconButton icon="close" label="Select none" onClick={() => choose([])} /></div>}
-      {(onlyLoose || loose.materials.length > 0) && <div><h2>Slides without a case</h2><FileCards search={loose} layout="grid" empty="None found." /></div>}
+      {(onlyLoose || loose.materials.length > 0) && <div><h2>Slides without a case</h2>{loose.materials.length > 0 && arrivals.value.length === 0 && <RuleOffer as="div" names={loose.materials.map(({ material }) => material.name)} />}<FileCards search={loose} layout="grid" empty="None found." /></div>}
       {!isFiltered && [cases, loose].every(({ page, outdated }) => page?.total === 0 && !outdated) && <>{isAdministrator() && <FirstDay />}<FirstUpload /></>}
     </div>
   );

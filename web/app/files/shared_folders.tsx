@@ -49,6 +49,7 @@ function FolderPage({ folder }: { folder: Folder | undefined }): Child {
   // The server does not tell members whether they may upload, so all of them get these buttons.
   const actions: Actions = folder && loaded.last ? [
     upload !== undefined && ["Upload here", () => chooseFiles(upload)],
+    upload !== undefined && ["Choose a folder", () => chooseFiles(upload, true)],
     folder.prefix !== "" && ["Notify people", () => notifyOfFiles(folder)],
     ["About this space", () => navigate(itemPath("spaces", folder.space))],
   ] : [];

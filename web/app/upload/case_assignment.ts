@@ -5,10 +5,13 @@ import type { Case, Mismatch, SlideIntake } from "../api/generated.ts";
 import { problemText } from "../api/problem.ts";
 import { findCases } from "../api/search.ts";
 import type { Material } from "../api/types.ts";
-import { NEEDS_A_CASE, readingText } from "../cases/intake/filing.tsx";
+import { fileSlide, NEEDS_A_CASE, readingText } from "../cases/intake/filing.tsx";
 
 /** Waits between requests while a node reads the file: a minute in all. */
 const READ_WAITS_MS = [100, 200, 200, 500, 500, 500, 1_000, 2_000, 5_000, 10_000, 20_000, 20_000];
+
+/** The case and the name of each file that its uploader has been asked about. */
+export const filedAnyway = new Set<string>();
 
 export interface Arrival {
   id: string;
@@ -17,6 +20,7 @@ export interface Arrival {
   material?: Material;
   /** The case that its name or barcode has put it into. */
   assigned?: Case | undefined;
+  intake?: SlideIntake;
   /** Warnings for the uploader. */
   warning?: string;
 }
@@ -26,11 +30,15 @@ export async function examine(api: Api, id: string, name: string): Promise<Arriv
   try {
     const intake = await whenRead(api, id);
     const material = await api.get<Material>(`/v1/materials/${id}`);
-    arrival = { ...arrival, material };
+    arrival = { ...arrival, material, intake };
     // Its barcode could contradict its name.
     if (intake.pending) return { ...arrival, warning: "It has not been checked yet. Look at its card later." };
     const filed = material.case === undefined ? undefined : await api.get<Case>(`/v1/cases/${material.case}`);
     if (filed?.name === NEEDS_A_CASE) return { ...arrival, warning: `Its case is not certain. It waits in “${NEEDS_A_CASE}”.` };
+    if (filed && intake.mismatch && material.content?.kind !== "other" && !filedAnyway.has(`${filed.id} ${name}`)) {
+      await fileSlide(filed.team, id, NEEDS_A_CASE);
+      return { ...arrival, warning: `You chose ${filed.name}, but ${intake.doubt}. It waits in “${NEEDS_A_CASE}”.` };
+    }
     if (intake.mismatch) return { ...arrival, warning: "Its name or barcode gives another case. Check that you chose the right one." };
     if (filed) return { ...arrival, assigned: intake.filed_by && filed };
     if (intake.doubt) return { ...arrival, warning: `It has no case, because ${intake.doubt}. Move it to the right one.` };

@@ -10,7 +10,7 @@ import { useListener } from "../ui/hooks.ts";
 import { Icon } from "../ui/icons.tsx";
 import { notices } from "../ui/notices.tsx";
 import { caseName } from "../ui/privacy.ts";
-import { packSlides } from "./slide_folders.ts";
+import { packChosen, packSlides } from "./slide_folders.ts";
 import { uploadNew } from "./uploads.ts";
 
 /** The case over which files are dragged. */
@@ -21,13 +21,14 @@ let onChosen: (files: File[]) => unknown;
 /** Set while a page takes the dropped files itself. */
 export const dropHandler = signal<typeof onChosen | undefined>(undefined);
 
-export function chooseFiles(then: typeof onChosen): void {
+export function chooseFiles(then: typeof onChosen, isFolder = false): void {
+  if (chooser.current) chooser.current.webkitdirectory = isFolder;
   onChosen = then;
   chooser.current?.click();
 }
 
-export function chooseUploads(caseId = store.state.route.case): void {
-  chooseFiles((files) => uploadNew(files, caseId));
+export function chooseUploads(caseId = store.state.route.case, isFolder = false): void {
+  chooseFiles((files) => uploadNew(files, caseId), isFolder);
 }
 
 /** Each drag event with the case that it has passed on its way to the window. */
@@ -67,7 +68,7 @@ export function DropZone(): Child {
     else await uploadNew(files, (folders.length > 0 && files.length > 1 ? undefined : passed.get(event)?.id) ?? route.case);
   });
   const take = ({ currentTarget: input }: { currentTarget: HTMLInputElement }): void => {
-    void packSlides([...(input.files ?? [])], [], warn).then(onChosen);
+    void packChosen([...(input.files ?? [])], warn).then(onChosen);
     input.value = ""; // The same file may be chosen again.
   };
   const title = target.value ? `Drop to add to ${caseName(target.value)}` : installs ? "Drop to install" : "Drop to upload";

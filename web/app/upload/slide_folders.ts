@@ -38,6 +38,23 @@ export async function packSlides(files: File[], folders: FileSystemDirectoryEntr
   return packFolder(parts, warn);
 }
 
+/** Like `packSlides`, for the files or the folder from a file chooser. */
+export async function packChosen(files: File[], warn: (text: string) => void): Promise<File[]> {
+  if (files.length > DROPPED_MAX) {
+    warn(`These are more than ${DROPPED_MAX} files. Upload them with 'microtome put'.`);
+    return [];
+  }
+  const parts = files.map((file): Part => [file.webkitRelativePath || file.name, file]);
+  // In the order of a dropped folder, so that a slide's archive has the same bytes.
+  const sortKey = ([path]: Part): { name: string } => ({ name: path.replaceAll("/", "\0") });
+  if (files[0]?.webkitRelativePath) parts.sort((first, second) => byName(sortKey(first), sortKey(second)));
+  return packFolder(parts.filter(([path]) => path.split("/").slice(1).every(isWanted)), warn);
+}
+
+function isWanted(name: string): boolean {
+  return !IGNORED.test(name) || ZARR_METADATA.test(name);
+}
+
 /** The paths are relative to the folder. */
 export async function packFolder(all: Part[], warn: (text: string) => void): Promise<File[]> {
   const [dropped, folders] = [[] as File[], new Map<string, Part[]>()];
@@ -101,7 +118,7 @@ async function filesIn(folder: FileSystemDirectoryEntry, path: string, depth: nu
     if (entries.push(...batch) > DROPPED_MAX) throw new RangeError();
   }
   const parts: Part[] = [];
-  for (const entry of entries.filter(({ name }) => !IGNORED.test(name) || ZARR_METADATA.test(name)).sort(byName)) {
+  for (const entry of entries.filter(({ name }) => isWanted(name)).sort(byName)) {
     const inner = `${path}/${entry.name}`;
     if (entry.isFile) parts.push([inner, await new Promise<File>((resolve, reject) => (entry as FileSystemFileEntry).file(resolve, reject))]);
     else if (depth > 1) parts.push(...(await filesIn(entry as FileSystemDirectoryEntry, inner, depth - 1)));

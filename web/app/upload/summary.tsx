@@ -2,6 +2,7 @@
 
 import { useLayoutEffect } from "preact/hooks";
 import type { Material } from "../api/types.ts";
+import { RuleOffer } from "../cases/intake/rule_offer.tsx";
 import { moveToCase } from "../files/selection_actions.tsx";
 import { count, plural } from "../format.ts";
 import { api, searches, store } from "../services.ts";
@@ -46,8 +47,11 @@ function repeatLine(): Child {
   );
 }
 
-function problemLines({ name, material, warning }: Arrival): Child[] {
-  return [material?.content?.kind === "unreadable" && material.content.reason, warning].map((text) => text && <li><Icon name="warning" /><span>{name}: {text}</span></li>);
+function problemLines({ name, material, intake, warning }: Arrival): Child[] {
+  // The glass is still at hand.
+  const defects = material?.content?.kind === "slide" && intake?.scan?.defects.map(({ text }) => text).join(" · ");
+  const rescan = intake?.rescan_of && "It is a rescan, and opens in place of the earlier scan.";
+  return [material?.content?.kind === "unreadable" && material.content.reason, warning, defects, rescan].map((text) => text && <li><Icon name="warning" /><span>{name}: {text}</span></li>);
 }
 
 function assignmentLines(all: Arrival[]): Child[] {
@@ -67,10 +71,12 @@ async function unassign(files: Arrival[]): Promise<void> {
 
 function placeLines(files: Arrival[]): Child[] {
   const unplaced = files.filter(({ material }) => material && material.case === undefined && material.space === undefined);
+  const slides = unplaced.filter(({ material }) => material?.content?.kind === "slide").map(({ name }) => name);
   const others = files.filter(({ material }) => material?.content?.kind === "other" && material.key === undefined);
   return [
     others.length > 0 && <li><span>Not a slide: {subject(others)}. See <a href="/files">Other files</a>.</span></li>,
     unplaced.length > 0 && store.state.cluster?.auth !== "off" && <li><span>Only you and administrators can see {subject(unplaced)}. To share a file, move it to a case.</span></li>,
+    slides.length > 0 && store.state.me?.user && <RuleOffer as="li" names={slides} />,
   ];
 }
 

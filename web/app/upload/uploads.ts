@@ -9,7 +9,7 @@ import { concurrencyLimit } from "../live/concurrency_limit.ts";
 import { api, navigate, store } from "../services.ts";
 import { notices } from "../ui/notices.tsx";
 import { namesHidden } from "../ui/privacy.ts";
-import { type Arrival, examine } from "./case_assignment.ts";
+import { type Arrival, examine, filedAnyway } from "./case_assignment.ts";
 import { Uploads } from "./upload_queue.ts";
 
 /** Files of one name that are compared with a new one. */
@@ -50,8 +50,10 @@ export function updateArrival(arrival: Arrival): void {
 }
 
 export async function uploadNew(files: File[], caseId?: string): Promise<void> {
-  // If the question cannot be asked, the cards still show a mismatch.
-  if (caseId && !(await confirmCase(caseId, "names", files.map(({ name }) => name)).catch(() => true))) return;
+  // If the question cannot be asked, a slide that names another case waits for a person.
+  const accepted = caseId ? await confirmCase(caseId, "names", files.map(({ name }) => name)).catch(() => []) : [];
+  if (!accepted) return;
+  for (const { name } of accepted) filedAnyway.add(`${caseId} ${name}`);
   const isKnown = await Promise.all(files.map((file) => store.state.me && counted(() => isStored(file, caseId)).catch(() => false)));
   repeats.value = [...repeats.value, ...files.filter((_, at) => isKnown[at]).map((file) => ({ file, caseId }))];
   uploads.add(files.filter((_, at) => !isKnown[at]), caseId ? { case: caseId } : undefined);

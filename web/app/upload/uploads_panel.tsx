@@ -14,7 +14,15 @@ import { uploadNew, uploads } from "./uploads.ts";
 const LISTED_MAX = 100;
 
 export function UploadsPanel(): Child {
-  return <section class="uploads" aria-label="Uploads"><Button kind="upload" icon="upload" title="Upload files" onClick={() => chooseUploads()}>Upload</Button><UploadProgress /></section>;
+  return (
+    <section class="uploads" aria-label="Uploads">
+      <div class="control-row">
+        <Button kind="upload" icon="upload" onClick={() => chooseUploads()}>Upload</Button>
+        <IconButton icon="folder" label="Choose a folder" onClick={() => chooseUploads(undefined, true)} />
+      </div>
+      <UploadProgress />
+    </section>
+  );
 }
 
 export function UploadProgress(): Child {

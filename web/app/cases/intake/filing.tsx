@@ -10,7 +10,7 @@ import { type Action, ActionButtons } from "../../ui/actions.tsx";
 import { type Child, Chip } from "../../ui/controls.tsx";
 import { openForm } from "../../ui/dialog.tsx";
 import { text } from "../../ui/dialog_fields.tsx";
-import { namesHidden } from "../../ui/privacy.ts";
+import { caseName, namesHidden } from "../../ui/privacy.ts";
 
 /** The name of the case in which a team's slides wait for a person. */
 export const NEEDS_A_CASE = "Needs a case";
@@ -26,17 +26,19 @@ export function fileSlide(team: string, material: string, accession: string): Pr
   return api.post(`/v1/teams/${team}/intake/filings`, { material, accession });
 }
 
-async function confirmAgainst(found: Mismatch[]): Promise<boolean> {
+async function confirmAgainst(found: Mismatch[], here: string): Promise<boolean> {
   const lines = found.map(({ name, reading }) => !namesHidden.value && `${name}: ${readingText(reading)}`);
-  const text = [`${plural(found.length, "file names", "files name")} another case. Filed here, each stays marked.`, ...lines];
-  return found.length === 0 || (await openForm({ title: "Is this the right patient?", text, action: "File here anyway", danger: true, send: async () => true })) === true;
+  const text = [`${plural(found.length, "file names", "files name")} another case than ${here}. Filed there, each stays marked.`, ...lines];
+  return found.length === 0 || (await openForm({ title: "Is this the right patient?", text, action: `File in ${here} anyway`, danger: true, send: async () => true })) === true;
 }
 
-/** Resolves to whether the files are to go into the case. */
-export async function confirmCase(id: string, kind: "names" | "materials", files: string[]): Promise<boolean> {
+/** Resolves to the mismatches that the user has accepted, or to undefined if the files are to stay out of the case. */
+export async function confirmCase(id: string, kind: "names" | "materials", files: string[]): Promise<Mismatch[] | undefined> {
   const found: Mismatch[] = [];
   for (let at = 0; at < files.length; at += ASKED_MAX) found.push(...(await api.post<Mismatch[]>(`/v1/cases/${id}/mismatches`, { [kind]: files.slice(at, at + ASKED_MAX) })));
-  return confirmAgainst(found);
+  if (found.length === 0) return [];
+  const isConfirmed = await confirmAgainst(found, caseName(await api.get<Case>(`/v1/cases/${id}`)));
+  return isConfirmed ? found : undefined;
 }
 
 function plain(number: string): string {
@@ -49,7 +51,7 @@ export function Candidates({ material, intake: { readings, doubt, folder }, of }
     // Only the server knows the patient of a case that exists.
     const [match, ...further] = await api.get<LookupMatch[]>(`/v1/lookup?${new URLSearchParams({ accession: number })}`);
     const others = readings.filter(({ accession }) => plain(accession) !== plain(number)).map((reading) => ({ name: material.name, reading }));
-    const isConfirmed = match && further.length === 0 ? confirmCase(match.case, "materials", [material.id]) : confirmAgainst(others.slice(0, 1));
+    const isConfirmed = match && further.length === 0 ? confirmCase(match.case, "materials", [material.id]) : confirmAgainst(others.slice(0, 1), namesHidden.value ? "this one" : number);
     if (!(await isConfirmed)) return;
     await changeEach([material], `filed in ${number}`, ({ id }) => fileSlide(of.team, id, number), ({ id }) => fileSlide(of.team, id, of.name));
   };

@@ -70,11 +70,11 @@ function plannedTable(planned: PlannedFiling[]): Child {
   return <Table label="What the rule does" source={planned} id={({ material }) => material} columns={COLUMNS} empty="There are no slides to try it on." />;
 }
 
-function addExample(team: string, rule: IntakeRule): Promise<unknown> {
+export function addExample(team: string, rule: IntakeRule, given: Record<string, string | undefined> = {}): Promise<unknown> {
   const pieces = {
-    text: text("File name or barcode", { hint: "Such as S26-01234_A1_HE.svs" }),
-    accession: text("Accession number in it", { hint: "Such as S26-01234" }),
-    ...Object.fromEntries(["part", "block", "stain"].map((piece) => [piece, text(capitalise(piece), { optional: true })])),
+    text: text("File name or barcode", { value: given["text"], hint: "Such as S26-01234_A1_HE.svs" }),
+    accession: text("Accession number in it", { value: given["accession"], hint: "Such as S26-01234" }),
+    ...Object.fromEntries(["part", "block", "stain"].map((piece) => [piece, text(capitalise(piece), { value: given[piece], optional: true })])),
   };
   const isBarcode = checkbox("The number is at fixed places among other characters", false, "As S26-01234 is in S26012340101");
   const read = (): IntakeRule => {
@@ -86,7 +86,7 @@ function addExample(team: string, rule: IntakeRule): Promise<unknown> {
     const { last, error } = useLoad(() => (pieces.accession.read() ? preview(team, read()) : undefined), [JSON.stringify(read())]);
     return last ? plannedTable(last) : <p class="muted">{error}</p>;
   }
-  const about = examplesOf(rule).length === 0 && "Slides that members upload outside a case will go to the team's cases.";
+  const about = (examplesOf(rule).length === 0 || "text" in given) && "Slides that members upload outside a case will go to the team's cases.";
   const fields = { ...pieces, isBarcode, changed: { element: <Trial />, read } };
   return openForm({ title: "Add an example", text: [about], fields, action: "Save", send: ({ changed }) => api.put(`/v1/teams/${team}/intake`, changed) });
 }
