@@ -19,6 +19,7 @@ import { PaneControls } from "./pane_controls.tsx";
 import type { Point } from "./position_encoding.ts";
 import { markWhenSeen } from "./seen.ts";
 import { SlideViewer } from "./slide_viewer.ts";
+import { Trail } from "./trail.ts";
 import { viewWarning } from "./view_state.ts";
 import type { ViewerLayout } from "./viewer_layout.ts";
 
@@ -75,6 +76,7 @@ export class Pane {
       this.warning.value = viewer.slide && viewWarning(viewer.state);
     });
     markWhenSeen(viewer);
+    new Trail(viewer, navigator);
     // Replicas may have moved, so failed tiles may be available now.
     open.store.watch(["material"], () => viewer.slide && viewer.retryMissing());
     for (const event of ["focusin", "pointerdown", "wheel"]) this.element.addEventListener(event, () => layout.activate(this), { capture: true, passive: true });
