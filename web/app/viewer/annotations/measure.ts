@@ -45,7 +45,7 @@ export function measureText(annotation: Annotation, pixel: PixelSize | undefined
   }
 }
 
-function digits(value: number): string {
+export function digits(value: number): string {
   return value >= 100 ? count(value) : String(Number(value.toPrecision(3)));
 }
 

@@ -8,6 +8,7 @@ import { Button, type Child, Disclosure, IconButton } from "../../ui/controls.ts
 import { follow } from "../../ui/hooks.ts";
 import type { PaneProps } from "../pane_controls.tsx";
 import { ClassTable } from "./class_table.tsx";
+import { placeCountingField } from "./counting_controls.tsx";
 import { type Tool, TOOLS } from "./drawing_tools.ts";
 import { exportAnnotations } from "./export_file.ts";
 import { AnnotationForm } from "./form.tsx";
@@ -37,6 +38,7 @@ export function AnnotationPanel({ pane, layout }: PaneProps): Child {
         <Button disabled={model.size === 0} onClick={() => exportAnnotations(pane)}>Export</Button>
         <input ref={chooser} type="file" accept={FILE_TYPES} hidden onChange={take} />
       </div>
+      <Button onClick={() => placeCountingField({ pane, layout })}>Counting field</Button>
       {origins.question.value}
       {importer.status.value && <p class="muted import-status">{importer.status}</p>}
       <SaveStatus storage={storage} />
