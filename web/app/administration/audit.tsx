@@ -26,7 +26,7 @@ export function AuditPart(): Child {
     columns: [
       ["Time", ({ at }) => localTime(at, "medium")],
       ["Who", ({ by, by_name: name }) => withName(by, name && dotted(nameOfLogin(name) !== name && nameOfLogin(name), name))],
-      ["Action", ({ act }) => act.replaceAll("_", " ").replace("material", "file")],
+      ["Action", ({ act }) => act.replaceAll("_", " ").replace("file material", "file slide").replace("material", "file")],
       ["Object", ({ object = "", object_name: name }) => withName(object, name)],
       ["Case", ({ case_name: name }) => name],
       ["Details", ({ detail }) => detail],
@@ -61,7 +61,7 @@ function withName(id: string, name: string | undefined): Child {
 function filterQuery(): string {
   const values = {
     ...Object.fromEntries(["user", "object", "case"].map((name) => [name, parameter(name).trim()])),
-    action: parameter("action").trim().replace(/ file$/, " material").replaceAll(" ", "_"),
+    action: parameter("action").trim().replace(/(?<!audit) (file|slide)/, " material").replaceAll(" ", "_"),
     from: dayPeriod(parameter("from")).from ?? "",
     before: dayPeriod(parameter("to")).before ?? "",
   };

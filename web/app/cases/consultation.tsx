@@ -18,6 +18,7 @@ import { namesHidden } from "../ui/privacy.ts";
 import { sealingKey } from "../ui/sealed_storage.ts";
 import { nameOfLogin } from "./colleagues.ts";
 import { useNotes } from "./notes.tsx";
+import { openTray } from "./tray/tray_slides.ts";
 
 const EVERY_MS = 5_000;
 
@@ -49,7 +50,7 @@ export function GuestPage(): Child {
       consulted.value = await api.post<Consultation>("/v1/consultation/case", { key: consultationKey() });
       // The 32 digits of the guest's secret.
       sealingKey.value ??= new TextEncoder().encode(consultationKey()?.split(".")[1]);
-      const [first] = consulted.value.slides;
+      const first = openTray()?.[0]?.material;
       if (first && !store.state.openId) navigate(`/view/${first.id}`, true);
       else openMaterial.refreshNow();
       return undefined;

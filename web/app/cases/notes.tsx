@@ -72,7 +72,7 @@ export function Thread({ path, notes, annotation, team, whenStored }: ThreadProp
           </article>
         ))}
       </div>
-      <Labelled title={annotation ? (notes.length > 0 ? "Reply" : "Ask a colleague") : "New note"}>
+      <Labelled title={annotation ? (notes.length > 0 ? "Reply" : "Ask a colleague") : "New note"} hint={notes.at(-1)?.by.startsWith("share-") ? "The guest does not see notes" : undefined}>
         <textarea class="prose" rows={2} required readonly={isSending} value={text} onInput={(event) => setDraft(key, event.currentTarget.value)} />
       </Labelled>
       <div class="control-row">

@@ -33,7 +33,6 @@ export class Trail {
     overview?.setAttribute("title", "Green: what you have looked at. Darker is closer.");
     overview?.append(Object.assign(this.context.canvas, { className: "trail" }));
     viewer.onSlide(() => this.open());
-    if (overview) sealingKey.subscribe(() => this.show());
   }
 
   private open(): void {
@@ -50,7 +49,7 @@ export class Trail {
 
   private sample(): void {
     const view = String(this.viewer.transform);
-    if (!isLookedAt(this.viewer) || view === this.lastView) return;
+    if (!sealingKey.value || !isLookedAt(this.viewer) || view === this.lastView) return;
     // Not before, because it would delay the first tiles.
     if (this.lastView === "") this.show();
     this.lastView = view;
@@ -59,7 +58,7 @@ export class Trail {
     try {
       storage.setItem(this.name, encode(this.levels));
     } catch {
-      // Without room or a user, the trail lasts while the slide is open.
+      // Without room, the trail lasts while the slide is open.
     }
   }
 
