@@ -61,6 +61,7 @@ const PAGES: &[(&str, &str)] = pages![
     "provider-login.md",
     "proxies.md",
     "python.md",
+    "reading.md",
     "recovery.md",
     "redaction.md",
     "replication.md",
