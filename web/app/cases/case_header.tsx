@@ -33,7 +33,7 @@ export function isUnread({ read, state }: FoundCase): boolean {
 export function progressOf({ progress, expected_slides: expected, slide_count: scans }: FoundCase): string {
   if (!progress) return plural(scans, "slide");
   const slides = progress.seen + progress.unseen;
-  if (expected === undefined) return `${plural(slides, "slide")}, ${progress.seen} seen`;
+  if (expected === undefined) return slides === 0 ? "No slides" : `${plural(slides, "slide")}, ${progress.seen} seen`;
   const others = slides > progress.arrived ? ` and ${plural(slides - progress.arrived, "other")}` : "";
   return `${progress.arrived} of ${expected}${others}, ${progress.seen} seen`;
 }
