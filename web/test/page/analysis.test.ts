@@ -14,7 +14,7 @@ import { Demo } from "./demo.ts";
 import { loadMask, rightmostPoint, waitForMaskInPlace } from "./mask_alignment.ts";
 import { newPackage, tickerPackage, withoutSandbox } from "./packages.ts";
 import { shapesPackage } from "./shapes_package.ts";
-import { chooseFiles } from "./shared_steps.ts";
+import { chooseFiles, showSidebar } from "./shared_steps.ts";
 import { ViewerPage, eventually } from "./viewer_page.ts";
 
 const CANVAS = ".canvas .openseadragon-canvas canvas";
@@ -76,6 +76,7 @@ async function openAnalyses(part: string): Promise<void> {
 test("an overlay is aligned with the slide", async () => {
   await page.goto(demo.viewer, { timeout: TIMEOUT_MS });
   await waitForTissue(page, CANVAS, 0.05);
+  await showSidebar(page, "Details and analysis");
   await page.locator("[data-run=tissue]").click();
   const legend = page.locator(".legend .laid", { hasText: "Tissue" });
   await legend.waitFor();
@@ -159,7 +160,7 @@ test("a run streams its log and can be paused, resumed and cancelled", { skip },
   await openAnalyses("Pipelines");
   await chooseFiles(page, "Install a package", tickerPackage(folder, "ticker"));
   await page.locator('[data-pipeline="ticker@0.1.0"][data-state=ready]').waitFor();
-  await page.keyboard.press("a");
+  await page.locator('[data-pipeline="ticker@0.1.0"]').getByRole("button", { name: "Start" }).click();
   const dialog = await fill("ticker@0.1.0");
   await dialog.getByText("Start", { exact: true }).click();
   const id = await runIdFromUrl(page);
@@ -275,7 +276,7 @@ test("an output of a million shapes is drawn and counted, but not stored", { ski
 });
 
 test("a pipeline for several inputs takes them together or one by one", { skip }, async () => {
-  await page.keyboard.press("a");
+  await page.getByText("Other …").click();
   const dialog = await fill("cells@0.1.0");
   await dialog.getByText("All 2 with this name").click();
   await dialog.getByLabel("together in one run").uncheck();

@@ -57,6 +57,7 @@ test("an archived slide keeps its thumbnail, and shows its overview until it is 
   await page.reload();
   await page.getByRole("link", { name: "1 alert" }).waitFor();
   await row(page, "Check the archive's server").waitFor();
+  await page.getByText("checks are good").click();
   await row(page, "The data folder of coordinator 1").filter({ hasText: /took a write.*Good.*(just now|ago)/ }).waitFor();
   await assertAccessible(page);
   await screenshot(page, "alerts");
@@ -85,11 +86,11 @@ test("a slide under a legal hold cannot be deleted until it is released", async 
 test("the audit log is filtered by user, action and day, and exported with its filter", async () => {
   await follow(page, "Manage");
   await follow(page.getByRole("navigation", { name: "Manage" }), "Audit log");
-  await row(page, "release material").waitFor();
+  await row(page, "release file").waitFor();
   await page.getByLabel("User", { exact: true }).fill("admin");
-  await page.getByLabel("Action", { exact: true }).fill("view material");
-  await row(page, "release material").waitFor({ state: "detached" });
-  await row(page, "view material").filter({ hasText: "admin" }).waitFor();
+  await page.getByLabel("Action", { exact: true }).fill("view file");
+  await row(page, "release file").waitFor({ state: "detached" });
+  await row(page, "view file").filter({ hasText: "admin" }).waitFor();
   await assertAccessible(page);
   await screenshot(page, "audit-trail");
   const lines = readFileSync(await download(page, "Download as JSON lines"), "utf8").trim().split("\n");

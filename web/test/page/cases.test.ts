@@ -8,7 +8,7 @@ import type { Case, FoundMaterial, Material, Run, Team, User } from "../../app/a
 import type { SearchPage } from "../../app/api/search.ts";
 import { AuthCluster, PASSWORD } from "./auth_cluster.ts";
 import { launchBrowser } from "./browser.ts";
-import { CANVAS, DESKTOP, TIME_ZONE, assertAccessible, follow, press, scriptErrors, submit, until, visit } from "./shared_steps.ts";
+import { assertAccessible, CANVAS, chooseFor, DESKTOP, follow, press, scriptErrors, submit, TIME_ZONE, until, visit } from "./shared_steps.ts";
 import { isInL, makeTiff } from "./tiled_slide_generator.ts";
 import { screenshot, waitForTissue } from "./canvas_and_tile_checks.ts";
 
@@ -101,6 +101,7 @@ test("uploads go to the case of their name or barcode, and one summary tells the
   await assertAccessible(ada);
   await press(summary(), "Undo: S26-12");
   await summary().getByText("can see 4 files").waitFor();
+  await press(ada, "Filters");
   await filter(ada, "Show").selectOption("Without a case");
   await expectCards(shown(ada), "cut.svs", "S26-12 conflict.svs", "scan.svs");
   await filter(ada, "Show").selectOption("All cases");
@@ -120,18 +121,20 @@ test("a cut file says why it cannot be shown, and other files have their own lis
 test("a colleague sees the slides arrive, with stains and without copies or actions", async () => {
   await caseRow(ben, "S26-1202").getByText("H&E, Ki-67").waitFor();
   await follow(ben, "S26-1202");
-  await expectCards(shown(ben), B2, B10);
-  await expectTexts(shown(ben).locator(".card .chip:visible"), ["H&E", "Ki-67"]);
+  await expectCards(shown(ben), "B2 H&E", "B10 Ki-67");
+  await expectTexts(shown(ben).locator(".card .chip:visible"), ["Unseen", "Unseen"]);
   assert.equal(await ben.getByRole("button", { name: /^Actions/ }).count(), 0);
 });
 
 test("cases are filtered by words, person, local day, state and unread", async () => {
   await follow(ben, "Cases");
-  await ben.getByLabel("State of S26-12", { exact: true }).selectOption("In progress");
+  await ben.getByLabel("Select S26-12", { exact: true }).check();
+  await chooseFor(ben, "State of S26-12", "In progress");
   await follow(ben, "S26-12");
   await press(ben, "Mark as read");
   await ben.getByText("Mark as unread").waitFor();
   await ben.goBack();
+  await press(ben, "Filters");
   await filter(ben, "Search").fill("PUNCH");
   await expectCases(ben, "S26-12");
   await filter(ben, "Search").fill("");
@@ -143,9 +146,8 @@ test("cases are filtered by words, person, local day, state and unread", async (
   await filter(ben, "Day").fill(new Date((await stored(B2)).created_at).toLocaleDateString("sv", { timeZone: TIME_ZONE }));
   await expectCases(ben, "S26-1202");
   for (const name of ["Sender", "Day"]) await filter(ben, name).fill("");
-  await filter(ben, "State").selectOption("In progress");
+  await filter(ben, "Show").selectOption("In progress");
   await expectCases(ben, "S26-12");
-  await filter(ben, "State").selectOption("Any");
   await filter(ben, "Show").selectOption("Unread");
   await expectCases(ben, "S26-1202");
 });
@@ -168,7 +170,7 @@ test("files that are dropped onto a case, or added with its button, go there and
   await submit(ada);
   await summary().getByText("gives another case").waitFor();
   await press(summary(), "Close");
-  await expectCards(shown(ada), "A1 PAS.svs", "S26-1202 request.txt");
+  await expectCards(shown(ada), "A1 PAS", "S26-1202 request.txt");
   await screenshot(ada, "71-case");
   await assertAccessible(ada);
   await expectCases(ben, "S26-12", "S26-1202");
@@ -188,7 +190,7 @@ test("next and previous stay within the case, in natural order", async () => {
   await follow(ben, B2);
   await ben.getByText("1 of 2").waitFor();
   const next = /materials\/(.+)\/slide/.exec((await prepared).url())?.[1];
-  for (const [key, name] of [["[", B2], ["]", B10], ["]", B10]] as const) {
+  for (const [key, name] of [["[", "B2 H&E"], ["]", "B10 Ki-67"], ["]", "B10 Ki-67"]] as const) {
     await ben.keyboard.press(key);
     assert.equal(await ben.locator(".list [aria-current] .card-name").innerText(), name);
   }
@@ -197,7 +199,7 @@ test("next and previous stay within the case, in natural order", async () => {
   await screenshot(ben, "73-slide-in-case");
   await assertAccessible(ben);
   await press(ben, "Previous slide");
-  await expectTexts(ben.locator(".list [aria-current] .card-name"), [B2]);
+  await expectTexts(ben.locator(".list [aria-current] .card-name"), ["B2 H&E"]);
 });
 
 test("a slide that goes to the trash is closed for all who view it, and comes back with undo", async () => {
@@ -207,7 +209,7 @@ test("a slide that goes to the trash is closed for all who view it, and comes ba
   await ada.getByRole("heading", { name: "This file is in the trash" }).waitFor();
   await ben.getByRole("heading", { name: "This slide has been deleted" }).waitFor();
   await press(ada, "Undo");
-  for (const page of [ada, ben]) await page.getByRole("link", { name: "Original file" }).waitFor();
+  for (const page of [ada, ben]) await page.locator(".scale-bar").waitFor();
   await ada.goBack();
 });
 

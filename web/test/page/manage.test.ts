@@ -11,7 +11,7 @@ import { AuthCluster, PASSWORD } from "./auth_cluster.ts";
 import { launchBrowser } from "./browser.ts";
 import { screenshot } from "./canvas_and_tile_checks.ts";
 import { Mailbox } from "./mailbox.ts";
-import { assertAccessible, chooseFiles, DESKTOP, download, follow, press, row, scriptErrors, submit, TIME_ZONE, until, visit } from "./shared_steps.ts";
+import { assertAccessible, chooseFiles, DESKTOP, download, follow, press, row, scriptErrors, showSidebar, submit, TIME_ZONE, until, visit } from "./shared_steps.ts";
 import { smallSlide } from "./single_tile_slide.ts";
 
 const LONG_NAME = "Prof. Dr. Adelheid <b>Schmidt-Leutheusser</b> von Hohenzollern-Sigmaringen";
@@ -174,7 +174,7 @@ test("members get other roles and are removed, and empty teams and spaces are de
 });
 
 test("a CSV file is uploaded to a space, opens as a table, and is deleted", async () => {
-  await follow(ada, "Spaces");
+  await follow(ada.locator(".sections"), "Spaces");
   await ada.getByRole("link", { name: "lab/skin" }).press("Enter");
   const buffer = Buffer.from('\ufeffRegion;Fläche\r\n"<i>a;b</i>";10,5\r\nc;9,75\r\n');
   await chooseFiles(ada, "Upload here", { name: "AREAS.CSV", mimeType: "text/csv", buffer });
@@ -197,6 +197,7 @@ test("people are notified of the files in a folder", async () => {
 test("pathologists see no nodes, copies, load or administration", async () => {
   const technical = /storage-1|\bn-1\b|\d nodes?\b|storage node|coordinator|\d cop(y|ies)|replica|CPU|Install a package/i;
   await ada.goto(`${cluster.server}/view/${await cluster.put("own.tif", smallSlide(), "--space", "lab/skin")}`);
+  await showSidebar(ada, "Details and analysis");
   await ada.locator("[data-run=tissue]").click();
   await ada.locator(".run[data-state=done]").waitFor();
   assert.doesNotMatch(await ada.locator("body").innerText(), technical);
@@ -214,7 +215,7 @@ test("the header holds with long names on small and zoomed screens", async () =>
   await open(admin, "My account");
   await act(admin, "Change display name", { "Display name (optional)": LONG_NAME });
   await admin.locator(".user-name", { hasText: LONG_NAME }).waitFor();
-  await follow(admin, "Slides");
+  await follow(admin, "Cases");
   // At 150 % and 200 % zoom, a window of 1280 pixels is 853 and 640 CSS pixels wide.
   for (const width of [320, 390, 640, 853, 901, 1101, DESKTOP.width]) {
     await admin.setViewportSize({ ...DESKTOP, width });

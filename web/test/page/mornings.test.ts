@@ -10,7 +10,7 @@ import type { AnnotationPage, FoundCase, FoundCasePage } from "../../app/api/gen
 import { AuthCluster, PASSWORD } from "./auth_cluster.ts";
 import { launchBrowser } from "./browser.ts";
 import { screenshot } from "./canvas_and_tile_checks.ts";
-import { assertAccessible, download, follow, newTab, press, row, scriptErrors, submit, until, visit } from "./shared_steps.ts";
+import { assertAccessible, chooseFor, download, follow, newTab, press, row, scriptErrors, submit, until, visit } from "./shared_steps.ts";
 import { isInL, makeTiff } from "./tiled_slide_generator.ts";
 import { assertNear, eventually, ViewerPage } from "./viewer_page.ts";
 
@@ -67,7 +67,7 @@ after(async () => {
 });
 
 test("the administrator's checklist ticks itself off, and a new user joins a team in the same form", async () => {
-  await texts(admin, ".checklist .chip", Array(5).fill("To do"));
+  await texts(admin, ".checklist .chip", Array(6).fill("To do"));
   await follow(admin, "Replace the first password");
   await press(admin, "Change password");
   await submit(admin, { "Current password": PASSWORD, "New password": "another long one", "New password again": "another long one" });
@@ -87,7 +87,7 @@ test("the administrator's checklist ticks itself off, and a new user joins a tea
   await follow(admin, "Backup and recovery");
   await download(admin, "Download a backup");
   await follow(admin, "Overview");
-  await texts(admin, ".checklist .chip", ["Done", "Done", "Done", "To do", "Done"]);
+  await texts(admin, ".checklist .chip", ["Done", "Done", "Done", "To do", "To do", "Done"]);
 });
 
 test("the technician drops a scanner's folder, follows one line, and is told of a repeat", async () => {
@@ -133,12 +133,15 @@ test("many slides are renamed by a pattern, deleted, restored and moved at once"
 });
 
 test("the worklist shows 15 cases at once, and one click finds mine, also after a reload", async () => {
-  for (const number of NUMBERS.slice(0, 2)) await technician.getByLabel(`Assignee of ${number}`).selectOption("First Reader");
-  await technician.getByLabel("Priority of S26-01235").selectOption("Urgent");
+  await technician.getByLabel("Select S26-01235").check();
+  await chooseFor(technician, "Priority of S26-01235", "Urgent");
+  await technician.getByLabel("Select S26-01234").check();
+  await chooseFor(technician, "Assignee of 2 cases", "First Reader");
+  await technician.getByText("2 cases are assigned to First Reader.").waitFor();
   view = new ViewerPage((reader = await visit(browser, cluster.server, "reader", SCREEN)));
   const box = await reader.locator(".worklist tbody tr").nth(14).boundingBox();
   assert.ok(box && box.y + box.height <= 900, JSON.stringify(box));
-  await reader.locator(".worklist img").nth(14).waitFor();
+  await reader.locator(".worklist img").nth(11).waitFor();
   await inspect(reader, "worklist");
   await button(reader, "Mine").click();
   await reader.reload();
@@ -150,11 +153,11 @@ test("the worklist shows 15 cases at once, and one click finds mine, also after 
 
 test("each slide keeps its view, and 70 % of the window beside any tool", async () => {
   await link(reader, "S26-01235_A1_HE.svs").click();
-  await reader.locator(".list [aria-current]").getByText("Seen").waitFor();
+  await reader.locator(".list [aria-current]").getByText("Seen", { exact: true }).waitFor();
   await view.button("20×").click();
-  for (const [key, name] of [["]", "ER"], ["[", "HE"]] as const) {
+  for (const [key, name] of [["]", "ER"], ["[", "H&E"]] as const) {
     await view.press(key);
-    await texts(reader, ".slide-title:visible", [`S26-01235_A1_${name}.svs`]);
+    await texts(reader, ".slide-title:visible", [`A1 ${name}`]);
   }
   await texts(reader, ".magnification", ["20×"]);
   for (const key of "kjxs") {
@@ -210,7 +213,7 @@ test("a colleague is asked about an arrow, cannot move it by accident, and repli
 test("in a comparison, details and tools follow the active slide, and another case is marked", async () => {
   await view.press("x");
   await press(reader, "S26-01234_A2_HE.svs · S26-01234");
-  await texts(reader, ".pane-title", ["S26-01235 S26-01235_A1_HE.svs", "S26-01234 S26-01234_A2_HE.svs Different case"]);
+  await texts(reader, ".pane-title", ["S26-01235 A1 H&E", "S26-01234 S26-01234_A2_HE.svs Different case"]);
   await reader.locator(".compared .scale-bar").waitFor();
   await view.press("i", "d");
   await view.resized();
@@ -226,8 +229,9 @@ test("one key hides names and case numbers on every screen, in every tab", async
   const assertHidden = (page: Page): Promise<void> => eventually(async () => assert.equal(/.{0,80}(S26|Patient).{0,20}/.exec(await page.content())?.[0], undefined));
   await view.press("Escape", "z");
   await assertHidden(other);
-  for (const [key, ready] of [["x", ".choice-rows button"], ["s", ".dock select"], ["a", ".picker-row:nth-child(2)"]] as const) {
+  for (const [key, ready] of [["x", ".choice-rows button"], ["s", ".dock select"], ["i", ".picker-row:nth-child(2)"]] as const) {
     await view.press(key);
+    if (key === "i") await press(reader, "Other …");
     await reader.locator(ready).first().waitFor();
     await assertHidden(reader);
   }
@@ -242,15 +246,16 @@ test("one key hides names and case numbers on every screen, in every tab", async
 });
 
 test("one key finishes the case and opens my next, and a new slide reopens it", async () => {
-  await view.press("n");
-  await texts(reader, ".slide-title", ["S26-01234_A1_HE.svs"]);
-  await follow(reader, "Slides");
-  await texts(reader, ".worklist th a", ["S26-01234"]);
+  await view.press("Escape", "n");
+  await button(reader, "Finish anyway").click();
+  await texts(reader, ".pane-title", ["S26-01234 A1 H&E"]);
   await follow(reader, "Cases");
+  await texts(reader, ".worklist th a", ["S26-01234"]);
+  await follow(reader, "Worklist");
   const closed = reader.locator(".worklist .closed", { hasText: "S26-01235" });
   assert.doesNotMatch(await closed.innerText(), /Unread/);
   await cluster.put("S26-01235_A1_PR.svs", SLIDE, "--case", "S26-01235");
-  await reader.locator(".worklist .open", { hasText: "S26-01235 Unread" }).waitFor();
+  await reader.locator(".worklist .open", { hasText: "S26-01235 Urgent Unread" }).waitFor();
 });
 
 test("on a tablet, every target has 44 pixels and the next slide is at hand", async () => {
@@ -264,7 +269,7 @@ test("on a tablet, every target has 44 pixels and the next slide is at hand", as
     await screenshot(tablet, `81-tablet-${at}`);
   }
   await button(tablet, "Next slide").tap();
-  await texts(tablet, ".slide-title", ["S26-01235_A1_ER.svs"]);
+  await texts(tablet, ".slide-title", ["A1 ER"]);
   await tablet.close();
 });
 

@@ -18,8 +18,9 @@ import { binary } from "./demo.ts";
 import { makeDicom } from "./dicom_generator.ts";
 import { CLIENT_SECRET, IdentityProvider } from "./identity_provider.ts";
 import { reservePort } from "./ports.ts";
-import { assertAccessible, CANVAS, follow, logIn, press, row, scriptErrors, submit, until, visit } from "./shared_steps.ts";
+import { assertAccessible, CANVAS, follow, logIn, press, row, scriptErrors, showSidebar, submit, until, visit } from "./shared_steps.ts";
 import { isInL, makeTiff } from "./tiled_slide_generator.ts";
+import { ViewerPage } from "./viewer_page.ts";
 
 const SLIDE = makeTiff({ isTissue: isInL, mpp: 0.5 });
 const BARCODED = makeTiff({ isTissue: isInL, mpp: 0.5, barcode: "S26-99999-A2" });
@@ -154,11 +155,13 @@ test("an accession link leads through the provider's login to a sharp slide", as
   await login(reader);
   await atProvider(reader, "reader");
   await waitForTissue(reader, CANVAS, 0.02);
-  assert.deepEqual(await reader.locator(".user-name, .slide-title").allInnerTexts(), ["The reader", "S26-01201_A2_HE.svs"]);
+  await new ViewerPage(reader).expectTexts(".user-name, .slide-title", ["The reader", "A2 H&E"]);
   await reader.locator(".list .card", { hasText: "A1_HE.svs" }).filter({ hasText: "Look at this" }).click();
+  await showSidebar(reader, "Details and analysis");
   await reader.getByRole("button", { name: /Show where: .* blurred/ }).click();
   await reader.locator(".shape-overlay canvas").first().waitFor();
   await screenshot(reader, "91-verdict");
+  await showSidebar(reader, "List of slides");
   await reader.goto(`${cluster.server}/open?accession=S26-0120`);
   await reader.getByText("S26-0120 has not arrived yet").waitFor();
 });
@@ -188,7 +191,7 @@ test("a guest sees the mark, and a case shows which announced slides are missing
   await reader.reload();
   const announced = ["HE", "PAS"].map((stain, at) => ({ barcode: `700${at}`, part: "A", block: "1", stain }));
   await cluster.call("POST", "/v1/teams/t-1/intake/announcements", { accession: "S26-01202", slides: announced });
-  await reader.getByText("1 missing A1 PAS (7001)").waitFor();
+  await reader.getByText("A1 PAS (7001) Not arrived").waitFor();
   await screenshot(reader, "95-missing");
 });
 

@@ -120,7 +120,7 @@ test("a slide that is deleted while it is open says so", async () => {
   await cluster.call("DELETE", `/v1/materials/${slide}`);
   await page.getByRole("heading", { name: "This slide has been deleted" }).waitFor();
   await screenshot(page, "41-deleted");
-  await page.getByRole("link", { name: "Back to the slides" }).click();
+  await page.getByRole("link", { name: "Back to the worklist" }).click();
   await until(() => cluster.call("GET", `/v1/materials/${slide}`).then(() => false, () => true));
   await page.goBack();
   await page.getByRole("heading", { name: "This slide does not exist any more" }).waitFor();
@@ -159,7 +159,7 @@ test("a dead coordinator behind a link is reported, with a link that works", asy
   await waitForTissue(shared, CANVAS, 0.02);
   await page.evaluate(() => navigator.serviceWorker.ready.then(() => {}));
   await cluster.kill(failing);
-  await shared.getByText("is not responding. You can keep viewing this slide.").waitFor();
+  await shared.getByText("is not responding. Parts of the slide").waitFor();
   const link = page.getByRole("link", { name: "Open this view on another server" });
   await link.waitFor();
   await screenshot(page, "43-coordinator-down");

@@ -96,3 +96,15 @@ export async function assertAccessible(page: Page): Promise<void> {
     assert.deepEqual(findings, [], `${page.url()} in ${colorScheme} mode`);
   }
 }
+
+/** Only one sidebar is open at a time. */
+export async function showSidebar(page: Page, name: "List of slides" | "Details and analysis"): Promise<void> {
+  const button = page.getByRole("button", { name });
+  if ((await button.getAttribute("aria-pressed")) === "false") await button.click();
+}
+
+/** Chooses from one of a case's menus, whose choices begin with an invisible character. */
+export async function chooseFor(page: Page, menu: string, choice: string): Promise<void> {
+  await page.getByLabel(menu, { exact: true }).dispatchEvent("pointerdown");
+  await page.getByLabel(menu, { exact: true }).selectOption({ label: `\u200b${choice}` });
+}

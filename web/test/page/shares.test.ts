@@ -36,6 +36,7 @@ test("a slide, a case and a space are shared, and a link is revoked", async () =
   const [slide] = (await cluster.call<{ items: Material[] }>("GET", "/v1/materials")).items;
   await page.goto(`${cluster.server}/view/${slide?.id}`);
   await press(page, "Picture and link");
+  await page.getByText("Share outside the team").click();
   const link = await share("QuPath");
   await page.goto(link);
   const file = await page.getByRole("link", { name: slide?.name ?? "" }).getAttribute("href");
@@ -86,10 +87,12 @@ test("only those who may change a slide see the button", async () => {
   const slide = await cluster.put("open.tif", smallSlide(), "--space", "open");
   const ada = await visit(browser, `${cluster.server}/view/${slide}`, "ada");
   const openPanel = async (): Promise<void> => {
-    await ada.getByText("Technical details").waitFor();
+    await ada.locator(".magnifier").waitFor();
     const rights = ada.waitForResponse(/search\/materials.*before=/);
     await press(ada, "Picture and link");
     await (await rights).finished();
+    await ada.getByText("Share outside the team").click();
+    await ada.getByText("Create a guest link").waitFor();
   };
   await openPanel();
   assert.equal(await ada.getByRole("button", { name: "Share the files" }).count(), 0);

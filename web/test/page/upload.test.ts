@@ -155,7 +155,7 @@ test("several files upload in sequence without leaving the open slide", async ()
   await waitForTissue(page, CANVAS, 0.02);
   const viewedPath = new URL(page.url()).pathname;
   chosen = files;
-  await page.keyboard.press("u");
+  await page.getByRole("button", { name: "Upload", exact: true }).press("Enter");
   await page.getByRole("button", { name: "Other", exact: true }).click();
   for (const name of ["a.txt", "b.txt"]) {
     await page.locator(".list .card", { hasText: name }).getByText("Not a slide").waitFor();

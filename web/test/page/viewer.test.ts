@@ -9,6 +9,7 @@ import { AuthCluster, PASSWORD } from "./auth_cluster.ts";
 import { launchBrowser } from "./browser.ts";
 import { screenshot, TileLog, tilesInView, TIMEOUT_MS, waitForTissue } from "./canvas_and_tile_checks.ts";
 import { Demo } from "./demo.ts";
+import { showSidebar } from "./shared_steps.ts";
 import { eventually, ViewerPage } from "./viewer_page.ts";
 
 declare global {
@@ -66,9 +67,10 @@ test("the scale bar, magnification, label and nodes are shown", async () => {
   await page.locator(".scale-bar").waitFor();
   assert.match(await page.locator(".scale-label").innerText(), /^(1|2|5)0* (µm|mm)$/);
   assert.match(await page.locator(".magnification").innerText(), /^[\d.]+×$/);
-  await page.locator("[data-image=label] canvas").waitFor();
   await page.locator(`.list [data-open="${demo.material.id}"][aria-current=page]`).waitFor();
   await page.locator(`.list [data-open="${demo.material.id}"] .thumb img`).waitFor();
+  await showSidebar(page, "Details and analysis");
+  await page.locator("[data-image=label] canvas").waitFor();
   await page.locator(".node .dot.good").nth(2).waitFor();
   assert.equal(await page.locator(".node").count(), 3);
   // Two nodes hold the slide.
@@ -163,6 +165,7 @@ test("tiles fail over to another node without a reload", async () => {
 test("the nodes panel shows the failure and the replicas are restored", async () => {
   await page.locator(".node .dot:is(.warn, .bad)").waitFor();
   await demo.waitForRepair(lost ?? "");
+  await showSidebar(page, "List of slides");
   const card = page.locator(`.list [data-open="${demo.material.id}"] .chip.good`);
   await card.filter({ hasText: "Ready" }).waitFor();
 });
@@ -170,6 +173,7 @@ test("the nodes panel shows the failure and the replicas are restored", async ()
 test("a tissue analysis started from the page shows its results", async () => {
   const before = await page.locator(".run").count();
   await page.keyboard.press("0");
+  await showSidebar(page, "Details and analysis");
   await startRun(before);
   await page.waitForFunction((count) => document.querySelectorAll(".run[data-state=done]").length > count, before);
   assert.match(await page.locator(".run-figure").first().innerText(), /^\d+\.\d % tissue · [\d.]+ [mc]m²$/);
@@ -235,6 +239,7 @@ test("tiles that fail to load or draw are retried while the view is idle", async
 
 test("a file that is not a slide shows its properties and a download link", async () => {
   const id = await demo.store("letter.txt", "Dear colleague, this is a letter.\n");
+  await showSidebar(page, "List of slides");
   await page.getByRole("button", { name: "Other", exact: true }).click();
   await page.locator(`.list [data-open="${id}"]`).click();
   const card = page.locator(".problem[data-code=not_a_slide]");
@@ -291,10 +296,12 @@ test("the page's token never appears in node URLs", async () => {
 
 /** Checks that a guest link shows the slide without a login, for the chosen time or until it is ended. */
 async function sharesWithGuest(owner: ViewerPage, cluster: AuthCluster): Promise<void> {
+  await showSidebar(owner.page, "Details and analysis");
   await owner.page.locator("[data-run=tissue]").click();
   const legend = (on: Page): Locator => on.locator(".legend .laid:not([aria-busy])");
   await legend(owner.page).getByLabel("Blue mask").click();
   await owner.page.keyboard.press("s");
+  await owner.page.getByText("Share outside the team").click();
   await owner.page.getByLabel("Valid for").selectOption("5 min");
   const [request] = await Promise.all([owner.page.waitForRequest(/\/guest-links$/), owner.button("Create a guest link").click()]);
   assert.deepEqual(request.postDataJSON(), { expires_in_s: 300 });
@@ -349,6 +356,7 @@ async function logsInAndOut(cluster: AuthCluster): Promise<void> {
     localStorage.setItem("microtome.login", JSON.stringify({ ...login, endsAtMs: Date.now() }));
   });
   // Events, runs and results work with authentication.
+  await showSidebar(visitor, "Details and analysis");
   await visitor.locator("[data-run=focus]").click();
   await visitor.locator(".legend .laid", { hasText: "sharp" }).waitFor();
   await visitor.reload({ timeout: TIMEOUT_MS });

@@ -13,6 +13,7 @@ import type { Rgb } from "../../app/pixels/adjustment.ts";
 import { mapPoint, parseAlignment } from "../../app/viewer/compare/alignment.ts";
 import { launchBrowser } from "./browser.ts";
 import { Demo, binary } from "./demo.ts";
+import { showSidebar } from "./shared_steps.ts";
 import { GLASS, TISSUE, type TestSlide, isInL, isInTurnedL, linearProfile, makeTiff } from "./tiled_slide_generator.ts";
 import { MAIN, ANNOTATIONS, SECOND, ViewerPage, assertNear, eventually } from "./viewer_page.ts";
 import { TIMEOUT_MS, TileLog, screenshot, waitForTissue } from "./canvas_and_tile_checks.ts";
@@ -121,13 +122,13 @@ test("lengths, areas and angles are measured in real units", async () => {
   await view.drag([[300, 400], [420, 560]]);
   await view.press("q");
   await view.click([[450, 400], [650, 500]]);
-  await view.press("g");
+  await view.button("Measure an angle").click();
   await view.click([[400, 600], [300, 700], [450, 700]]);
   await view.press("o");
   await view.click([[500, 600], [600, 600], [600, 700], [600, 700]]);
   // This outline crosses itself, and encloses two triangles.
   await view.drag([[620, 600], [700, 680], [700, 600], [620, 680]]);
-  await view.press("e");
+  await view.button("Draw an ellipse").click();
   await view.drag([[500, 530], [580, 570]]);
   await view.expectTexts(".annotation-value", ["628 µm²", "800 µm²", "1 250 µm²", "45.0°", "5 000 µm²", "100 µm"]);
 });
@@ -269,7 +270,7 @@ test("the scanner's profile is applied by default, unless it is switched off or 
   await view.press("j");
   await page.getByLabel("Scanner's colour profile").uncheck();
   await view.expectColour(MAIN, TISSUE);
-  await view.expectColour(".navigator canvas", TISSUE);
+  await view.expectColour(".navigator canvas:not(.trail)", TISSUE);
   await view.expectTexts(".magnification", ["100 %"]);
 });
 
@@ -377,6 +378,7 @@ test("thresholds are tried on the visible area, and a row of the regions' table 
     await other.locator(".run[data-state=done]").waitFor();
     await route.fulfill({ response });
   }, { times: 1 });
+  await showSidebar(other, "Details and analysis");
   await click("Stain");
   await other.locator(".run", { hasText: "Check the input" }).getByText("looks like an immunostain").waitFor();
   await click("Hide Stain");
