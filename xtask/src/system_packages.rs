@@ -4,7 +4,8 @@ use crate::{has, step};
 use std::{fs, os::unix::fs::MetadataExt as _, path::Path, process::Command};
 
 /// Each program or plugin with its Debian package.
-const PROGRAMS: [(&str, &str); 16] = [
+const PROGRAMS: [(&str, &str); 17] = [
+    ("firefox-esr", "firefox-esr"),
     ("/sbin/mkfs.btrfs", "btrfs-progs"),
     ("bwrap", "bubblewrap"),
     ("podman", "podman"),
