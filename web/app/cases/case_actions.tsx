@@ -7,6 +7,9 @@ import { plural } from "../format.ts";
 import { api, navigate, searches } from "../services.ts";
 import { openForm, showMessage } from "../ui/dialog.tsx";
 import { choice, DAY_S, limit, prose, text } from "../ui/dialog_fields.tsx";
+import { offerUndo } from "../ui/notices.tsx";
+import { caseName } from "../ui/privacy.ts";
+import { refuseTypedText } from "./case_changes.ts";
 
 export const CASE_STATES: Record<CaseState, string> = { open: "Open", in_progress: "In progress", closed: "Closed" };
 
@@ -41,6 +44,12 @@ export async function createCase(): Promise<void> {
   if (created) navigate(`/cases/${created.id}`);
 }
 
+async function saveWithUndo(path: string, before: object, values: object, message: string): Promise<void> {
+  const earlier = Object.keys(values).map((name) => [name, Reflect.get(before, name) ?? (name === "description" ? "" : null)]);
+  await searches.after(api.patch(path, values));
+  offerUndo(message, path, () => searches.after(api.patch(path, Object.fromEntries(earlier))), false);
+}
+
 export function editCase(edited: Case): Promise<unknown> {
   return openForm({
     title: `Edit ${edited.name}`,
@@ -51,7 +60,11 @@ export function editCase(edited: Case): Promise<unknown> {
       idle_expires_in_s: limit("Days without use until new files expire", DAY_S, edited.idle_expires_in_s),
     },
     action: "Save",
-    send: (values) => searches.after(api.patch(`/v1/cases/${edited.id}`, values satisfies PatchCase)),
+    send: (values) => {
+      // A barcode reader would rename the case, and save that with its Enter.
+      if (values.name !== edited.name) refuseTypedText();
+      return saveWithUndo(`/v1/cases/${edited.id}`, edited, values satisfies PatchCase, `${edited.name} is saved${values.name === edited.name ? "" : ` as ${values.name}`}.`);
+    },
   });
 }
 
@@ -60,7 +73,7 @@ export function describeCase({ id, name, description }: Case): Promise<unknown> 
     title: `Describe ${name}`,
     fields: { description: prose("Description", description) },
     action: "Save",
-    send: (values) => searches.after(api.patch(`/v1/cases/${id}`, values satisfies PatchCase)),
+    send: (values) => saveWithUndo(`/v1/cases/${id}`, { description }, values satisfies PatchCase, `${name} is saved.`),
   });
 }
 
@@ -70,7 +83,7 @@ export function expectSlides(found: FoundCase): Promise<unknown> {
     text: ["The assignee is told when all have arrived. Rescans do not count."],
     fields: { expected_slides: limit("Number of slides", 1, found.expected_slides) },
     action: "Save",
-    send: (values) => searches.after(api.patch(`/v1/cases/${found.case.id}/assignment`, values satisfies PatchAssignment)),
+    send: (values) => saveWithUndo(`/v1/cases/${found.case.id}/assignment`, found, values satisfies PatchAssignment, `${caseName(found.case)} expects ${values.expected_slides ?? "any number of"} slides.`),
   });
 }
 

@@ -44,7 +44,7 @@ export async function changeCases(
 }
 
 /** Text can reach any button with Tab, and press it with a space or Enter. */
-function refuseTypedText(): void {
+export function refuseTypedText(): void {
   if (isTyping())
     throw inputProblem(
       "Nothing was changed",

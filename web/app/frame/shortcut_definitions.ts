@@ -4,8 +4,8 @@ import { finishByKey } from "../cases/next_case.ts";
 import { focusSearch, stepSlide } from "../cases/sidebar.tsx";
 import { POWERS } from "../pixels/scale.ts";
 import { store } from "../services.ts";
-import { attempt } from "../ui/notices.tsx";
-import { toggleNames } from "../ui/privacy.ts";
+import { attempt, notices } from "../ui/notices.tsx";
+import { namesHidden, toggleNames } from "../ui/privacy.ts";
 import { type Tool, TOOLS } from "../viewer/annotations/drawing_tools.ts";
 import type { AnnotationEditor } from "../viewer/annotations/editor.ts";
 import { DOCK_PANELS, toggleTool } from "../viewer/dock.tsx";
@@ -16,6 +16,7 @@ import type { ViewerLayout } from "../viewer/viewer_layout.ts";
 import { isOnSlide, onKey, onLetter, onlyIf, type Shortcut } from "./shortcut_listener.ts";
 import { showShortcuts } from "./shortcuts_dialog.tsx";
 import { openTool, showSide } from "./sidebars.ts";
+import { standsAlone } from "./typing.ts";
 
 const PAN_FRACTION = 0.2;
 
@@ -37,12 +38,18 @@ export function createShortcuts(layout: ViewerLayout): Shortcut[] {
     onKey("]", "Next slide of the case", ["]"], () => stepSlide(1)),
     // Not while the next case is still opening: a second press would close it unseen.
     onlyIf(() => store.state.slide ?? store.state.route.case, onLetter("N", "Finish the case and open the next", () => attempt(finishByKey))),
-    onLetter("Z", "Hide labels, names and case numbers", toggleNames),
+    onLetter("Z", "Hide labels, names and case numbers", toggleNamesByKey),
     onKey("/", "Search", ["/"], focusSearch),
     onLetter("L", "List of slides", () => showSide("list")),
     onLetter("I", "Details and analysis", () => showSide("side")),
     onKey("?", "This help", ["?"], () => showShortcuts(createShortcuts(layout))),
   ];
+}
+
+/** A text with a Z must not show names to an audience. */
+async function toggleNamesByKey(): Promise<void> {
+  if (!namesHidden.value || (await standsAlone())) toggleNames();
+  else notices.show("Names stay hidden: Z shows them only if it is pressed by itself.", "warn", "typing");
 }
 
 function viewShortcuts(layout: ViewerLayout): Shortcut[] {

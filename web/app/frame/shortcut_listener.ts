@@ -2,7 +2,7 @@
 
 import { notices } from "../ui/notices.tsx";
 import { meaningsOf } from "./keyboard_layout.ts";
-import { isCharacter, isStrayText, isTyping, markAsStray } from "./typing.ts";
+import { endsWord, isCharacter, isStrayText, isTyping, markAsStray } from "./typing.ts";
 
 export type KeyPress = Pick<KeyboardEvent, "key" | "shiftKey" | "repeat" | "target">;
 
@@ -38,9 +38,9 @@ export function runShortcut(shortcuts: readonly Shortcut[], event: KeyboardEvent
   const isComposed = event.altKey && "[]".includes(event.key);
   if ((event.altKey && !isComposed) || event.defaultPrevented) return;
   if (document.querySelector("dialog[open]")) return;
-  if (isStrayText(event)) {
+  if (isStrayText(event) || (endsWord(event) && isOnSlide(event))) {
     event.preventDefault();
-    return notices.show("That text went nowhere. Click into a field first.", "warn", "typing");
+    return notices.show("That text was not in a field. Its first keys may have changed the view or the tool.", "warn", "typing");
   }
   const control = event.metaKey || (event.ctrlKey && !isComposed);
   const field = (event.target as Element).closest<HTMLElement>("input, textarea, select");

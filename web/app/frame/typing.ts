@@ -4,11 +4,15 @@
 const PAUSE_MS = 1_500;
 /** The time in which a further key shows that a letter was the beginning of a text. */
 const ALONE_MS = 1_000;
+/** Fewer may be the keys of a panel and a tool. */
+const WORD_LENGTH_MIN = 3;
 const CONTINUING_KEYS = [" ", "Enter", "Tab", "Backspace"];
 
 let lastKeyAtMs = -Infinity;
 /** The keys of the latest text. */
 let length = 0;
+/** The letters and digits among them, since the view was last moved. */
+let letters = 0;
 let inputs = 0;
 let isStray = false;
 
@@ -19,6 +23,7 @@ export function isCharacter({ key, ctrlKey, metaKey, altKey }: KeyboardEvent): b
 
 export function endText(): void {
   length = 0;
+  letters = 0;
   isStray = false;
 }
 
@@ -28,6 +33,8 @@ window.addEventListener(
   (event) => {
     inputs += 1;
     if (event.timeStamp - lastKeyAtMs > PAUSE_MS || event.key === "Escape") endText();
+    if (event.key.startsWith("Arrow")) letters = 0;
+    if (isCharacter(event) && /[\p{L}\p{N}]/u.test(event.key)) letters += 1;
     if (isCharacter(event) || (length > 0 && CONTINUING_KEYS.includes(event.key))) {
       length += 1;
       lastKeyAtMs = event.timeStamp;
@@ -56,4 +63,9 @@ export function markAsStray(): void {
 
 export function isStrayText(event: KeyboardEvent): boolean {
   return isStray && event.timeStamp === lastKeyAtMs;
+}
+
+/** Each character of P26-01234 is a command, and its Enter would set a point. */
+export function endsWord({ key }: KeyboardEvent): boolean {
+  return letters >= WORD_LENGTH_MIN && ["Enter", "Backspace"].includes(key);
 }

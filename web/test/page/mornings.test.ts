@@ -242,7 +242,10 @@ test("one key hides names and case numbers on every screen, in every tab", async
   }
   await other.close();
   await press(reader.getByRole("dialog"), "Close");
-  await view.press("z");
+  await reader.keyboard.type("Z26-01234");
+  await reader.getByText("Names stay hidden").waitFor();
+  await view.press("Escape", "z");
+  await reader.locator(".privacy[aria-pressed=false]").waitFor();
 });
 
 test("one key finishes the case and opens my next, and a new slide reopens it", async () => {

@@ -147,6 +147,8 @@ test("a counting field has the given area, and counts only the points in it", as
     [680, 680],
     [512, 695],
   ]);
+  await page.keyboard.type("P26-01234\n");
+  await page.getByText("That text was not in a field").waitFor();
   await view.expectTexts(".annotation-total", ["5 annotations"]);
   await view.expectTexts(".field-count", ["3 points in 0.5 mm²: 6 per mm²"]);
   await view.expectAccessible("desk-counting");
