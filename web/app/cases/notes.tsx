@@ -20,6 +20,10 @@ import { colleagueChoices, personName } from "./colleagues.ts";
 const EVERY_MS = 30_000;
 const UNCHOSEN = "unchosen";
 
+export function isFromGuest({ by }: Note): boolean {
+  return by.startsWith("share-");
+}
+
 export function draftName(path: string, annotation = ""): string {
   return `${path} ${annotation}`;
 }
@@ -72,7 +76,7 @@ export function Thread({ path, notes, annotation, team, whenStored }: ThreadProp
           </article>
         ))}
       </div>
-      <Labelled title={annotation ? (notes.length > 0 ? "Reply" : "Ask a colleague") : "New note"} hint={notes.at(-1)?.by.startsWith("share-") ? "The guest does not see notes" : undefined}>
+      <Labelled title={annotation ? (notes.length > 0 ? "Reply" : "Ask a colleague") : "New note"} hint={notes.slice(-1).some(isFromGuest) ? "The guest does not see notes" : undefined}>
         <textarea class="prose" rows={2} required readonly={isSending} value={text} onInput={(event) => setDraft(key, event.currentTarget.value)} />
       </Labelled>
       <div class="control-row">

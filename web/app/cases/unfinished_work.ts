@@ -1,11 +1,14 @@
 // Says what speaks against finishing a case.
 
-import type { FoundCase, SentConsultation } from "../api/generated.ts";
+import type { FoundCase, NoteNotice, SentConsultation } from "../api/generated.ts";
 import { plural } from "../format.ts";
 import { api, openCase, store } from "../services.ts";
 import { drafts } from "../ui/drafts.ts";
+import { hasShownDamage } from "../viewer/seen.ts";
 import { personName } from "./colleagues.ts";
 import { NEEDS_A_CASE } from "./intake/filing.tsx";
+import { isFromGuest } from "./notes.tsx";
+import { type TraySlide, trayOf } from "./tray/tray_slides.ts";
 
 /** Returns nothing if all is in order. */
 export async function unfinishedWork(found: FoundCase): Promise<string[]> {
@@ -13,14 +16,23 @@ export async function unfinishedWork(found: FoundCase): Promise<string[]> {
   // A coordinator of an earlier version has answered.
   if (!progress) return ["its slides cannot be checked"];
   const consultations = await api.get<SentConsultation[]>(`/v1/cases/${found.case.id}/consultations`);
+  const tray = trayOf(found, openCase.id === found.case.id ? openCase.slides.page : undefined);
+  const ids = [found.case.id, ...tray.map(({ material }) => material.id)];
+  const inbox = await api.get<NoteNotice[]>("/v1/me/notices");
   const counts: [count: number, noun: string, state: string][] = [
     [progress.unseen, "slide", "not seen"],
     [missingCount(found), "slide", "not arrived"],
     [progress.waiting, "slide", `waiting in “${NEEDS_A_CASE}”`],
     [progress.foreign, "slide", "naming another case"],
+    [tray.filter(isDamaged).length, "slide", "with damaged parts"],
     [progress.open_questions, "question", "open"],
     [consultations.filter(({ answered }) => !answered).length, "consultation", "without an opinion"],
-    [countUnsentNotes(found), "note", "typed but not sent"],
+    [
+      inbox.filter(({ on, note }) => ids.includes(on) && isFromGuest(note)).length,
+      "note",
+      "of a guest waiting for you",
+    ],
+    [countUnsentNotes(ids), "note", "typed but not sent"],
   ];
   const reasons = counts
     .filter(([count]) => count > 0)
@@ -34,8 +46,11 @@ export function missingCount({ expected_slides: expected = 0, progress }: FoundC
   return Math.max(0, expected - (progress?.arrived ?? 0));
 }
 
-function countUnsentNotes(found: FoundCase): number {
-  const slides = openCase.id === found.case.id ? openCase.slides.materials : found.slides;
-  const ids = [found.case.id, ...slides.map(({ material }) => material.id)];
+function isDamaged({ material, intake, isRescanned }: TraySlide): boolean {
+  if (isRescanned) return false;
+  return hasShownDamage(material.id) || intake?.scan?.defects.some(({ kind }) => kind === "unreadable_tiles") === true;
+}
+
+function countUnsentNotes(ids: string[]): number {
   return [...drafts()].filter(([name, text]) => text.trim() && ids.some((id) => name.includes(`/${id}/notes `))).length;
 }

@@ -17,7 +17,7 @@ import { Hatching } from "./hatching.ts";
 import { Overlays } from "./overlays/overlays.ts";
 import { PaneControls } from "./pane_controls.tsx";
 import type { Point } from "./position_encoding.ts";
-import { markWhenSeen } from "./seen.ts";
+import { markWhenSeen, noteDamage } from "./seen.ts";
 import { SlideViewer } from "./slide_viewer.ts";
 import { Trail } from "./trail.ts";
 import { viewWarning } from "./view_state.ts";
@@ -74,6 +74,7 @@ export class Pane {
     viewer.onChange(() => {
       if (this.element.dataset["view"] !== viewer.state.name) this.element.dataset["view"] = viewer.state.name;
       this.warning.value = viewer.slide && viewWarning(viewer.state);
+      noteDamage(viewer);
     });
     markWhenSeen(viewer);
     new Trail(viewer, navigator);

@@ -1,16 +1,18 @@
-// Marks a slide as seen once its reader has had a sharp view of it.
+// Marks a slide as seen once its reader has had a sharp view of it, and remembers where the reader has met damage.
 
 import { signal } from "@preact/signals";
 import { Problem } from "../api/problem.ts";
 import { isRestarting } from "../api/session.ts";
 import { api, isGuest, searches, store } from "../services.ts";
-import { SealedStorage } from "../ui/sealed_storage.ts";
+import { attempt } from "../ui/notices.tsx";
+import { SealedStorage, sealingKey } from "../ui/sealed_storage.ts";
 import type { SlideViewer } from "./slide_viewer.ts";
 
 /** A slide that is skipped has not been seen. */
 const SEEN_AFTER_MS = 1_000;
 const CHECK_EVERY_MS = 100;
 const RETRY_DELAY_MS = 2_000;
+const DAMAGED_SLIDES_MAX = 100;
 
 /** The server keeps no record of what a guest has seen. */
 const ofGuests = new SealedStorage(localStorage, "seen");
@@ -19,6 +21,18 @@ const guestChanges = signal(0);
 export function seenByGuest(): string[] {
   void guestChanges.value;
   return ofGuests.getItem("slides")?.split(" ") ?? [];
+}
+
+const withDamage = new SealedStorage(localStorage, "damage", DAMAGED_SLIDES_MAX);
+
+/** The check on arrival reads only some of the tiles. */
+export function hasShownDamage(id: string): boolean {
+  return withDamage.getItem(id) !== null;
+}
+
+export function noteDamage({ slide, state }: SlideViewer): void {
+  if (slide && sealingKey.value && state.gaps.some(({ isDamaged }) => isDamaged) && !hasShownDamage(slide.id))
+    attempt(() => withDamage.setItem(slide.id, ""));
 }
 
 export function isLookedAt({ state, element }: SlideViewer): boolean {

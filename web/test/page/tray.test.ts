@@ -148,6 +148,8 @@ test("a guest gets the tray and the question, and the sender gets the opinion an
   await sender.getByText("not here").waitFor();
   assert.ok((await widthOfSlide(sender)) >= 0.7);
   await inspect(sender, "tablet");
+  await click(sender, "Finish and open next");
+  await sender.getByText("2 notes of a guest waiting for you").waitFor();
 
   await sender.setViewportSize({ width: 390, height: 844 });
   await sender.reload();

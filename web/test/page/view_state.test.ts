@@ -102,6 +102,9 @@ test("a damaged tile comes from the other replica, or is hatched on the screen a
     return Math.min(...(context?.getImageData(0, 0, 28, 1).data ?? []));
   }, bytes.toString("base64"));
   assertNear([darkest], [85], 20);
+  await page.keyboard.press("Escape");
+  await page.keyboard.press("n");
+  await page.getByText("1 slide with damaged parts").waitFor();
   await page.unrouteAll({ behavior: "ignoreErrors" });
 });
 
