@@ -19,7 +19,7 @@ export function reportFailover(): void {
     });
     const now = next ? `switched to ${nodeName(next.url)}.` : "no other server has the slide available yet. Retrying.";
     const plain = next ? "A server has failed. Trying another." : "The server with this slide has failed. Retrying.";
-    notices.show(isAdministrator() ? `${nodeName(url)} is not responding; ${now}` : plain, "warn", url);
+    notices.show(isAdministrator() ? `${nodeName(url)} is not responding; ${now}` : plain, "warn", isAdministrator() ? url : "failover");
   };
   api.onFailover = (from, to) => {
     if (isAdministrator()) notices.show(`The coordinator at ${from} is not responding; switched to ${to}.`, "warn", "api");

@@ -6,7 +6,7 @@ import { type Action, ActionButtons } from "../../ui/actions.tsx";
 import type { Child } from "../../ui/controls.tsx";
 import { useLive } from "../../ui/hooks.ts";
 import { namesHidden } from "../../ui/privacy.ts";
-import { addExample } from "./rule_section.tsx";
+import { addExample, FileWaiting } from "./rule_section.tsx";
 
 /** Such as S26-01234_A1_HE.svs. */
 const USUAL_NAME =
@@ -15,7 +15,18 @@ const USUAL_NAME =
 export function RuleOffer({ names, as: Line }: { names: string[]; as: "li" | "div" }): Child {
   const { me } = store.state;
   const { value: teams } = useLive(() => me && loadTeams(me), [me]);
-  if (!teams || teams.some(({ rule }) => rule.from_members) || namesHidden.value) return null;
+  if (!teams || namesHidden.value) return null;
+  // The worklist has these buttons already.
+  if (teams.some(({ rule }) => rule.from_members))
+    return (
+      Line === "li" && (
+        <li>
+          {teams.map(({ id }) => (
+            <FileWaiting key={id} team={id} />
+          ))}
+        </li>
+      )
+    );
   const example = bestExample(names);
   const offers = teams
     .filter(({ mayChange }) => mayChange)

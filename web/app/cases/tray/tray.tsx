@@ -25,7 +25,8 @@ interface TrayProps {
 
 export function Tray({ slides, layout, controls }: TrayProps): Child {
   const missing = useMissingSlides();
-  const notArrived = openCase.found ? missingCount(openCase.found) : (consulted.value?.missing ?? 0);
+  const beingChecked = slides.filter(({ intake }) => intake?.pending).length;
+  const notArrived = openCase.found ? missingCount(openCase.found) - beingChecked : (consulted.value?.missing ?? 0);
   const blocks = [...new Set([...slides, ...missing].map(({ block }) => block))].sort(compareBlocks);
   const section = (block: string): Child => {
     const own = slides.filter((slide) => slide.block === block);
@@ -149,6 +150,7 @@ function TrayCard({
             <Chip tone={slide.isSeen ? "" : "busy"} text={slide.isSeen ? "Seen" : "Unseen"} />
           )}
           {state && <Chip tone={state.tone} text={state.text} />}
+          <Chip text={slide.intake?.pending && material.content && "Being checked"} />
           <IntakeChips intake={slide.intake} />
           <Chip text={slide.isAnnotated && "Annotated"} />
         </span>
