@@ -6,7 +6,7 @@
 use super::{announcements::plain, numbers::Reading};
 use crate::intake::numbers::runs::stem;
 use microtome_proto::intake::IntakeSource;
-use std::{collections::HashMap, sync::LazyLock};
+use std::{collections::BTreeMap, sync::LazyLock};
 
 const STAINS: &str = "H&E, HES, HPS, PAS, PAS-D, AB-PAS, Giemsa, MGG, Gram, GMS, Grocott, EvG, Masson, Trichrome, Reticulin, \
     Congo red, Sirius red, Alcian blue, Perls, Orcein, Mucicarmine, Ziehl-Neelsen, AFB, Pap, Ki-67, MIB-1, HER2, ER, PR, \
@@ -14,7 +14,14 @@ const STAINS: &str = "H&E, HES, HPS, PAS, PAS-D, AB-PAS, Giemsa, MGG, Gram, GMS,
     SATB2, WT1, PanCK, AE1/AE3, CK5/6, CK8/18, EMA, CEA, SMA, DOG1, GFAP, Desmin, Vimentin, Calretinin, Synaptophysin, \
     Chromogranin, E-cadherin, AMACR, PSA, ALK, BRAF, EBER, MUM1, Cyclin D1, BCL2, BCL6, MLH1, MSH2, MSH6, PMS2";
 
-static STAINS_BY_LETTERS: LazyLock<HashMap<String, &str>> =
+/// A control must not pass for the patient's own stain.
+const CONTROL_WORDS: &str = "neg negative negativ pos positive positiv control controls controle kontrolle ctrl ctl nc nk isotype \
+    negctrl posctrl negcontrol poscontrol";
+
+/// Without a rule, a higher number after a letter is more likely something else.
+const GUESSED_BLOCK_MAX: u8 = 50;
+
+static STAINS_BY_LETTERS: LazyLock<BTreeMap<String, &str>> =
     LazyLock::new(|| STAINS.split(", ").map(|stain| (plain(stain), stain)).collect());
 
 /// The words of a file's name, without the number of its case.
@@ -45,7 +52,10 @@ pub(super) fn block(readings: &[Reading], words: &[String]) -> Option<String> {
     }
     let first = words.first()?;
     let digits = first.strip_prefix(|it: char| it.is_ascii_alphabetic())?;
-    if digits.len() > 2 || digits.parse::<u8>().is_err() || common_stain(first).is_some() {
+    if digits.len() > 2
+        || !digits.parse::<u8>().is_ok_and(|count| count <= GUESSED_BLOCK_MAX)
+        || common_stain(first).is_some()
+    {
         return None;
     }
     Some(first.to_uppercase())
@@ -53,6 +63,12 @@ pub(super) fn block(readings: &[Reading], words: &[String]) -> Option<String> {
 
 /// `stated` is the file's metadata entry.
 pub(super) fn stain(stated: Option<&str>, readings: &[Reading], words: &[String]) -> Option<String> {
+    let mut pieces = vec![stain_alone(stated, readings, words)?];
+    pieces.extend(words.iter().filter(|word| CONTROL_WORDS.split(' ').any(|known| known == *word)).cloned());
+    Some(pieces.join(" "))
+}
+
+fn stain_alone(stated: Option<&str>, readings: &[Reading], words: &[String]) -> Option<String> {
     if let Some(stated) = stated {
         return common_stain(stated);
     }
@@ -130,6 +146,8 @@ mod tests {
             ("1 Heller.svs", "|"),
             ("2026-ER-1202.svs", "|"),
             ("", "|"),
+            ("S26-01234_A1_HER2_neg control.svs", "A1|HER2 neg control"),
+            ("flower_q85.jpg", "|"),
         ] {
             assert_eq!(label(name, &[]), expected, "{name}");
         }

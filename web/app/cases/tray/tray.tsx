@@ -13,7 +13,7 @@ import { fileName, namesHidden } from "../../ui/privacy.ts";
 import { PANES_MAX } from "../../viewer/compare/comparison.ts";
 import { IntakeChips } from "../intake/filing.tsx";
 import { missingCount } from "../unfinished_work.ts";
-import { compareBlocks, type TraySlide, trayLabel } from "./tray_slides.ts";
+import { compareBlocks, nameSaysMore, type TraySlide, trayLabel } from "./tray_slides.ts";
 
 interface TrayProps {
   slides: TraySlide[];
@@ -41,7 +41,11 @@ export function Tray({ slides, layout, controls }: TrayProps): Child {
         <div class={`file-${layout}`}>
           {own.map((slide) => (
             <div key={slide.material.id} class="file-card">
-              <TrayCard slide={slide} layout={layout} showsName={layout === "grid" || isAmbiguous(slide)} />
+              <TrayCard
+                slide={slide}
+                layout={layout}
+                showsName={layout === "grid" || nameSaysMore(slide) || isAmbiguous(slide)}
+              />
               {controls(slide)}
             </div>
           ))}

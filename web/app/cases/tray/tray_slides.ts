@@ -6,7 +6,7 @@ import type { SearchPage } from "../../api/search.ts";
 import type { Material } from "../../api/types.ts";
 import { COLLATOR, inNaturalOrder } from "../../files/slide_names.ts";
 import { dotted } from "../../format.ts";
-import { api, openCase } from "../../services.ts";
+import { api, isGuest, openCase } from "../../services.ts";
 import { follow } from "../../ui/hooks.ts";
 import { fileName, namesHidden } from "../../ui/privacy.ts";
 import { seenByGuest } from "../../viewer/seen.ts";
@@ -38,6 +38,12 @@ export function stainOf({ metadata = {} }: Material, intake: SlideIntake | undef
 /** Such as "A1 H&E". */
 export function trayLabel({ block, stain, name }: TraySlide): string {
   return block && stain ? `${block} ${stain}` : name;
+}
+
+/** Whether the name has more than block and stain, such as "deeper" or "L2". */
+export function nameSaysMore(slide: TraySlide): boolean {
+  const letters = (text: string): string => text.toLowerCase().replace(/\.[a-z.]+$|[^\p{L}\p{N}]/gu, "");
+  return !isGuest && letters(slide.name) !== letters(trayLabel(slide));
 }
 
 /** Without `page`, only the first slides, which the search for cases gives. */
