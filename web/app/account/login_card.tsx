@@ -11,7 +11,7 @@ import { api, loginFailure } from "../services.ts";
 import { Button, type Child, ErrorText, MessageCard } from "../ui/controls.tsx";
 import { useSending } from "../ui/dialog.tsx";
 import { entriesOf } from "../ui/fields.tsx";
-import { useLoad } from "../ui/hooks.ts";
+import { takeFocus, useLoad } from "../ui/hooks.ts";
 import { openAccountCard } from "./dialog.tsx";
 import { createStep, forgottenStep, type Step } from "./dialog_steps.ts";
 
@@ -36,7 +36,7 @@ export function LoginCard(): Child {
       {options?.provider && <Button kind="primary" aria-disabled={leaving.isSending} onClick={() => leaving.send(() => goToProvider(options))}>Log in with {options.provider}</Button>}
       <ErrorText text={leaving.error} />
       <form class="login" hidden={!takesPasswords && !isEmergency} onSubmit={submit}>
-        <input name="name" aria-label="Name" autocomplete="username" placeholder="Name" required />
+        <input name="name" aria-label="Name" autocomplete="username" placeholder="Name" required ref={takeFocus} />
         <input ref={secret} name="password" type="password" aria-label="Password" autocomplete="current-password" placeholder="Password" required />
         <Button type="submit" kind="primary" aria-disabled={isSending}>Log in</Button>
       </form>

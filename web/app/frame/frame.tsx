@@ -43,7 +43,7 @@ export function Frame(): Child {
   const { access, route, openId, material, problem } = store.state;
   const [layout, setLayout] = useState<ViewerLayout>();
   const shortcuts = useMemo(() => (layout ? createShortcuts(layout) : []), [layout]);
-  useListener("keydown", (event) => runShortcut(shortcuts, event));
+  useListener("keydown", (event) => access !== "none" && runShortcut(shortcuts, event));
   const board = access === "none" ? undefined : route.board;
   const title = dotted(board ? TITLES[board] : material && fileName(material), "Microtome");
   useLayoutEffect(() => void (isRestarting() || (document.title = title)), [title]);
