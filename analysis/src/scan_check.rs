@@ -1,4 +1,4 @@
-//! A quick check of a new scan, on its overview and a sample of its tiles. The cost does not grow with the file.
+//! A quick check of a new scan, on its overview and a sample of its tiles. Only the table of tiles is read whole.
 
 use crate::{
     focus,
@@ -25,6 +25,7 @@ const BLACK_MAX: u8 = 40;
 /// The jump in brightness at a stripe's edge. A larger one is the edge of something on the glass.
 const STRIPE_STEP: std::ops::Range<i16> = 5..60;
 const STRIPE_EDGES_MIN: usize = 3;
+const HOLES_MAX: usize = 10_000;
 
 /// x, y, width and height in pixels of level 0.
 type Area = [u64; 4];
@@ -44,6 +45,8 @@ pub struct ScanCheck {
     pub stripes: Vec<Area>,
     /// Among the tiles that were read.
     pub unreadable: Vec<Area>,
+    /// Tiles at or in the tissue that the file lacks.
+    pub holes: Vec<Area>,
 }
 
 /// Returns `None` for a large slide without small levels. Fluorescence is only checked for unreadable tiles.
@@ -60,6 +63,11 @@ pub fn check_scan(slide: &Slide) -> Result<Option<ScanCheck>, SlideError> {
     let overview = Overview::read(slide, &mut check)?;
     let is_brightfield = slide.channels().is_empty() && overview.glass > 3 * BLACK_MAX;
     check.sample_tiles(slide, &overview, is_brightfield)?;
+    for row in slide.holes(HOLES_MAX)?.chunk_by(|left, right| left[0] + left[2] == right[0] && left[1] == right[1]) {
+        if row.iter().any(|hole| overview.has_tissue_at(*hole)) {
+            check.holes.extend(row);
+        }
+    }
     if is_brightfield {
         check.lacks_tissue = check.unreadable.is_empty()
             && (overview.tissue.iter().filter(|is| **is).count() as f64)
@@ -169,6 +177,14 @@ impl Overview {
     fn index(&self, axis: usize, line: usize, along: usize) -> usize {
         let (x, y) = if axis == 0 { (line, along) } else { (along, line) };
         y.min(self.sides[1] - 1) * self.sides[0] + x.min(self.sides[0] - 1)
+    }
+
+    /// In the area, or right beside it.
+    fn has_tissue_at(&self, [x, y, width, height]: Area) -> bool {
+        let around = |start: u64, len: u64| {
+            ((start / self.scale) as usize).saturating_sub(1)..=((start + len) / self.scale) as usize + 1
+        };
+        around(x, width).any(|column| around(y, height).any(|row| self.tissue[self.index(0, column, row)]))
     }
 
     fn band(&self, axis: usize, line: usize, from: usize, len: usize) -> Area {

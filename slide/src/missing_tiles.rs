@@ -80,6 +80,24 @@ impl Holes {
     }
 }
 
+/// Returns the first `limit` missing tiles of a level, as indices.
+pub(crate) fn list(source: &dyn ReadAt, level: &Raster, limit: usize) -> Result<Vec<u64>> {
+    let count = level.grid.tiles().min(HOLES_TILES_MAX);
+    let mut missing = Vec::new();
+    for start in (0..count).step_by(CHUNK as usize) {
+        let chunk = start..(start + CHUNK).min(count);
+        if missing.len() == limit || !level.any_missing(source, chunk.clone())? {
+            continue;
+        }
+        for tile in chunk {
+            if missing.len() < limit && level.any_missing(source, tile..tile + 1)? {
+                missing.push(tile);
+            }
+        }
+    }
+    Ok(missing)
+}
+
 /// Maps a tile range to the next finer level, using the ratio of the tile counts as OpenSlide does.
 fn covered(tiles: Range<u32>, finer: u32, coarser: u32) -> Range<u32> {
     let ratio = (f64::from(finer) / f64::from(coarser)).round().max(1.0) as u32;

@@ -296,6 +296,23 @@ impl Slide {
         Ok(())
     }
 
+    /// Returns x, y, width and height of the first `limit` tiles that Aperio's encoder has omitted from level 0. They are drawn
+    /// white. Other formats omit empty tiles on purpose, and give none.
+    ///
+    /// # Errors
+    /// `Io` if reading fails.
+    pub fn holes(&self, limit: usize) -> Result<Vec<[u64; 4]>> {
+        if self.holes.is_none() {
+            return Ok(Vec::new());
+        }
+        let level = self.raster(0)?;
+        let columns = u64::from(level.grid.columns);
+        let width = u64::from(level.grid.tile_width);
+        let height = u64::from(level.grid.tile_height);
+        let missing = crate::missing_tiles::list(self.source.as_ref(), level, limit)?;
+        Ok(missing.into_iter().map(|tile| [tile % columns * width, tile / columns * height, width, height]).collect())
+    }
+
     /// Returns true if the tile covers a missing tile and so may be corrupt.
     fn covers_hole(&self, source: &dyn ReadAt, level: usize, tile: (u32, u32)) -> Result<bool> {
         let Some(holes) = self.holes.as_ref().filter(|_| level > 0) else { return Ok(false) };

@@ -1047,6 +1047,7 @@ export interface SlideIntake {
   doubt?: string;
   filed_by?: NumberSource;
   folder?: string;
+  holes?: number[][];
   mismatch: boolean;
   moves?: boolean;
   pending: boolean;
@@ -1306,6 +1307,7 @@ export interface PlannedFiling {
   creates_case: boolean;
   doubt?: string;
   folder?: string;
+  holes?: number[][];
   is_filed: boolean;
   material: MaterialId;
   moves?: boolean;
@@ -1352,6 +1354,7 @@ export interface Consultation {
 }
 export interface ConsultedSlide {
   block?: string;
+  holes?: number[][];
   id: MaterialId;
   mismatch?: boolean;
   name: string;

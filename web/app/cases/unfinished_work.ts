@@ -48,6 +48,7 @@ export function missingCount({ expected_slides: expected = 0, progress }: FoundC
 
 function isDamaged({ material, intake, isRescanned }: TraySlide): boolean {
   if (isRescanned) return false;
+  if (material.content?.kind === "unreadable") return true;
   return hasShownDamage(material.id) || intake?.scan?.defects.some(({ kind }) => kind === "unreadable_tiles") === true;
 }
 

@@ -5,7 +5,7 @@ import type { Case } from "../api/generated.ts";
 import { ifAbsent, problemText } from "../api/problem.ts";
 import { IntakeChips } from "../cases/intake/filing.tsx";
 import { SlideStepper } from "../cases/sidebar.tsx";
-import { openTray, trayLabel } from "../cases/tray/tray_slides.ts";
+import { nameSaysMore, openTray, trayLabel } from "../cases/tray/tray_slides.ts";
 import { useRetried } from "../files/preview.tsx";
 import { openTool } from "../frame/sidebars.ts";
 import { api, isGuest, openCase, store } from "../services.ts";
@@ -43,7 +43,7 @@ export function PaneControls({ pane, layout }: PaneProps): Child {
   const isOver = comparison.mode === "over";
   return (
     <>
-      {!isMain && (problem || !slide) && <p class="pane-message" role="status">{problem ? (explainProblem(problem)?.title ?? problemText(problem)) : "Opening …"}</p>}
+      {!isMain && (problem || !slide) && <p class="pane-message" role="status">{problem ? (explainProblem(problem)?.title ?? (problem.status === 410 ? problem.title : problemText(problem))) : "Opening …"}</p>}
       {pane.id && (isMain || !isOver) && (
         <div class="pane-stack">
           {(isOver ? layout.panes : [pane]).map((one) => <PaneTitle pane={one} main={main}>{!isComparing && <SlideStepper />}</PaneTitle>)}
@@ -71,6 +71,8 @@ export function useCaseOf({ material }: Pane): Case | undefined {
 
 function PaneTitle({ pane, main, children }: { pane: Pane; main: Pane; children: Child }): Child {
   const [of, Heading] = [useCaseOf(pane), pane === main ? ("h1" as const) : ("h2" as const)];
+  const intake = useIntake(pane);
+  useLayoutEffect(() => pane.viewer.setHoles(intake?.holes ?? []), [String(intake?.holes)]);
   const tray = openTray() ?? [];
   const own = tray.find(({ material }) => material.id === pane.id);
   // A slide in doubt keeps its whole name, which may show the other number.
@@ -81,13 +83,15 @@ function PaneTitle({ pane, main, children }: { pane: Pane; main: Pane; children:
       <div class="pane-title glass">
         {of && (pane === main || caseWarning(pane, main)) && <span class="slide-case">{caseName(of)}</span>}
         <Heading class="slide-title" title={pane.name}>{title}</Heading>
+        {own && title !== pane.name && nameSaysMore(own) && <span class="muted">{own.name}</span>}
         <Chip tone="warn" text={own?.isRescanned && "Has a rescan"} />
         {rescan && <a href={`/view/${rescan.material.id}`}>Open it</a>}
         <Chip tone="bad" text={caseWarning(pane, main)} />
-        <IntakeChips intake={useIntake(pane)} />
+        <IntakeChips intake={intake} />
       </div>
       {children}
       <ViewSign pane={pane} />
+      {pane.slide.value?.warnings?.map((warning) => <p class="view-sign glass muted">{warning}</p>)}
     </div>
   );
 }

@@ -55,6 +55,7 @@ export class SlideViewer {
   readonly layers = new Set<Layer>();
   private readonly osd: OpenSeadragon.Viewer;
   private readonly retry: TileRetry;
+  private holes: number[][] = [];
   private readonly listeners: (() => void)[] = [];
   private readonly slideListeners: (() => void)[] = [];
   private opening: { slide: SlideInfo; position: Position | undefined } | undefined;
@@ -95,7 +96,7 @@ export class SlideViewer {
     const scheduler = new TileScheduler(this.osd);
     this.osd.addHandler("update-viewport", () => {
       const image = this.osd.world.getItemAt(0);
-      this.state = image && !image.getDrawArea() ? BESIDE_THE_SLIDE : viewStateOf(scheduler.sharpTiles(), this.retry.failures);
+      this.state = image && !image.getDrawArea() ? BESIDE_THE_SLIDE : viewStateOf(scheduler.sharpTiles(), this.retry.failures, this.holesInView());
     });
     for (const event of ["update-viewport", "animation-finish"] as const) this.osd.addHandler(event, () => this.notify());
     this.osd.addHandler("viewport-change", () => this.limitZoom());
@@ -292,6 +293,19 @@ export class SlideViewer {
   /** Retries failed tiles, which may now be available on another node. */
   retryMissing(): void {
     this.retry.now();
+  }
+
+  /** The tiles that the file lacks, which nodes draw white: x, y, width and height. */
+  setHoles(holes: number[][]): void {
+    this.holes = holes;
+    this.osd.forceRedraw();
+  }
+
+  private holesInView(): OpenSeadragon.Rect[] {
+    const { slide } = this;
+    if (!slide || slide.image) return [];
+    const all = this.holes.map((hole) => new OpenSeadragon.Rect(...hole).times(1 / slide.width));
+    return all.filter((hole) => hole.intersection(this.osd.viewport.getBounds(true)));
   }
 
   private opened(): void {

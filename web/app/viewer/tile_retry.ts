@@ -15,6 +15,7 @@ export class TileRetry {
 
   constructor(private readonly osd: OpenSeadragon.Viewer) {
     this.watch(osd);
+    osd.addHandler("close", () => osd.navigator?.element.removeAttribute("data-incomplete"));
     if (osd.navigator) this.watch(osd.navigator);
   }
 
@@ -53,6 +54,7 @@ export class TileRetry {
   private fail(tile: OpenSeadragon.Tile, isDamaged: boolean): void {
     this.failures.set(tile, isDamaged ? "damaged" : "missing");
     this.osd.forceRedraw();
+    if (tile.tiledImage?.viewer !== this.osd) this.osd.navigator?.element.toggleAttribute("data-incomplete", true);
     if (isDamaged) setTimeout(() => this.osd.isOpen() && this.add(tile), DAMAGED_DELAY_MS);
     else this.add(tile);
   }

@@ -22,13 +22,18 @@ export interface ViewState {
 export const LOADING: ViewState = { name: "loading", gaps: [], isSettled: false, showsSlide: false };
 export const BESIDE_THE_SLIDE: ViewState = { name: "sharp", gaps: [], isSettled: true, showsSlide: false };
 
-export function viewStateOf(tiles: OpenSeadragon.Tile[], failures: TileRetry["failures"]): ViewState {
+export function viewStateOf(
+  tiles: OpenSeadragon.Tile[],
+  failures: TileRetry["failures"],
+  holes: OpenSeadragon.Rect[],
+): ViewState {
   if (tiles.length === 0) return LOADING;
   const lacking = tiles.filter((tile) => !tile.loaded || !tile.exists);
   const gaps = lacking
     .filter((tile) => failures.has(tile))
     .map((tile) => ({ bounds: tile.bounds, isDamaged: failures.get(tile) === "damaged" }));
   const isSettled = gaps.length === lacking.length;
+  gaps.push(...holes.map((bounds) => ({ bounds, isDamaged: true })));
   if (gaps.length > 0) return { name: "incomplete", gaps, isSettled, showsSlide: true };
   return { name: isSettled ? "sharp" : "loading", gaps, isSettled, showsSlide: true };
 }

@@ -108,6 +108,18 @@ test("a damaged tile comes from the other replica, or is hatched on the screen a
   await page.unrouteAll({ behavior: "ignoreErrors" });
 });
 
+test("tiles that an Aperio file lacks at its tissue are hatched, and do not pass for glass", async () => {
+  const { slides } = await desk.addCase(
+    "S26-00006",
+    ["A1_HE"],
+    makeTiff({ isTissue: isInL, mpp: 0.5, scannedFrom: 256 }),
+  );
+  await desk.open(slides[0], WHOLE);
+  await expectState("incomplete");
+  // The left column is missing too, but has only glass beside it.
+  assert.deepEqual(await hatchedTiles(), ["0_0", "1_0", "2_0", "3_0"]);
+});
+
 test("the wheel zooms by distance", async () => {
   const { page } = desk;
   const { slides } = await desk.addCase("S26-00003");

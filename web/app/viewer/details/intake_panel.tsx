@@ -26,8 +26,8 @@ export function useIntake({ material }: Pane): SlideIntake | undefined {
   const id = store.state.me && material?.id;
   const { value, error } = useLoad(() => (id ? api.get<SlideIntake>(`/v1/materials/${id}/intake`).catch(ifAbsent) : undefined), [id, material?.case, material?.name], isPending ? PENDING_EVERY_MS : undefined);
   useLayoutEffect(() => setPending(Boolean(value?.pending || error)));
-  const isMarkedForGuest = consulted.value?.slides.some((slide) => slide.id === material?.id && slide.mismatch);
-  return isMarkedForGuest ? { mismatch: true, pending: false, readings: [] } : value;
+  const ofGuest = consulted.value?.slides.find((slide) => slide.id === material?.id);
+  return ofGuest ? { mismatch: false, pending: false, readings: [], ...ofGuest } : value;
 }
 
 export function IntakePanel({ pane, material }: { pane: Pane; material: Material }): Child {
@@ -41,7 +41,7 @@ export function IntakePanel({ pane, material }: { pane: Pane; material: Material
     <section class="panel" aria-label="Scan">
       <h2>Scan</h2>
       {scan?.verdict !== "look" && <p>{scan?.verdict ? verdict : "Not checked."}</p>}
-      {scan?.defects.map((defect) => <Defect key={defect.kind} defect={defect} viewer={pane.viewer} />)}
+      {scan?.defects.map((defect) => <Defect key={defect.text} defect={defect} viewer={pane.viewer} />)}
       {mismatch && <p>Links to this case leave the slide out, and consultations mark it.</p>}
       {first && <a class="button" href={`/view/${first}`}>Open the first scan</a>}
       {of && source && !namesHidden.value && <div class="control-row"><p class="muted">Filed by its {NUMBER_SOURCES[source]}</p><ActionButton label="Take out" run={() => undo(of)} /></div>}
