@@ -12,7 +12,9 @@ import { Frame } from "./frame/frame.tsx";
 import { registerServiceWorker } from "./live/service_worker_registration.ts";
 import { startFeeds } from "./live/store_updates.ts";
 import { accountLink, api, batches, isGuest, openMaterial, runs, searches, store } from "./services.ts";
+import { keepDrafts } from "./ui/drafts.ts";
 
+keepDrafts();
 render(isGuest ? <GuestPage /> : <Frame />, document.body);
 if (!isGuest) {
   startFeeds(api, store, runs, batches, openMaterial, searches);

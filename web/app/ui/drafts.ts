@@ -3,19 +3,23 @@
 import { signal } from "@preact/signals";
 import { SealedStorage, sealingKey } from "./sealed_storage.ts";
 
-const storage = new SealedStorage(localStorage, "draft");
+let storage: SealedStorage;
 /** What the browser has not taken. */
 const inMemory = new Map<string, string>();
 const changes = signal(0);
 
-window.addEventListener("storage", () => {
-  changes.value += 1;
-});
-window.addEventListener("beforeunload", (event) => {
-  storeAll();
-  if (inMemory.size > 0) event.preventDefault();
-});
-sealingKey.subscribe(storeAll);
+/** Call it before anything is rendered. */
+export function keepDrafts(): void {
+  storage = new SealedStorage(localStorage, "draft");
+  window.addEventListener("storage", () => {
+    changes.value += 1;
+  });
+  window.addEventListener("beforeunload", (event) => {
+    storeAll();
+    if (inMemory.size > 0) event.preventDefault();
+  });
+  sealingKey.subscribe(storeAll);
+}
 
 /** By name. A component that calls this follows the drafts. */
 export function drafts(): Map<string, string> {

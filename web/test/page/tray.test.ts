@@ -92,7 +92,7 @@ test("the tray has blocks and gaps, and one click compares a block's stains", as
   await expectTexts(page, ".slide-title:visible", "A1 PR");
   await page.keyboard.press("[");
   await expectTexts(page, ".slide-title:visible", "A1 H&E", "A1 PR");
-  assert.equal((await page.locator("body").innerText()).match(/S26-01234/g)?.length, 2);
+  assert.equal((await page.locator(".top-bar, .list, .viewer").allInnerTexts()).join().match(/S26-01234/g)?.length, 2);
 });
 
 test("the slide has three quarters of the width, and the sidebar is remembered", async () => {
