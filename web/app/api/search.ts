@@ -69,3 +69,6 @@ export function findMaterials(api: Api, query: MaterialQuery): Promise<SearchPag
 export function findCases(api: Api, query: CaseQuery): Promise<SearchPage<FoundCase>> {
   return api.get(searchPath("cases", query));
 }
+
+/** The name of the case in which a team's slides wait for a person. */
+export const NEEDS_A_CASE = "Needs a case";

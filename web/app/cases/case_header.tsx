@@ -1,6 +1,7 @@
 // A case's number and description, with the controls that every member of its team has.
 
 import type { FoundCase } from "../api/generated.ts";
+import { NEEDS_A_CASE } from "../api/search.ts";
 import { dotted, localTime, plural } from "../format.ts";
 import { ActionButtons, type Actions } from "../ui/actions.tsx";
 import { type Child, Chip } from "../ui/controls.tsx";
@@ -8,7 +9,6 @@ import { caseName, namesHidden } from "../ui/privacy.ts";
 import { CaseMenus } from "./case_menus.tsx";
 import { nameOfLogin } from "./colleagues.ts";
 import { SentConsultations } from "./consultation.tsx";
-import { NEEDS_A_CASE } from "./intake/filing.tsx";
 
 export function CaseHeader({ found, Heading, actions }: { found: FoundCase; Heading: "h1" | "h2"; actions: Actions }): Child {
   return (

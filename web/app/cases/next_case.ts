@@ -1,12 +1,11 @@
 // The worklist's query, and the step from one of its cases to the next.
 
-import { type CaseQuery, dayPeriod, findCases } from "../api/search.ts";
+import { type CaseQuery, dayPeriod, findCases, NEEDS_A_CASE } from "../api/search.ts";
 import { isRestarting, PLACE_KEYS } from "../api/session.ts";
 import { endText, markAsStray, standsAlone } from "../frame/typing.ts";
 import { api, navigate, openCase, store } from "../services.ts";
 import { notices } from "../ui/notices.tsx";
 import { changeCases } from "./case_changes.ts";
-import { NEEDS_A_CASE } from "./intake/filing.tsx";
 import { trayOf } from "./tray/tray_slides.ts";
 
 const CASES_PER_PAGE = 30;

@@ -3,7 +3,7 @@
 import { useLayoutEffect, useState } from "preact/hooks";
 import { FirstDay } from "../administration/first_day.tsx";
 import type { FoundCase } from "../api/generated.ts";
-import { dayPeriod } from "../api/search.ts";
+import { dayPeriod, NEEDS_A_CASE } from "../api/search.ts";
 import type { Material } from "../api/types.ts";
 import { FileCards } from "../files/file_cards.tsx";
 import { Preview } from "../files/preview.tsx";
@@ -25,7 +25,7 @@ import { CASE_STATES, createCase } from "./case_actions.tsx";
 import { isUnread, OpenWorkChips, progressOf } from "./case_header.tsx";
 import { CaseMenus } from "./case_menus.tsx";
 import { colleagueChoices, personName } from "./colleagues.ts";
-import { IntakeChips, NEEDS_A_CASE } from "./intake/filing.tsx";
+import { IntakeChips } from "./intake/filing.tsx";
 import { RuleOffer } from "./intake/rule_offer.tsx";
 import { FileWaiting } from "./intake/rule_section.tsx";
 import { useListPlace } from "./list_place.ts";

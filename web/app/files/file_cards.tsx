@@ -2,8 +2,9 @@
 
 import { useState } from "preact/hooks";
 import type { FoundMaterial } from "../api/generated.ts";
+import { NEEDS_A_CASE } from "../api/search.ts";
 import { nameOfLogin } from "../cases/colleagues.ts";
-import { Candidates, IntakeChips, NEEDS_A_CASE } from "../cases/intake/filing.tsx";
+import { Candidates, IntakeChips } from "../cases/intake/filing.tsx";
 import { Tray } from "../cases/tray/tray.tsx";
 import { openTray, stainOf } from "../cases/tray/tray_slides.ts";
 import { age, dotted, fileSize, localTime } from "../format.ts";

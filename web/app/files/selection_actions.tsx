@@ -45,6 +45,18 @@ export async function changeEach<T extends Pick<Material, "id" | "name">>(files:
   if (failures.size > 0) await showMessage(`Not changed: ${plural(failures.size, "file")}`, ...[...failures].map(([{ name }, thrown]) => `${name}: ${problemText(thrown)}`));
 }
 
+/** Like `changeEach`, for a move between cases. Neither it nor its Undo overrules where a colleague has put a file since. */
+export function moveEach(files: Material[], outcome: string, move: Change, moveBack?: Change): Promise<void> {
+  const places = new Map(files.map((file) => [file.id, file.case]));
+  const placeOf = async (id: string): Promise<string | undefined> => (await api.get<Material>(`/v1/materials/${id}`)).case;
+  const unlessMoved = (change: Change): Change => async (file) => {
+    if ((await placeOf(file.id)) !== places.get(file.id)) throw inputProblem("Not moved", "somebody has moved it meanwhile", "Look where it is now.");
+    await change(file);
+    places.set(file.id, await placeOf(file.id).catch(() => "unknown"));
+  };
+  return changeEach(files, outcome, unlessMoved(move), moveBack && unlessMoved(moveBack));
+}
+
 export function moveToCase(id: string, caseId: string | undefined): Promise<Material> {
   return api.put(`/v1/materials/${id}/case`, { case: caseId ?? null } satisfies MoveMaterial);
 }
@@ -59,7 +71,7 @@ export function moveFiles(files: Material[]): Promise<unknown> {
     action: "Move",
     send: async ({ target }) => {
       if (target && !(await confirmCase(target.id, "materials", files.map(({ id }) => id)))) return;
-      await changeEach(files, target ? `moved to ${target.name}` : "taken out of the case", ({ id }) => moveToCase(id, target?.id), undo);
+      await moveEach(files, target ? `moved to ${target.name}` : "taken out of the case", ({ id }) => moveToCase(id, target?.id), undo);
     },
   });
 }

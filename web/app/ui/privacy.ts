@@ -2,6 +2,7 @@
 
 import { signal } from "@preact/signals";
 import type { FoundMaterial } from "../api/generated.ts";
+import { NEEDS_A_CASE } from "../api/search.ts";
 import { setParameters } from "../router.ts";
 import { notices } from "./notices.tsx";
 
@@ -30,7 +31,7 @@ export function fileName({ id = "", name }: { id?: string; name: string }): stri
 }
 
 export function caseName({ id, name }: { id: string; name: string }): string {
-  return namesHidden.value ? id.replace("case-", "Case ") : name;
+  return namesHidden.value && name !== NEEDS_A_CASE ? id.replace("case-", "Case ") : name;
 }
 
 export function caseNameOf({ material, case_name: name }: Pick<FoundMaterial, "material" | "case_name">): string | undefined {

@@ -3,9 +3,9 @@
 import type { Api } from "../api/api.ts";
 import type { Case, Mismatch, SlideIntake } from "../api/generated.ts";
 import { problemText } from "../api/problem.ts";
-import { findCases } from "../api/search.ts";
+import { findCases, NEEDS_A_CASE } from "../api/search.ts";
 import type { Material } from "../api/types.ts";
-import { fileSlide, NEEDS_A_CASE, readingText } from "../cases/intake/filing.tsx";
+import { fileSlide, readingText } from "../cases/intake/filing.tsx";
 
 /** Waits between requests while a node reads the file: a minute in all. */
 const READ_WAITS_MS = [100, 200, 200, 500, 500, 500, 1_000, 2_000, 5_000, 10_000, 20_000, 20_000];

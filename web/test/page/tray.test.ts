@@ -171,6 +171,20 @@ test("a guest gets the tray and the question, and the sender gets the opinion an
   for (const page of [guest, sender]) await page.close();
 });
 
+test("filing a waiting slide does not overrule a colleague who was quicker", async () => {
+  const { page, cluster } = desk;
+  const [waiting] = await desk.cases("q=Needs");
+  await page.goto(`${cluster.server}/cases/${waiting?.case.id}`);
+  await page.getByText("Another case …").waitFor();
+  await inspect(page, "waiting");
+  await page.getByText("Another case …").click();
+  await cluster.call("POST", "/v1/teams/t-1/intake/filings", {
+    material: waiting?.slides[0]?.material.id,
+    accession: "S26-01234",
+  });
+  await submit(page, { "Case number": "S26-09999" }, "somebody has moved it meanwhile");
+});
+
 test("the worklist keeps its page and scroll position", async () => {
   const { page, cluster } = desk;
   await Promise.all(

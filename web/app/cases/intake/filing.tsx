@@ -3,7 +3,7 @@
 import type { Case, LookupMatch, Mismatch, NumberReading, NumberSource, SlideIntake } from "../../api/generated.ts";
 import { findCases } from "../../api/search.ts";
 import type { Material } from "../../api/types.ts";
-import { changeEach } from "../../files/selection_actions.tsx";
+import { moveEach } from "../../files/selection_actions.tsx";
 import { capitalise, plural } from "../../format.ts";
 import { api } from "../../services.ts";
 import { type Action, ActionButtons } from "../../ui/actions.tsx";
@@ -12,8 +12,6 @@ import { openForm } from "../../ui/dialog.tsx";
 import { text } from "../../ui/dialog_fields.tsx";
 import { caseName, namesHidden } from "../../ui/privacy.ts";
 
-/** The name of the case in which a team's slides wait for a person. */
-export const NEEDS_A_CASE = "Needs a case";
 export const NUMBER_SOURCES: Record<NumberSource, string> = { dicom: "DICOM attributes", metadata: "barcode in the file", label: "barcode on the label", name: "file or folder name" };
 /** The server's limit. */
 const ASKED_MAX = 1_000;
@@ -53,7 +51,7 @@ export function Candidates({ material, intake: { readings, doubt, folder }, of }
     const others = readings.filter(({ accession }) => plain(accession) !== plain(number)).map((reading) => ({ name: material.name, reading }));
     const isConfirmed = match && further.length === 0 ? confirmCase(match.case, "materials", [material.id]) : confirmAgainst(others.slice(0, 1), namesHidden.value ? "this one" : number);
     if (!(await isConfirmed)) return;
-    await changeEach([material], `filed in ${number}`, ({ id }) => fileSlide(of.team, id, number), ({ id }) => fileSlide(of.team, id, of.name));
+    await moveEach([material], `filed in ${number}`, ({ id }) => fileSlide(of.team, id, number), ({ id }) => fileSlide(of.team, id, of.name));
   };
   const fields = { number: text("Case number", { hint: "A missing case is created", suggest: async (q) => (await findCases(api, { q, limit: 10 })).items.map((found) => [found.case.name, found.case.description ?? ""]) }) };
   const other = (): Promise<unknown> => openForm({ title: `File ${material.name}`, fields, action: "File", send: ({ number }) => file(number) });

@@ -3,6 +3,7 @@
 import { properties, tableSection } from "../../administration/layout.tsx";
 import type { IntakeRule, IntakeSource, NameExample, PlannedFiling } from "../../api/generated.ts";
 import { Problem } from "../../api/problem.ts";
+import { NEEDS_A_CASE } from "../../api/search.ts";
 import { changeEach } from "../../files/selection_actions.tsx";
 import { capitalise, dotted, plural } from "../../format.ts";
 import { api } from "../../services.ts";
@@ -12,7 +13,7 @@ import { openForm } from "../../ui/dialog.tsx";
 import { checkbox, text } from "../../ui/dialog_fields.tsx";
 import { useLive, useLoad } from "../../ui/hooks.ts";
 import { type Column, Table, type TableOptions } from "../../ui/table.tsx";
-import { fileSlide, NEEDS_A_CASE, readingText } from "./filing.tsx";
+import { fileSlide, readingText } from "./filing.tsx";
 
 const COLUMNS: Column<PlannedFiling>[] = [
   ["Slide", ({ name }) => name],

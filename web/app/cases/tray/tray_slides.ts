@@ -2,7 +2,7 @@
 
 import { consulted, consultedMaterial } from "../../api/consultation.ts";
 import type { Consultation, FoundCase, FoundMaterial, SlideIntake } from "../../api/generated.ts";
-import type { SearchPage } from "../../api/search.ts";
+import { NEEDS_A_CASE, type SearchPage } from "../../api/search.ts";
 import type { Material } from "../../api/types.ts";
 import { COLLATOR, inNaturalOrder } from "../../files/slide_names.ts";
 import { dotted } from "../../format.ts";
@@ -10,7 +10,6 @@ import { api, isGuest, openCase } from "../../services.ts";
 import { follow } from "../../ui/hooks.ts";
 import { fileName, namesHidden } from "../../ui/privacy.ts";
 import { seenByGuest } from "../../viewer/seen.ts";
-import { NEEDS_A_CASE } from "../intake/filing.tsx";
 
 export interface TraySlide {
   material: Material;

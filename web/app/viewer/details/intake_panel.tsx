@@ -4,9 +4,10 @@ import { useLayoutEffect, useState } from "preact/hooks";
 import { consulted } from "../../api/consultation.ts";
 import type { Case, ScanDefect, SlideIntake } from "../../api/generated.ts";
 import { ifAbsent } from "../../api/problem.ts";
+import { NEEDS_A_CASE } from "../../api/search.ts";
 import type { Material } from "../../api/types.ts";
-import { Candidates, fileSlide, NEEDS_A_CASE, NUMBER_SOURCES } from "../../cases/intake/filing.tsx";
-import { changeEach } from "../../files/selection_actions.tsx";
+import { Candidates, fileSlide, NUMBER_SOURCES } from "../../cases/intake/filing.tsx";
+import { moveEach } from "../../files/selection_actions.tsx";
 import { api, store } from "../../services.ts";
 import { ActionButton } from "../../ui/actions.tsx";
 import { type Child, IconButton } from "../../ui/controls.tsx";
@@ -36,7 +37,7 @@ export function IntakePanel({ pane, material }: { pane: Pane; material: Material
   const { scan, filed_by: source, rescan_of: first, mismatch } = intake;
   const isIncomplete = pane.warning.value && pane.viewer.state.name === "incomplete";
   const verdict = isIncomplete ? "This view is incomplete, although the check on arrival found nothing." : "Good: the check on arrival found nothing.";
-  const undo = ({ team, name }: Case): Promise<void> => changeEach([material], `moved to “${NEEDS_A_CASE}”`, ({ id }) => fileSlide(team, id, NEEDS_A_CASE), ({ id }) => fileSlide(team, id, name));
+  const undo = ({ team, name }: Case): Promise<void> => moveEach([material], `moved to “${NEEDS_A_CASE}”`, ({ id }) => fileSlide(team, id, NEEDS_A_CASE), ({ id }) => fileSlide(team, id, name));
   return (
     <section class="panel" aria-label="Scan">
       <h2>Scan</h2>
