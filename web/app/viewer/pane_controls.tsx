@@ -13,7 +13,7 @@ import { Button, type Child, Chip, classes } from "../ui/controls.tsx";
 import { follow } from "../ui/hooks.ts";
 import { caseName } from "../ui/privacy.ts";
 import { FieldCounts } from "./annotations/counting_controls.tsx";
-import { MarkCard } from "./annotations/mark_card.tsx";
+import { MarkCard, StrandedDrafts } from "./annotations/mark_card.tsx";
 import { SaveBadge } from "./annotations/save_status.tsx";
 import { useIntake } from "./details/intake_panel.tsx";
 import { Legend } from "./overlays/legend.tsx";
@@ -49,6 +49,7 @@ export function PaneControls({ pane, layout }: PaneProps): Child {
           {(isOver ? layout.panes : [pane]).map((one) => <PaneTitle pane={one} main={main}>{!isComparing && <SlideStepper />}</PaneTitle>)}
           {isActive && <TaskBar pane={pane} layout={layout} />}
           {isActive && openTool.value !== "K" && <MarkCard pane={pane} />}
+          <StrandedDrafts pane={pane} />
           <FieldCounts pane={pane} />
           <Legend pane={pane} />
         </div>

@@ -60,6 +60,9 @@ test("finishing names all that is not in order, and asks again if more comes up"
     annotation: new ViewerPage(page).address("annotation"),
   });
   assert.equal((await desk.cases(`id=${id}`))[0]?.progress?.open_questions, 0);
+  await page.getByLabel("Reply").fill("half a thought");
+  await click(page, "Undo");
+  await page.getByRole("alert").getByText("half a thought").waitFor();
 });
 
 test("a menu takes no barcode and gives the keys back, and Undo leaves a colleague's change", async () => {

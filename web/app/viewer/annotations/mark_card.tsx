@@ -4,8 +4,10 @@ import { useLayoutEffect, useMemo } from "preact/hooks";
 import { draftName, Thread, useNotes } from "../../cases/notes.tsx";
 import { isGuest } from "../../services.ts";
 import { Button, type Child, Disclosure, IconButton } from "../../ui/controls.tsx";
-import { drafts } from "../../ui/drafts.ts";
+import { drafts, setDraft } from "../../ui/drafts.ts";
 import { follow } from "../../ui/hooks.ts";
+import { copyText } from "../../ui/notices.tsx";
+import { namesHidden } from "../../ui/privacy.ts";
 import type { Pane } from "../pane.tsx";
 import { useCaseOf } from "../pane_controls.tsx";
 import { commentOf } from "./annotation.ts";
@@ -65,4 +67,19 @@ function focusTextOfArrow(editor: AnnotationEditor): void {
   field.toggleAttribute("data-untouched", true);
   field.addEventListener("input", () => field.removeAttribute("data-untouched"));
   field.focus();
+}
+
+/** Unsent text whose annotation has been deleted. It has no other field to appear in. */
+export function StrandedDrafts({ pane: { id, editor: { model }, storage } }: { pane: Pane }): Child {
+  for (const part of [model, storage]) follow(part);
+  if (!storage.current?.loaded || namesHidden.value) return null;
+  const prefix = draftName(`/v1/materials/${id}/notes`);
+  const stranded = [...drafts()].filter(([name]) => name.startsWith(prefix) && !model.get(name.slice(prefix.length)));
+  return stranded.map(([name, text]) => (
+    <div key={name} class="mark-card glass" role="alert">
+      <strong>Not sent, because its annotation was deleted</strong>
+      <p class="note-text">{text}</p>
+      <div class="control-row"><Button onClick={() => copyText(text, "Text")}>Copy</Button><Button onClick={() => setDraft(name, "")}>Discard</Button></div>
+    </div>
+  ));
 }
