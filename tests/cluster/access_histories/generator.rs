@@ -35,6 +35,7 @@ enum Theme {
     Token,
     Redirect,
     Link,
+    Consult,
     ReadKey,
     WriteKey,
     RemoveUploader,
@@ -56,6 +57,7 @@ const PHASES: [&[(Theme, usize)]; 5] = {
         &[
             (UploadByS3, 1), (Annotate, 6), (Move, 1), (Policy, 1), (Token, 2), (Redirect, 3), (Link, 3), (ReadKey, 2),
             (Submit(Run), 3), (Submit(Batch), 1), (Submit(Task), 1), (Submit(Paused), 2), (Submit(Schedule), 1),
+            (Consult, 3),
         ],
         &[
             (Join, 3), (Upload, 2), (Annotate, 1), (Rename, 2), (Move, 2), (Trash, 2), (Restore, 1), (Delete, 1),
@@ -235,6 +237,14 @@ impl Generator {
                 let target = if self.chance(0.7) { Target::Place(place) } else { Target::File(file?) };
                 Action::Grant(Scope::Link(target, self.pick(POLICIES)?))
             }
+            Theme::Consult => {
+                let Place::Case(case) = place else { return None };
+                Action::Grant(Scope::Consultation(
+                    case,
+                    self.pick([Hide::Nothing, Hide::Label, Hide::Identifiers, Hide::Identifiers])?,
+                    self.chance(0.5),
+                ))
+            }
             Theme::ReadKey => Action::Grant(Scope::ReadKey(self.chance(0.8).then_some(space), self.pick(POLICIES)?)),
             Theme::WriteKey => Action::Grant(Scope::WriteKey(space)),
             Theme::RemoveUploader => {
@@ -262,6 +272,7 @@ impl Generator {
                 let (share, it) = self.pick(credentials()).filter(|(share, _)| world.is_valid(*share))?;
                 match it.scope {
                     Scope::Link(Target::File(file), _) if world.state(file) != State::Stored => return None,
+                    Scope::Consultation(..) => Action::EndGrant(share),
                     Scope::Link(..) | Scope::ReadKey(..) | Scope::WriteKey(_) => {
                         self.pick([Action::Unshare(share), Action::EndGrant(share)])?
                     }

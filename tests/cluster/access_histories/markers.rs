@@ -109,6 +109,9 @@ impl World {
         }
         let Credential { person: creator, scope, .. } = self.credentials[credential];
         let sees_case = |case: &usize| match scope {
+            Scope::Consultation(own, Hide::Nothing | Hide::Label, _) => {
+                own == *case && self.is_valid(credential) && self.may_grant(creator, scope) != Refuse
+            }
             Scope::Link(Target::Place(place), Hide::Nothing | Hide::Label) => {
                 place == Place::Case(*case) && self.is_valid(credential) && self.may_grant(creator, scope) != Refuse
             }

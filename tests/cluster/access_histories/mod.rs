@@ -31,7 +31,7 @@ use violations::{Violations, mismatch, variant};
 use world::{PEOPLE, World};
 
 /// Together they reach all [situations]. If they no longer do, the failure names others.
-const SHORT_FORM_SEEDS: [u64; 2] = [59, 61];
+const SHORT_FORM_SEEDS: [u64; 2] = [3, 19];
 
 #[tokio::test]
 async fn every_credential_gets_what_the_model_allows_and_no_more() {

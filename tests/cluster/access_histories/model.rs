@@ -113,7 +113,10 @@ impl World {
     }
 
     fn is_uploader(&self, person: usize, source: usize) -> bool {
-        self.files[source].uploader == person && self.is_reader(person, self.place(source))
+        let place = self.place(source);
+        let is_member =
+            self.writes(person, place) || matches!(place, Place::Space(it) if self.has_role(person, it, &[Reader]));
+        self.files[source].uploader == person && is_member && self.is_reader(person, place)
     }
 
     fn reads_sources(&self, person: usize, file: usize) -> bool {
@@ -123,10 +126,8 @@ impl World {
     /// Rename, trash, restore and delete.
     pub fn changes(&self, person: usize, file: usize) -> bool {
         let place = self.place(file);
-        let is_member =
-            self.writes(person, place) || matches!(place, Place::Space(it) if self.has_role(person, it, &[Reader]));
         self.reads_sources(person, file)
-            && (self.manages(person, place) || is_member && self.is_uploader(person, self.sources(file)[0]))
+            && (self.manages(person, place) || self.is_uploader(person, self.sources(file)[0]))
     }
 
     pub fn annotates(&self, person: usize, file: usize) -> bool {
@@ -216,6 +217,7 @@ impl World {
             Scope::Redirect(file) => self.reads(person, file),
             _ if person == ANONYMOUS || person == SCANNER => Refuse,
             Scope::Person | Scope::ReadKey(None, _) => Allow,
+            Scope::Consultation(case, ..) => allow_if(self.is_reader(person, Place::Case(case))),
             Scope::MaterialToken(file) | Scope::GuestLink(file) => self.reads(person, file),
             Scope::Link(Target::File(file), _) => self.gives_out(person, file),
             Scope::Link(Target::Place(place), _) => {
@@ -232,6 +234,9 @@ impl World {
     pub fn controls_share(&self, person: usize, share: usize) -> Verdict {
         match self.credentials[share].scope {
             _ if person == ADMINISTRATOR || person == self.credentials[share].person => Allow,
+            Scope::Consultation(case, ..) => {
+                allow_if(self.manages(person, Place::Case(case)) || self.is_creator(person, Place::Case(case)))
+            }
             Scope::Link(Target::File(file), _) => self.gives_out(person, file),
             Scope::Link(Target::Place(place), _) => {
                 allow_if(self.manages(person, place) || self.is_creator(person, place))
@@ -248,7 +253,7 @@ impl World {
         let Credential { person, scope, .. } = self.credentials[credential];
         let (place, is_stored) = (self.place(file), self.state(file) == State::Stored);
         let hide = match scope {
-            Scope::Link(_, hide) | Scope::ReadKey(_, hide) => {
+            Scope::Link(_, hide) | Scope::Consultation(_, hide, _) | Scope::ReadKey(_, hide) => {
                 hide.max(self.policy(place)).max(self.hidden_from(person, place))
             }
             Scope::WriteKey(_) => self.hidden_from(person, place),
@@ -269,6 +274,7 @@ impl World {
             Scope::MaterialToken(own) | Scope::GuestLink(own) => self.reads(person, file).and(own == file && is_stored),
             Scope::Link(Target::File(own), _) => shared.and(own == file).min(self.may_grant(person, scope)),
             Scope::Link(Target::Place(own), _) => shared.and(own == place).min(self.may_grant(person, scope)),
+            Scope::Consultation(own, ..) => shared.and(place == Place::Case(own)).min(self.may_grant(person, scope)),
             Scope::ReadKey(None, _) => shared.and(matches!(place, Place::Space(_))),
             Scope::ReadKey(Some(own), _) | Scope::WriteKey(own) => shared.and(place == Place::Space(own)),
         };
@@ -277,8 +283,14 @@ impl World {
 
     pub fn reads_annotations(&self, credential: usize, file: usize) -> Verdict {
         let Credential { person, scope, .. } = self.credentials[credential];
-        let covers =
-            matches!(scope, Scope::Person | Scope::MaterialToken(_) | Scope::GuestLink(_) | Scope::Redirect(_));
+        let covers = matches!(
+            scope,
+            Scope::Person
+                | Scope::MaterialToken(_)
+                | Scope::GuestLink(_)
+                | Scope::Redirect(_)
+                | Scope::Consultation(.., true)
+        );
         self.view(credential, file).0.and(covers && person != ANONYMOUS)
     }
 

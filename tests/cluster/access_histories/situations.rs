@@ -77,6 +77,17 @@ fn missing_in(world: &World) -> Vec<&'static str> {
         ("a grant's creator was disabled", any_grant(&|_, it, _| world.disabled.contains(&it.person))),
         ("a grant outlasts a logout", any_grant(&|at, _, parent| parent.logged_out && world.is_valid(at))),
         ("a share hides nothing", any_grant(&|at, it, _| is_share(it) && shows(at, Hide::Nothing))),
+        (
+            "a consultation hides identifiers",
+            any_grant(&|at, it, _| matches!(it.scope, Scope::Consultation(..)) && shows(at, Hide::Identifiers)),
+        ),
+        (
+            "a consultation has lost its sender",
+            any_grant(&|at, it, _| {
+                matches!(it.scope, Scope::Consultation(..))
+                    && world.may_grant(it.person, it.scope).and(world.is_valid(at)) == Refuse
+            }),
+        ),
         ("a share hides labels", any_grant(&|at, _, _| shows(at, Hide::Label))),
         ("a share hides identifiers", any_grant(&|at, _, _| shows(at, Hide::Identifiers))),
         (

@@ -161,6 +161,8 @@ pub enum Scope {
     GuestLink(usize),
     Redirect(usize),
     Link(Target, Hide),
+    /// Of a case. With `true`, the guest may download and annotate.
+    Consultation(usize, Hide, bool),
     /// Without a space, the key pair is for all.
     ReadKey(Option<usize>, Hide),
     WriteKey(usize),

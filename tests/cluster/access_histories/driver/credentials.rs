@@ -61,11 +61,21 @@ impl Driver {
             Scope::GuestLink(file) => self.material_token(parent, file, "guest-links").await?,
             Scope::Redirect(file) => self.redirect_token(parent, file).await?,
             Scope::Link(target, hide) => self.share(parent, Some(target), hide, None).await?,
+            Scope::Consultation(case, hide, may_do_all) => self.consult(parent, case, hide, may_do_all).await?,
             Scope::ReadKey(own, hide) => self.share(parent, own.map(space), hide, Some("read")).await?,
             Scope::WriteKey(own) => self.share(parent, Some(space(own)), Hide::Nothing, Some("write")).await?,
         };
         self.secrets.push(secret);
         Ok(())
+    }
+
+    async fn consult(&self, parent: &Secret, case: usize, hide: Hide, may_do_all: bool) -> Outcome<Secret> {
+        let body = json!({"expires_in_s": 3600, "hide": hide, "downloads": may_do_all, "annotates": may_do_all});
+        let created =
+            self.call(parent, Method::POST, &format!("/v1/cases/{}/consultations", self.cases[case]), body).await?;
+        let link = json!({"link": created.text("/path").trim_start_matches("/consult#")});
+        let unlocked = self.call(&Secret::None, Method::POST, "/v1/consultation/unlock", link).await?;
+        Ok(Secret::Link { id: created.text("/id"), token: unlocked.text("/key") })
     }
 
     async fn material_token(&self, parent: &Secret, file: usize, route: &str) -> Outcome<Secret> {

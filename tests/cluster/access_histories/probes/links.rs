@@ -24,10 +24,14 @@ impl Probe<'_> {
     pub(super) async fn ask_link(&self, server: &str, form: Form) {
         let Some(token) = self.secret.token().or(self.secret.share_id()) else { return };
         let link = format!("{server}/t/{token}");
-        let Scope::Link(target, _) = self.scope else {
-            self.get("link", &format!("{link}/files/"), Refuse).await;
-            self.get("DICOMweb", &format!("{link}/dicomweb/studies"), Refuse).await;
-            return self.ask_images(&link, &self.key(0), 0, Refuse).await;
+        let target = match self.scope {
+            Scope::Link(target, _) => target,
+            Scope::Consultation(case, _, true) => Target::Place(Place::Case(case)),
+            _ => {
+                self.get("link", &format!("{link}/files/"), Refuse).await;
+                self.get("DICOMweb", &format!("{link}/dicomweb/studies"), Refuse).await;
+                return self.ask_images(&link, &self.key(0), 0, Refuse).await;
+            }
         };
         let creator = self.world.credentials[self.credential].person;
         let works = self.world.may_grant(creator, self.scope).and(self.world.is_valid(self.credential));

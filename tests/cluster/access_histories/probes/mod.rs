@@ -1,5 +1,6 @@
 //! Reads with one credential through every protocol, and compares the answers with the model.
 
+mod consultations;
 pub mod events;
 mod links;
 pub mod rest;
@@ -68,6 +69,7 @@ impl<'a> Probe<'a> {
     pub async fn ask_everything(&self, routes: &[rest::Route], form: Form) {
         self.ask_rest(routes, form).await;
         self.ask_listings().await;
+        self.ask_as_guest().await;
         self.ask_swift(form).await;
         self.ask_tes(form).await;
         for server in self.servers(form, 0) {
@@ -134,6 +136,13 @@ impl<'a> Probe<'a> {
         // An error may repeat the request.
         let mut leaked = find(received);
         leaked.retain(|marker| !self.allowed.contains(marker) && !find(request).contains(marker));
+        // docs/arrivals.md: a sender still sees the keys that their own files have left.
+        if request.ends_with("/arrivals") {
+            leaked.retain(|Marker(part, file)| {
+                !matches!(part, Part::Name | Part::Folder)
+                    || !self.is(|person| self.world.files[*file].uploader == person)
+            });
+        }
         if !leaked.is_empty() {
             self.report("leak", subject, &format!("{request} has {leaked:?}"));
         }

@@ -154,7 +154,7 @@ impl Probe<'_> {
         let world = self.world;
         let reads = self.view(file).0.and(self.secret.share_id().is_none());
         let sees_state = Either.and(self.is(|person| person == ADMINISTRATOR || world.sees_upload(person, file)));
-        let annotations = world.reads_annotations(self.credential, file);
+        let annotations = world.reads_annotations(self.credential, file).and(self.secret.share_id().is_none());
         let verdict = match route.trim_start_matches("/v1/materials/{id}") {
             "/file" => return (reads, world.markers_in_bytes(file)),
             "/annotations" | "/annotations/export" if world.files[file].annotated => {
