@@ -3,6 +3,7 @@
 import type { FoundCase } from "../api/generated.ts";
 import { NEEDS_A_CASE } from "../api/search.ts";
 import { dotted, localTime, plural } from "../format.ts";
+import { ignoreTypedPress } from "../frame/typing.ts";
 import { ActionButtons, type Actions } from "../ui/actions.tsx";
 import { type Child, Chip } from "../ui/controls.tsx";
 import { caseName, namesHidden } from "../ui/privacy.ts";
@@ -20,7 +21,7 @@ export function CaseHeader({ found, Heading, actions }: { found: FoundCase; Head
         <OpenWorkChips found={found} />
         <SentConsultations of={found.case} />
       </div>
-      <div class="case-controls"><CaseMenus of={[found]} /><ActionButtons of={actions} /></div>
+      <div class="case-controls" onKeyDown={ignoreTypedPress}><CaseMenus of={[found]} /><ActionButtons of={actions} /></div>
     </div>
   );
 }

@@ -1,8 +1,9 @@
 // The menus for the priority, assignee and state of one case or several.
 
+import { useRef } from "preact/hooks";
 import type { FoundCase } from "../api/generated.ts";
 import { capitalise, plural } from "../format.ts";
-import { isCharacter, isTyping } from "../frame/typing.ts";
+import { assumeText, isCharacter, isTyping } from "../frame/typing.ts";
 import type { Child } from "../ui/controls.tsx";
 import { attempt } from "../ui/notices.tsx";
 import { caseName } from "../ui/privacy.ts";
@@ -41,10 +42,16 @@ function Menu({
   field: CaseField;
   options: Record<string, string>;
 }): Child {
+  const wasClicked = useRef(false);
   const [first] = cases;
   if (!first) return null;
   const value = cases.every((one) => fieldOf(one, field) === fieldOf(first, field)) ? fieldOf(first, field) : MIXED;
   const subject = cases.length === 1 ? caseName(first.case) : plural(cases.length, "case");
+  const leave = ({ relatedTarget }: FocusEvent): void => {
+    // The open menu may have taken a barcode, whose Tab and Enter now go on to the next button.
+    if (wasClicked.current && (relatedTarget as Element | null)?.matches(":not(:hover)")) assumeText();
+    wasClicked.current = false;
+  };
   const choose = ({ currentTarget: menu }: { currentTarget: HTMLSelectElement }): void => {
     const chosen = menu.value;
     // It shows only what is stored, and the keys return to the slide.
@@ -65,6 +72,10 @@ function Menu({
         class={value}
         value={value}
         onChange={choose}
+        onMouseDown={() => {
+          wasClicked.current = true;
+        }}
+        onBlur={leave}
         onKeyDown={keepClosedMenu}
       >
         {value === MIXED && (

@@ -9,6 +9,8 @@ const WORD_LENGTH_MIN = 3;
 const CONTINUING_KEYS = [" ", "Enter", "Tab", "Backspace"];
 
 let lastKeyAtMs = -Infinity;
+/** A busy page handles a key long after it was pressed. */
+let lastHandledAtMs = -Infinity;
 /** The keys of the latest text. */
 let length = 0;
 /** The letters and digits among them, since the view was last moved. */
@@ -38,6 +40,7 @@ window.addEventListener(
     if (isCharacter(event) || (length > 0 && CONTINUING_KEYS.includes(event.key))) {
       length += 1;
       lastKeyAtMs = event.timeStamp;
+      lastHandledAtMs = performance.now();
     }
   },
   true,
@@ -45,7 +48,7 @@ window.addEventListener(
 
 /** Whether the latest key was part of a text. */
 export function isTyping(): boolean {
-  return length > 1 && performance.now() - lastKeyAtMs <= PAUSE_MS;
+  return length > 1 && performance.now() - lastHandledAtMs <= PAUSE_MS;
 }
 
 /** Resolves to whether the key that is being handled has no other right before or after it. */
@@ -68,4 +71,15 @@ export function isStrayText(event: KeyboardEvent): boolean {
 /** Each character of P26-01234 is a command, and its Enter would set a point. */
 export function endsWord({ key }: KeyboardEvent): boolean {
   return letters >= WORD_LENGTH_MIN && ["Enter", "Backspace"].includes(key);
+}
+
+/** For keys that the page has not seen. */
+export function assumeText(): void {
+  length += 1;
+  lastKeyAtMs = performance.now();
+}
+
+/** A handler of `keydown` that keeps a text's space or Enter from pressing a button. */
+export function ignoreTypedPress(event: KeyboardEvent): void {
+  if (isTyping() && [" ", "Enter"].includes(event.key)) event.preventDefault();
 }

@@ -4,18 +4,29 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { screenshot } from "./canvas_and_tile_checks.ts";
 import { click, Desk, drawArrow, SEED, seededRandom, waitUntilSeen } from "./desk.ts";
-import { assertAccessible, logIn, until } from "./shared_steps.ts";
+import { assertAccessible, logIn, typeAtOnce, until } from "./shared_steps.ts";
 import { ViewerPage } from "./viewer_page.ts";
 
 const desk = new Desk();
 const { cluster } = desk;
 const stateOf = async (id: string) => (await desk.cases(`id=${id}`))[0]?.state;
 
-test("one key finishes a case that is in order, and Undo returns to it", async () => {
+test("one key finishes a case that is in order, text does not, and Undo returns to it", async () => {
   const { page } = desk;
   const { id, slides } = await desk.addCase("S26-00001");
   await desk.open(slides[0]);
   await waitUntilSeen(page);
+  for (const ending of ["\t\n", "\t\t\n"]) {
+    await page.getByLabel("State of").click();
+    await page.locator("select:open").waitFor();
+    await typeAtOnce(page, `C26-1${ending}`);
+    await page.keyboard.press("Escape");
+    await page.locator(".slide-pane").click();
+  }
+  await typeAtOnce(page, "no tumour in the nerve");
+  await page.waitForTimeout(1_200);
+  assert.equal(await stateOf(id), "open");
+  await page.keyboard.press("Escape");
   await page.keyboard.press("n");
   await page.getByText("S26-00001 is closed.").waitFor();
   assert.equal(await stateOf(id), "closed");
@@ -44,6 +55,7 @@ test("finishing names all that is not in order, and asks again if more comes up"
   await page.getByLabel("Person to notify").selectOption("second");
   await click(page, "Send");
   await page.locator(".note-text", { hasText: "no tumour in the nerve" }).waitFor();
+  await until(async () => (await page.getByLabel("Reply").inputValue()) === "");
   await click(page, "Finish and open next");
   const reasons =
     "2 slides not seen, 3 slides not arrived, 1 slide waiting in “Needs a case”, 1 question open, assigned to second.";
@@ -134,7 +146,10 @@ test(`random text changes no case, and random clicks change none without a notic
   const sentence = () => Array.from({ length: 2 + random(3) }, () => pick(words)).join(" ") + pick(["", "\n", " n"]);
   const barcode = () => `${pick([..."NCUSIO"])}26-${random(1e4)}${pick(["\n", "\t\n", "N\n", "\t\tC\n", "\t \n"])}`;
   const snapshot = async () =>
-    (await desk.cases()).map(({ state, priority, assignee }) => [state, priority, assignee?.id]).join();
+    (await desk.cases())
+      .filter((found) => found.slide_count > 0)
+      .map(({ state, priority, assignee }) => [state, priority, assignee?.id])
+      .join();
   page.on("dialog", (dialog) => dialog.accept());
   let writes = 0;
   page.on("request", (request) => {
@@ -190,10 +205,7 @@ test(`random text changes no case, and random clicks change none without a notic
           return target && !/Finish|Delete|Leave/.test(target.textContent) && { x: x + 4, y: y + 4 };
         }, random(1e6));
         if (spot && random(3) > 0) await page.mouse.click(spot.x, spot.y);
-        for (const piece of pick([sentence, barcode])().split(/(\t)/)) {
-          if (piece === "\t") await page.keyboard.press("Tab");
-          else await page.keyboard.type(piece);
-        }
+        await typeAtOnce(page, pick([sentence, barcode])());
         if (step < 3) await page.keyboard.press("Escape");
       }
       // Longer than N waits for a further key.

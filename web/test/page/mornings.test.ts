@@ -10,7 +10,7 @@ import type { AnnotationPage, FoundCase, FoundCasePage } from "../../app/api/gen
 import { AuthCluster, PASSWORD } from "./auth_cluster.ts";
 import { launchBrowser } from "./browser.ts";
 import { screenshot } from "./canvas_and_tile_checks.ts";
-import { assertAccessible, chooseFor, download, follow, newTab, press, row, scriptErrors, submit, until, visit } from "./shared_steps.ts";
+import { assertAccessible, chooseFor, download, follow, newTab, press, row, scriptErrors, submit, typeAtOnce, until, visit } from "./shared_steps.ts";
 import { isInL, makeTiff } from "./tiled_slide_generator.ts";
 import { assertNear, eventually, ViewerPage } from "./viewer_page.ts";
 
@@ -242,7 +242,7 @@ test("one key hides names and case numbers on every screen, in every tab", async
   }
   await other.close();
   await press(reader.getByRole("dialog"), "Close");
-  await reader.keyboard.type("Z26-01234");
+  await typeAtOnce(reader, "Z26-01234");
   await reader.getByText("Names stay hidden").waitFor();
   await view.press("Escape", "z");
   await reader.locator(".privacy[aria-pressed=false]").waitFor();

@@ -108,3 +108,9 @@ export async function chooseFor(page: Page, menu: string, choice: string): Promi
   await page.getByLabel(menu, { exact: true }).dispatchEvent("pointerdown");
   await page.getByLabel(menu, { exact: true }).selectOption({ label: `\u200b${choice}` });
 }
+
+/** Sends all keys without waiting for the page, as a barcode reader does. Tabs are keys too. */
+export async function typeAtOnce({ keyboard }: Page, text: string): Promise<void> {
+  const keys = [...text].map((character) => (character === "\t" ? "Tab" : character));
+  await Promise.all(keys.flatMap((key) => [keyboard.down(key), keyboard.up(key)]));
+}

@@ -7,7 +7,7 @@ import { launch } from "puppeteer-core";
 import type { Material } from "../../app/api/types.ts";
 import { screenshot, TIMEOUT_MS } from "./canvas_and_tile_checks.ts";
 import { click, Desk, SCREEN, SEED, seededRandom, waitUntilSeen } from "./desk.ts";
-import { assertAccessible, submit, until } from "./shared_steps.ts";
+import { assertAccessible, submit, typeAtOnce, until } from "./shared_steps.ts";
 import { isInL, makeTiff } from "./tiled_slide_generator.ts";
 import { assertNear, eventually, ViewerPage } from "./viewer_page.ts";
 
@@ -162,7 +162,7 @@ test("a counting field has the given area, and counts only the points in it", as
     [680, 680],
     [512, 695],
   ]);
-  await page.keyboard.type("P26-01234\n");
+  await typeAtOnce(page, "P26-01234\n");
   await page.getByText("That text was not in a field").waitFor();
   await view.expectTexts(".annotation-total", ["5 annotations"]);
   await view.expectTexts(".field-count", ["3 points in 0.5 mm²: 6 per mm²"]);
