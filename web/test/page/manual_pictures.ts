@@ -31,7 +31,7 @@ try {
   await take("annotation", `/view/${id}#x=3500&y=7000&zoom=0.6`, "k");
   const run = JSON.parse(command("run", "nuclei", id, "--class", "Tumour", "--follow")) as { id: string };
   await take("cells", `/view/${id}#x=3350&y=6900&zoom=2&overlay=${run.id}/cells`);
-  await page.setViewportSize({ width: 1440, height: 618 }); // The further checks name temporary folders.
+  await page.setViewportSize({ width: 1440, height: 590 }); // The further checks name temporary folders.
   await take("overview", "/manage");
 } finally {
   await browser.close();
