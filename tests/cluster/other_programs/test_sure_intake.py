@@ -231,3 +231,17 @@ def test_a_restore_does_not_spread_an_outdated_announcement(tmp_path_factory):
         for _ in range(2):
             assert "1 changes withheld" in main.run(*replicate, "--to-token", annex.token, check=False)
         assert annex.missing("S26-00090") == ["7001"]
+
+
+def test_a_guest_reads_the_question_and_sends_a_limited_number_of_opinions(room):
+    def guest(step, **body):
+        return requests.post(f"{room.url}/v1/consultation/{step}", json=body)
+
+    room.scan("S26-00950_A1_HE.svs")
+    link = room.json("cases", "consult", "S26-00950", "--question", "Invasive?")["path"].split("#")[1]
+    key = guest("unlock", link=link).json()["key"]
+    opinions = [f"Opinion {number}" for number in range(20)]
+    texts = [" ", "x" * 4097, *opinions, opinions[-1], "One more"]
+    assert [guest("opinions", key=key, text=text).status_code for text in texts] == [400, 400, *[204] * 21, 409]
+    shown = guest("case", key=key).json()
+    assert (shown["question"], shown["opinions"]) == ("Invasive?", opinions)
