@@ -4,28 +4,37 @@ import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import type { Child } from "./controls.tsx";
 import { drafts, setDraft } from "./drafts.ts";
 
-const TEXT_FIELDS = "textarea, input:is(:not([type]), [type=text], [type=email], [type=url])";
+const TEXT_FIELDS = "textarea, input:is(:not([type]), [type=text], [type=email], [type=url], [type=number])";
 
-/** Goes into the dialog's form. */
+/** Goes into the dialog's form. Parts that replace each other are told apart by `data-draft`. */
 export function FormDraft({ title }: { title: string }): Child {
   const note = useRef<HTMLParagraphElement>(null);
   const [isRestored, setRestored] = useState(false);
   useLayoutEffect(() => {
-    const fields = note.current?.closest("form")?.querySelectorAll<HTMLInputElement>(TEXT_FIELDS) ?? [];
-    const names: string[] = [];
-    for (const field of fields) {
-      const name = `${location.pathname} ${title} ${field.labels?.[0]?.textContent}`;
-      const draft = drafts().get(name);
-      if (draft !== undefined) {
-        field.value = draft;
-        field.dispatchEvent(new Event("input"));
-        setRestored(true);
+    const form = note.current?.closest("form");
+    if (!form) return;
+    const names = new Map<HTMLInputElement, string>();
+    const keepNewFields = (): void => {
+      for (const field of form.querySelectorAll<HTMLInputElement>(TEXT_FIELDS)) {
+        if (names.has(field)) continue;
+        const part = field.closest("[data-draft]")?.getAttribute("data-draft") ?? "";
+        const name = `${location.pathname} ${title} ${part} ${field.name || field.labels?.[0]?.textContent}`;
+        const draft = drafts().get(name);
+        if (draft !== undefined) {
+          field.value = draft;
+          field.dispatchEvent(new Event("input"));
+          setRestored(true);
+        }
+        field.addEventListener("input", () => setDraft(name, field.value));
+        names.set(field, name);
       }
-      field.addEventListener("input", () => setDraft(name, field.value));
-      names.push(name);
-    }
+    };
+    keepNewFields();
+    const observer = new MutationObserver(keepNewFields);
+    observer.observe(form, { childList: true, subtree: true });
     return () => {
-      for (const name of names) setDraft(name, "");
+      observer.disconnect();
+      for (const name of names.values()) setDraft(name, "");
     };
   }, [title]);
   return (

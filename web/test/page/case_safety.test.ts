@@ -138,6 +138,25 @@ test("unsent text and a begun outline outlast a reload and a session, and the ne
   await page.close();
 });
 
+test("the parameters of an analysis outlast a reload, each with its pipeline", async () => {
+  const page = await desk.visit("/runs", "second");
+  const numbers = page.locator("[data-draft] input[type=number]");
+  const openForm = async () => {
+    await click(page, "Start");
+    await page.getByLabel("Pipeline", { exact: true }).selectOption("ihc");
+    await page.locator("[data-draft=ihc]").waitFor();
+  };
+  await openForm();
+  await numbers.nth(0).fill("17");
+  await numbers.nth(1).fill("23");
+  await page.waitForFunction(() => Object.keys(localStorage).filter((key) => key.includes("draft")).length === 2);
+  await page.reload();
+  await openForm();
+  await page.getByText("is restored").waitFor();
+  assert.deepEqual([await numbers.nth(0).inputValue(), await numbers.nth(1).inputValue()], ["17", "23"]);
+  await page.close();
+});
+
 test(`random text changes no case, and random clicks change none without a notice and Undo (seed ${SEED})`, async () => {
   const { page } = desk;
   const random = seededRandom(SEED);

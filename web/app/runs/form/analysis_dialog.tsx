@@ -8,6 +8,7 @@ import { batches, names, navigate, pipelines, runs, store } from "../../services
 import { Button, type Child, ErrorText, Tabs } from "../../ui/controls.tsx";
 import { Dialog, openDialog, useSending } from "../../ui/dialog.tsx";
 import { Checkbox, entriesOf, Labelled } from "../../ui/fields.tsx";
+import { FormDraft } from "../../ui/form_draft.tsx";
 import { notices } from "../../ui/notices.tsx";
 import { fileName } from "../../ui/privacy.ts";
 import { pipelineTitle } from "../run_format.ts";
@@ -64,7 +65,7 @@ function AnalysisDialog({ preset, close }: { preset: Preset; close: () => void }
   const textOf = ({ name, kind, initial }: Field): string => (kind === "choice" && entries.texts?.[name] !== "" ? initial : (entries.texts?.[name] ?? initial));
   const values = Object.fromEntries(fields.map((field) => [field.name, valueOf(field, textOf(field).trim())]));
   const set = (field: Field, text: string): void =>
-    enter({ ...entries, texts: { ...entries.texts, [field.name]: text }, values: { ...entries.values, [field.name]: valueOf(field, text) } });
+    enter((last) => ({ ...last, texts: { ...last.texts, [field.name]: text }, values: { ...last.values, [field.name]: valueOf(field, text) } }));
 
   const { isSending, error, send } = useSending((thrown) => asProblem(thrown, "the cluster").detail);
   const errors = parseValidationErrors(error ?? "", fields);
@@ -85,6 +86,7 @@ function AnalysisDialog({ preset, close }: { preset: Preset; close: () => void }
   const footer = <><ErrorText text={capitalise(errors.others.filter((text) => text !== cronError).join("; "))} />{start}</>;
   return (
     <Dialog title={preset.scheduled ? "New schedule" : "Start an analysis"} kind="" close={close} submit={(form) => send(() => submit(entriesOf(form)))} footer={footer}>
+      <FormDraft title={preset.scheduled ? "schedule" : "analysis"} />
       {preset.scheduled && <ScheduleFields cronError={cronError} />}
       <h2>Pipeline</h2>
       <div class="field">
@@ -104,7 +106,7 @@ function AnalysisDialog({ preset, close }: { preset: Preset; close: () => void }
       {classParameter && <Labelled title="Only annotations of the class"><input type="text" value={ofClass.class} onInput={(event) => setOfClass({ ...ofClass, class: event.currentTarget.value })} /></Labelled>}
       {classRegion && <Checkbox label="One result for each annotation" checked={ofClass.each} set={(each) => setOfClass({ ...ofClass, each })} />}
       {fields.length > 0 && <h2>Parameters</h2>}
-      <div class="fields">{fields.filter(({ name }) => !classRegion?.[name]).map((field) => <ParameterField key={field.name} field={field} text={textOf(field)} error={errors.fields.get(field.name)} set={(text) => set(field, text)} />)}</div>
+      <div class="fields" key={chosen?.name} data-draft={chosen?.name}>{fields.filter(({ name }) => !classRegion?.[name]).map((field) => <ParameterField key={field.name} field={field} text={textOf(field)} error={errors.fields.get(field.name)} set={(text) => set(field, text)} />)}</div>
       <p class="error-text" role="status">{chosen && regionWarning(preset, chosen, values, inputs)}</p>
       <RunOptions kind={kind} priority={preset.priority ?? 0} />
     </Dialog>
