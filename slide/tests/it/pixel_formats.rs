@@ -291,7 +291,9 @@ fn orientation_mirrors_each_tile_separately() {
         (7, true, true),
         (8, false, true),
     ] {
-        let actual = whole(&with_orientation(TileLayout::tiles(DEFLATE, 64), orientation).unwrap());
+        let slide = with_orientation(TileLayout::tiles(DEFLATE, 64), orientation).unwrap();
+        assert_eq!(slide.warnings().concat().contains("may be mirrored"), orientation > 1);
+        let actual = whole(&slide);
         let mirrored = |at: u32, side: u32, mirror: bool| {
             let (start, end) = (at / 64 * 64, (at / 64 * 64 + 64).min(side));
             if mirror { start + end - 1 - at } else { at }
