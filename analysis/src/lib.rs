@@ -41,7 +41,7 @@ pub use microtome_annotation::Geometry;
 pub use output::{AnalysisFile, AnalysisOutput};
 pub use partial_result::PartialResult;
 pub use request::{Parameters, Request};
-pub use scan_check::{ScanCheck, check_scan};
+pub use scan_check::{ScanCheck, check_scan, holes_at_tissue};
 pub use sharding::SlideShard;
 
 use microtome_slide::SlideError;

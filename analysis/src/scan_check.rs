@@ -54,20 +54,14 @@ pub struct ScanCheck {
 /// # Errors
 /// Fails if the storage does, which says nothing about the scan.
 pub fn check_scan(slide: &Slide) -> Result<Option<ScanCheck>, SlideError> {
-    if slide.levels().last().is_none_or(|level| level.width.saturating_mul(level.height) > SMALLEST_LEVEL_MAX)
-        || size(slide).0.max(size(slide).1) > 1 << 20
-    {
+    if !has_overview(slide) {
         return Ok(None);
     }
     let mut check = ScanCheck::default();
     let overview = Overview::read(slide, &mut check)?;
     let is_brightfield = slide.channels().is_empty() && overview.glass > 3 * BLACK_MAX;
     check.sample_tiles(slide, &overview, is_brightfield)?;
-    for row in slide.holes(HOLES_MAX)?.chunk_by(|left, right| left[0] + left[2] == right[0] && left[1] == right[1]) {
-        if row.iter().any(|hole| overview.has_tissue_at(*hole)) {
-            check.holes.extend(row);
-        }
-    }
+    check.holes = holes_at_tissue(slide)?;
     if is_brightfield {
         check.lacks_tissue = check.unreadable.is_empty()
             && (overview.tissue.iter().filter(|is| **is).count() as f64)
@@ -78,6 +72,28 @@ pub fn check_scan(slide: &Slide) -> Result<Option<ScanCheck>, SlideError> {
         }
     }
     Ok(Some(check))
+}
+
+/// Returns the areas at the tissue for which the file has no tiles. What cannot be told from glass counts as tissue.
+///
+/// # Errors
+/// Fails if the storage does.
+pub fn holes_at_tissue(slide: &Slide) -> Result<Vec<Area>, SlideError> {
+    let mut holes = slide.holes(HOLES_MAX)?;
+    let (width, height) = size(slide);
+    let unsearched = holes.get(HOLES_MAX - 1).map(|&[_, top, ..]| [0, top, width, height.saturating_sub(top)]);
+    if !holes.is_empty() && has_overview(slide) {
+        let overview = Overview::read(slide, &mut ScanCheck::default())?;
+        holes.retain(|hole| overview.has_tissue_at(*hole));
+    }
+    holes.extend(unsearched);
+    Ok(holes)
+}
+
+fn has_overview(slide: &Slide) -> bool {
+    let (width, height) = size(slide);
+    width.max(height) <= 1 << 20
+        && slide.levels().last().is_some_and(|level| level.width.saturating_mul(level.height) <= SMALLEST_LEVEL_MAX)
 }
 
 impl ScanCheck {

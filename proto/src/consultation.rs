@@ -111,9 +111,7 @@ pub struct ConsultedSlideAdditions {
     /// Whether it names another case or patient.
     #[serde(default)]
     pub mismatch: bool,
-    /// Where the file lacks tiles at its tissue: x, y, width and height in pixels of level 0.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub holes: Vec<[u64; 4]>,
+
     /// Its part and block, such as `A1`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub block: Option<String>,

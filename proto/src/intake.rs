@@ -6,8 +6,7 @@ use serde::{Deserialize, Serialize};
 
 /// The name of the case in which a team's slides wait for a person's decision.
 pub const NEEDS_A_CASE: &str = "Needs a case";
-/// The text of the defect for tiles that a file lacks. Earlier versions could not read a new [`DefectKind`].
-pub const HOLES_TEXT: &str = "The file lacks tiles in the tissue";
+
 /// The most examples, and the most spaces, of one rule.
 pub const RULE_ITEMS_MAX: usize = 32;
 /// The most slides that a case can expect, or one request can ask about.
@@ -108,9 +107,7 @@ pub struct IntakeExplanation {
     /// The folder that it came in.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub folder: Option<String>,
-    /// Where the file lacks tiles at its tissue: x, y, width and height in pixels of level 0.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub holes: Vec<[u64; 4]>,
+
     /// Its part and block, such as `A1`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub block: Option<String>,

@@ -181,3 +181,16 @@ pub struct SlideChannel {
     /// The value that has the full colour.
     pub max: u16,
 }
+
+/// A [`SlideDescription`] with its later fields.
+pub type FullSlideDescription = crate::Extended<SlideDescription, SlideAdditions>;
+
+/// The later fields of a [`SlideDescription`].
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+#[non_exhaustive]
+pub struct SlideAdditions {
+    /// With `holes=true`, where the file lacks tiles at its tissue: x, y, width and height in pixels of level 0.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub holes: Vec<[u64; 4]>,
+}

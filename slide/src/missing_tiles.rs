@@ -80,22 +80,32 @@ impl Holes {
     }
 }
 
-/// Returns the first `limit` missing tiles of a level, as indices.
-pub(crate) fn list(source: &dyn ReadAt, level: &Raster, limit: usize) -> Result<Vec<u64>> {
+/// Returns the first `limit` runs of missing tiles of a level, as indices. A run ends with its row.
+pub(crate) fn list(source: &dyn ReadAt, level: &Raster, limit: usize) -> Result<Vec<Range<u64>>> {
     let count = level.grid.tiles().min(HOLES_TILES_MAX);
-    let mut missing = Vec::new();
+    let mut runs: Vec<Range<u64>> = Vec::new();
     for start in (0..count).step_by(CHUNK as usize) {
         let chunk = start..(start + CHUNK).min(count);
-        if missing.len() == limit || !level.any_missing(source, chunk.clone())? {
+        if !level.any_missing(source, chunk.clone())? {
             continue;
         }
         for tile in chunk {
-            if missing.len() < limit && level.any_missing(source, tile..tile + 1)? {
-                missing.push(tile);
+            if !level.any_missing(source, tile..tile + 1)? {
+                continue;
+            }
+            if let Some(run) = runs.last_mut()
+                && run.end == tile
+                && tile % u64::from(level.grid.columns) > 0
+            {
+                run.end += 1;
+            } else if runs.len() < limit {
+                runs.push(tile..tile + 1);
+            } else {
+                return Ok(runs);
             }
         }
     }
-    Ok(missing)
+    Ok(runs)
 }
 
 /// Maps a tile range to the next finer level, using the ratio of the tile counts as OpenSlide does.

@@ -296,8 +296,8 @@ impl Slide {
         Ok(())
     }
 
-    /// Returns x, y, width and height of the first `limit` tiles that Aperio's encoder has omitted from level 0. They are drawn
-    /// white. Other formats omit empty tiles on purpose, and give none.
+    /// Returns x, y, width and height of the first `limit` runs of tiles that Aperio's encoder has omitted from level 0.
+    /// They are drawn white. Other formats omit empty tiles on purpose, and give none.
     ///
     /// # Errors
     /// `Io` if reading fails.
@@ -310,7 +310,10 @@ impl Slide {
         let width = u64::from(level.grid.tile_width);
         let height = u64::from(level.grid.tile_height);
         let missing = crate::missing_tiles::list(self.source.as_ref(), level, limit)?;
-        Ok(missing.into_iter().map(|tile| [tile % columns * width, tile / columns * height, width, height]).collect())
+        let area = |run: std::ops::Range<u64>| {
+            [run.start % columns * width, run.start / columns * height, (run.end - run.start) * width, height]
+        };
+        Ok(missing.into_iter().map(area).collect())
     }
 
     /// Returns true if the tile covers a missing tile and so may be corrupt.

@@ -282,6 +282,12 @@ impl PixelEngine {
         Ok(*opened.native_colors[level].get_or_init(|| color))
     }
 
+    /// Returns where the file lacks tiles at its tissue, and remembers it.
+    pub(crate) async fn holes(&self, opened: &Arc<OpenedSlide>) -> Result<Vec<[u64; 4]>, Problem> {
+        let search = || self.read(opened, |opened| microtome_analysis::holes_at_tissue(&opened.slide));
+        opened.holes.get_or_try_init(search).await.cloned()
+    }
+
     /// Returns the slide's embedded ICC profile.
     ///
     /// # Errors

@@ -9,7 +9,7 @@ use crate::{
 use microtome_analysis::{ScanCheck, check_scan, label_barcodes};
 use microtome_proto::{
     Problem,
-    intake::{DefectKind, HOLES_TEXT, NumberSource, ScanDefect, ScanReport, Verdict},
+    intake::{DefectKind, NumberSource, ScanDefect, ScanReport, Verdict},
 };
 use microtome_server::dicom::attributes as tag;
 use microtome_slide::{ReadAt, Slide, SlideError};
@@ -83,7 +83,7 @@ fn defects(slide: &Slide, check: ScanCheck) -> Vec<ScanDefect> {
     let blurred = format!("{:.0} % of the tissue is blurred", check.blurred_share * 100.0);
     let all = [
         (DefectKind::UnreadableTiles, "Some tiles cannot be read", somewhere(check.unreadable)),
-        (DefectKind::UnreadableTiles, HOLES_TEXT, somewhere(check.holes)),
+        (DefectKind::UnreadableTiles, "The file lacks tiles in the tissue", somewhere(check.holes)),
         (DefectKind::NoTissue, "No tissue was found", check.lacks_tissue.then(Vec::new)),
         (DefectKind::Blurred, &blurred, somewhere(check.blurred)),
         (DefectKind::CutOff, "Tissue is cut off by the edge of the scan", somewhere(check.cut_off)),

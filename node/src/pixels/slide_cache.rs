@@ -34,6 +34,7 @@ pub(crate) struct OpenedSlide {
     /// Unique within the process, and never 0.
     pub(super) number: u64,
     pub(crate) slide: Slide,
+    pub(super) holes: tokio::sync::OnceCell<Vec<[u64; 4]>>,
     /// By level.
     pub(crate) native_colors: Box<[OnceLock<JpegColor>]>,
     /// Deep Zoom pyramid with the file's tile size.
@@ -52,6 +53,7 @@ impl OpenedSlide {
         let hash = blob.manifest().blake3.as_str();
         let (content_hash, cache_key) = (hash.into(), format!("{hash}{selection}").into());
         Ok(Self {
+            holes: tokio::sync::OnceCell::new(),
             native_colors: vec![OnceLock::new(); slide.levels().len()].into(),
             number,
             slide,

@@ -661,6 +661,7 @@ export interface SlideInfo {
   channels?: SlideChannel[];
   deep_zoom: string;
   height: number;
+  holes?: number[][];
   icc?: IccProfile;
   id: MaterialId;
   iiif: string;
@@ -1047,7 +1048,6 @@ export interface SlideIntake {
   doubt?: string;
   filed_by?: NumberSource;
   folder?: string;
-  holes?: number[][];
   mismatch: boolean;
   moves?: boolean;
   pending: boolean;
@@ -1285,6 +1285,7 @@ export interface RoomSample {
 export interface IntakeRule {
   barcodes?: BarcodeExample[];
   examples: NameExample[];
+  from_administrators?: boolean;
   from_members: boolean;
   ignored_sources?: IntakeSource[];
   notify: string[];
@@ -1307,7 +1308,6 @@ export interface PlannedFiling {
   creates_case: boolean;
   doubt?: string;
   folder?: string;
-  holes?: number[][];
   is_filed: boolean;
   material: MaterialId;
   moves?: boolean;
@@ -1354,7 +1354,6 @@ export interface Consultation {
 }
 export interface ConsultedSlide {
   block?: string;
-  holes?: number[][];
   id: MaterialId;
   mismatch?: boolean;
   name: string;

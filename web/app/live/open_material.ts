@@ -132,7 +132,7 @@ export class OpenMaterial {
     const isWanted = (): boolean => !signal.aborted && image === this.image;
     try {
       const base = this.isGuest ? `${consultedPath("slides", name)}/-` : `/v1/materials/${id}`;
-      const slide = await this.source.json<SlideInfo>(`${base}/slide${image ? `?image=${image}` : ""}`, signal);
+      const slide = await this.source.json<SlideInfo>(`${base}/slide?holes=true${image ? `&image=${image}` : ""}`, signal);
       const problem = checkPyramid(slide);
       if (isWanted()) this.store.patch(problem ? { problem } : { slide, problem: undefined });
     } catch (thrown) {

@@ -73,7 +73,6 @@ export function useCaseOf({ material }: Pane): Case | undefined {
 function PaneTitle({ pane, main, children }: { pane: Pane; main: Pane; children: Child }): Child {
   const [of, Heading] = [useCaseOf(pane), pane === main ? ("h1" as const) : ("h2" as const)];
   const intake = useIntake(pane);
-  useLayoutEffect(() => pane.viewer.setHoles(intake?.holes ?? []), [String(intake?.holes)]);
   const tray = openTray() ?? [];
   const own = tray.find(({ material }) => material.id === pane.id);
   // A slide in doubt keeps its whole name, which may show the other number.

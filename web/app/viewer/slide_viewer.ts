@@ -55,7 +55,6 @@ export class SlideViewer {
   readonly layers = new Set<Layer>();
   private readonly osd: OpenSeadragon.Viewer;
   private readonly retry: TileRetry;
-  private holes: number[][] = [];
   private readonly listeners: (() => void)[] = [];
   private readonly slideListeners: (() => void)[] = [];
   private opening: { slide: SlideInfo; position: Position | undefined } | undefined;
@@ -295,16 +294,11 @@ export class SlideViewer {
     this.retry.now();
   }
 
-  /** The tiles that the file lacks, which nodes draw white: x, y, width and height. */
-  setHoles(holes: number[][]): void {
-    this.holes = holes;
-    this.osd.forceRedraw();
-  }
-
+  /** The tiles that the file lacks, which nodes draw white. */
   private holesInView(): OpenSeadragon.Rect[] {
     const { slide } = this;
-    if (!slide || slide.image) return [];
-    const all = this.holes.map((hole) => new OpenSeadragon.Rect(...hole).times(1 / slide.width));
+    if (!slide?.holes) return [];
+    const all = slide.holes.map((hole) => new OpenSeadragon.Rect(...hole).times(1 / slide.width));
     return all.filter((hole) => hole.intersection(this.osd.viewport.getBounds(true)));
   }
 

@@ -114,6 +114,8 @@ test("tiles that an Aperio file lacks at its tissue are hatched, and do not pass
     ["A1_HE"],
     makeTiff({ isTissue: isInL, mpp: 0.5, scannedFrom: 256 }),
   );
+  // As for a slide that is not checked yet.
+  await desk.page.route(`**/${slides[0]}/intake`, (route) => route.abort());
   await desk.open(slides[0], WHOLE);
   await expectState("incomplete");
   // The left column is missing too, but has only glass beside it.

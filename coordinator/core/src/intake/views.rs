@@ -23,7 +23,7 @@ use crate::{
 };
 use microtome_proto::{
     CaseId, MaterialId,
-    intake::{FullSlideIntake, HOLES_TEXT, IntakeExplanation, NEEDS_A_CASE, SLIDES_MAX, SlideIntake},
+    intake::{FullSlideIntake, IntakeExplanation, NEEDS_A_CASE, SLIDES_MAX, SlideIntake},
     material::FullMaterial,
     search::FoundMaterial,
     site::REPLICATED_FROM,
@@ -92,11 +92,7 @@ fn describe(view: &dyn StateReader, id: &MaterialId, record: &MaterialRecord) ->
     let pending = (record.content.is_none() && is_pending(record)) || view.get_record::<PendingIntake>(id)?.is_some();
     let known = SlideIntake { pending, scan: record.scan().cloned(), filed_by, rescan_of, ..SlideIntake::default() };
     let mut intake = FullSlideIntake::new(known, IntakeExplanation::default());
-    if let Some(scan) = record.scan()
-        && let Some(defect) = scan.defects.iter().find(|defect| defect.text == HOLES_TEXT)
-    {
-        intake.added.holes.clone_from(&defect.areas);
-    }
+
     let Some(case) = case_of(view, record)? else {
         add_block_and_stain(&mut intake.added, record, &[], "");
         if record.is_scan()

@@ -78,7 +78,7 @@ impl OpenConsultation {
             let intake = intakes.remove(slide.0.as_str()).unwrap_or_default();
             let mut added = ConsultedSlideAdditions::default();
             added.mismatch = intake.mismatch;
-            added.holes = intake.added.holes;
+
             added.block = intake.added.block;
             added.stain = intake.added.stain;
             added.rescanned = rescanned.contains(&slide.0);

@@ -17,7 +17,7 @@ use crate::{
 };
 use microtome_proto::{
     Code,
-    slide::{DicomInstanceList, SlideDescription, SlideFileList},
+    slide::{DicomInstanceList, FullSlideDescription, SlideFileList},
 };
 use serde_json::json;
 
@@ -151,7 +151,12 @@ fn slide(path: &'static str, id: &'static str, summary: &'static str) -> Operati
         .handler(Requires::Material(Action::Read), redirects::material)
         .with([material()])
         .with(selection())
-        .returns_json::<SlideDescription>(
+        .with([Parameter::query(
+            "holes",
+            "Whether to search for tiles that the file lacks.",
+            SchemaRef::Inline(json!({ "type": "boolean" })),
+        )])
+        .returns_json::<FullSlideDescription>(
             200,
             "Size, levels, tiles, resolution, channels, associated images, ICC profile.",
         )

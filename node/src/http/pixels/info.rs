@@ -20,7 +20,7 @@ use axum::{
 use bytes::Bytes;
 use microtome_proto::{
     Code, Problem,
-    slide::{IccProfile, SlideDescription},
+    slide::{FullSlideDescription, IccProfile, SlideAdditions},
 };
 use microtome_server::extract::{Path, Query};
 use microtome_slide::{Selection, icc};
@@ -30,8 +30,16 @@ use std::sync::Arc;
 /// The only associated image that the ICC profile applies to. The others come from a separate camera.
 const PROFILED_IMAGE: &str = "thumbnail";
 
+#[derive(Debug, Clone, Copy, Deserialize)]
+pub(super) struct DescriptionParams {
+    /// Only on request, because it takes the whole table of tiles.
+    #[serde(default)]
+    holes: bool,
+}
+
 pub(super) async fn slide(
     State(node): State<Arc<Node>>,
+    Query(params): Query<DescriptionParams>,
     Path(id): Path<String>,
     Selected(selection): Selected,
     OriginalUri(uri): OriginalUri,
@@ -46,14 +54,15 @@ pub(super) async fn slide(
 
     // The response contains the material's name, which can change.
     let respond = |info| ([(header::CACHE_CONTROL, "no-cache")], axum::Json(info)).into_response();
-    reply(&node, &uri, describe(&node, &id, &selection).await.map(respond)).await
+    reply(&node, &uri, describe(&node, &id, &selection, params).await.map(respond)).await
 }
 
 pub(super) async fn describe(
     node: &Node,
     id: &str,
     selection: &Selection,
-) -> Result<SlideDescription, ImageRequestError> {
+    params: DescriptionParams,
+) -> Result<FullSlideDescription, ImageRequestError> {
     let blob = require_replica(node, id)?;
     let slide = open_slide(node, &blob, selection).await?;
     let mut info = slide_info::describe(&slide.slide, selection, &blob.manifest().replica.material, &blob.name());
@@ -71,7 +80,15 @@ pub(super) async fn describe(
             selection.image.map(|image| format!("?image={image}")).unwrap_or_default()
         ),
     });
-    Ok(info)
+    let mut added = SlideAdditions::default();
+    if params.holes {
+        added.holes = match node.pixels.holes(&slide).await {
+            // The tiles of a damaged table fail by themselves.
+            Err(problem) if problem.code == Code::DamagedSlide => Vec::new(),
+            holes => check_read(&blob, holes)?,
+        };
+    }
+    Ok(FullSlideDescription::new(info, added))
 }
 
 pub(super) async fn icc_profile(

@@ -1,9 +1,8 @@
 //! `slides/PATH/-/…`: the description, tiles, regions, associated images and profile, as in the API for materials.
 
 use super::{LinkRequest, not_found, redact_tile};
-use crate::http::pixels::deep_zoom;
 use crate::{
-    http::pixels::{ColourParams, ImageRequestError, info, regions, tiles},
+    http::pixels::{ColourParams, ImageRequestError, deep_zoom, info, regions, tiles},
     pixels::{hidden, selection::Selected, slide_info::PATH_SEGMENT},
 };
 use axum::{
@@ -34,7 +33,9 @@ pub(super) async fn respond(context: LinkRequest<'_>, rest: &str) -> Result<Resp
     let (id, headers) = (shared.material.as_str(), &HeaderMap::from_iter(accept));
     match rest.split_once('/').unwrap_or((rest, "")) {
         ("slide", "") => {
-            let description = describe(context, info::describe(node, id, &selection).await?, &selection);
+            let Query(params) = Query::from_request_parts(parts, &()).await?;
+            let mut description = info::describe(node, id, &selection, params).await?;
+            description.base = describe(context, description.base, &selection);
             Ok(([(header::CACHE_CONTROL, "no-store")], Json(description)).into_response())
         }
         ("icc", "") => info::profile(node, id, &selection, headers).await,
