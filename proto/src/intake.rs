@@ -58,6 +58,9 @@ pub struct IntakeRuleAdditions {
     /// The sources that neither file nor contradict.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ignored_sources: Option<Vec<IntakeSource>>,
+    /// Whether it takes what the cluster's administrators upload outside a case or space. Without logins, everybody is one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub from_administrators: Option<bool>,
 }
 
 /// A barcode, and which of its characters are the accession number.

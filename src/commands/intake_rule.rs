@@ -54,6 +54,9 @@ pub(crate) struct IntakeArgs {
     /// Take what members upload outside a case or space [default for a new rule: true]
     #[arg(long, value_name = "BOOL")]
     from_members: Option<bool>,
+    /// Whether to take what the cluster's administrators upload outside a case or space; without logins, everybody is one
+    #[arg(long, value_name = "true|false", hide_possible_values = true)]
+    from_administrators: Option<bool>,
     /// Tell this webhook or mailto: address of each complete case
     #[arg(long, value_name = "URL")]
     notify: Vec<String>,
@@ -77,6 +80,7 @@ impl IntakeArgs {
         }
         let is_first_example =
             self.accession.is_some() && rule.examples.is_empty() && rule.added.barcodes.iter().all(Vec::is_empty);
+        rule.added.from_administrators = self.from_administrators.or(rule.added.from_administrators);
         rule.from_members = self.from_members.unwrap_or(rule.from_members || is_first_example);
         let accession = self.accession.unwrap_or_default();
         if let Some(text) = self.barcode {
@@ -155,6 +159,7 @@ fn print_rule(context: &Context, rule: &FullIntakeRule) -> anyhow::Result<()> {
         ("examples", names.chain(barcodes).collect::<Vec<_>>().join(", ")),
         ("spaces", rule.spaces.join(", ")),
         ("from members", rule.from_members.to_string()),
+        ("from administrators", rule.added.from_administrators.unwrap_or_default().to_string()),
     ];
     pairs.extend(
         rule.added.ignored_sources.iter().flatten().map(|source| ("ignores", format!("{source:?}").to_lowercase())),

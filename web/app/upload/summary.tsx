@@ -76,7 +76,7 @@ function placeLines(files: Arrival[]): Child[] {
   return [
     others.length > 0 && <li><span>Not a slide: {subject(others)}. See <a href="/files">Other files</a>.</span></li>,
     unplaced.length > 0 && store.state.cluster?.auth !== "off" && <li><span>Only you and administrators can see {subject(unplaced)}. To share a file, move it to a case.</span></li>,
-    slides.length > 0 && store.state.me?.user && <RuleOffer as="li" names={slides} />,
+    slides.length > 0 && <RuleOffer as="li" names={slides} />,
   ];
 }
 

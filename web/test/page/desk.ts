@@ -6,7 +6,8 @@ import type { Browser, BrowserContextOptions, Page } from "playwright-core";
 import type { Case, FoundCase, FoundCasePage, SlideIntake } from "../../app/api/generated.ts";
 import { AuthCluster, PASSWORD } from "./auth_cluster.ts";
 import { launchBrowser } from "./browser.ts";
-import { scriptErrors, until, visit } from "./shared_steps.ts";
+import { screenshot } from "./canvas_and_tile_checks.ts";
+import { assertAccessible, scriptErrors, until, visit } from "./shared_steps.ts";
 import { isInL, makeTiff } from "./tiled_slide_generator.ts";
 
 export const SLIDE = makeTiff({ isTissue: isInL, mpp: 0.5 });
@@ -85,4 +86,17 @@ export function seededRandom(seed: number): (below: number) => number {
     state = (state * 48_271) % 2_147_483_647;
     return state % below;
   };
+}
+
+/** Also at the size of a tablet, in the dark theme. */
+export async function inspect(page: Page, name: string): Promise<void> {
+  await screenshot(page, `desk-${name}`);
+  await assertAccessible(page);
+  const size = page.viewportSize() ?? TABLET.viewport;
+  await page.setViewportSize(TABLET.viewport);
+  await page.emulateMedia({ colorScheme: "dark" });
+  assert.ok(await page.evaluate(() => document.documentElement.scrollWidth <= innerWidth));
+  await screenshot(page, `desk-${name}-dark-tablet`);
+  await page.emulateMedia({ colorScheme: "light" });
+  await page.setViewportSize(size);
 }

@@ -7,8 +7,8 @@ import { join } from "node:path";
 import { test } from "node:test";
 import type { Page } from "playwright-core";
 import { screenshot } from "./canvas_and_tile_checks.ts";
-import { click, Desk, drawArrow, SLIDE, TABLET, waitUntilSeen } from "./desk.ts";
-import { assertAccessible, chooseFiles, follow, press, row, submit } from "./shared_steps.ts";
+import { click, Desk, drawArrow, inspect, SLIDE, TABLET, waitUntilSeen } from "./desk.ts";
+import { chooseFiles, follow, press, row, submit } from "./shared_steps.ts";
 import { isInL, makeTiff } from "./tiled_slide_generator.ts";
 import { ANNOTATIONS, eventually, ViewerPage } from "./viewer_page.ts";
 
@@ -16,11 +16,6 @@ const desk = new Desk();
 const expectTexts = (page: Page, selector: string, ...texts: string[]) =>
   new ViewerPage(page).expectTexts(selector, texts);
 const widthOfSlide = (page: Page) => page.locator(".slide-panes").evaluate((panes) => panes.clientWidth / innerWidth);
-
-async function inspect(page: Page, name: string): Promise<void> {
-  await screenshot(page, `desk-${name}`);
-  await assertAccessible(page);
-}
 
 test("somebody who chooses a folder without a rule is offered one", async (context) => {
   const { page } = desk;
@@ -202,4 +197,19 @@ test("the worklist keeps its page and scroll position", async () => {
     await page.getByText("31–60 of 62").waitFor();
     assert.equal(await page.locator(".library").evaluate((list) => list.scrollTop), 300);
   }
+});
+
+test("an administrator without a team is offered a rule, which a team's administrator could not set", async () => {
+  await desk.page.goto(`${desk.cluster.server}/manage/teams/t-1`);
+  await click(desk.page, "Senders and recipients");
+  await desk.page.getByLabel("the cluster's administrators upload").check();
+  await submit(desk.page, {}, "only an administrator of the cluster");
+  const page = await desk.visit("/", "admin");
+  await chooseFiles(page, "Upload", [{ name: "H26-777_A1_HE.svs", mimeType: "", buffer: SLIDE }]);
+  await page.locator(".upload-summary").getByText("Set up a rule").click();
+  await submit(page);
+  await click(page, "Create 1 case and file 1 slide");
+  await submit(page);
+  await desk.cluster.put("H26-777_A1_PR.svs", SLIDE);
+  await eventually(async () => assert.equal((await desk.cases("q=H26-777"))[0]?.slide_count, 2));
 });

@@ -351,10 +351,12 @@ fn list<'a>(materials: impl ExactSizeIterator<Item = &'a MaterialId>) -> String 
 
 fn of_intake(command: &IntakeCommand, outcome: &Outcome) -> Coverage<'static> {
     match command {
-        IntakeCommand::SetRule { team, rule } => Entry(
-            AuditEvent::new("set_intake_rule", team)
-                .with(format!("spaces {:?}, from members {}", rule.spaces, rule.from_members)),
-        ),
+        IntakeCommand::SetRule { team, rule } => Entry(AuditEvent::new("set_intake_rule", team).with(format!(
+            "spaces {:?}, from members {}{}",
+            rule.spaces,
+            rule.from_members,
+            if rule.added.from_administrators == Some(true) { ", from administrators" } else { "" }
+        ))),
         IntakeCommand::Expect { case, slides } => {
             Entry(AuditEvent::new("expect_slides", case).with(join([field("slides", slides.as_ref())])))
         }

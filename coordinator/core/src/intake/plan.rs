@@ -11,6 +11,7 @@ use super::{
     views::{case_of, is_waiting_list, rules},
 };
 use crate::{
+    access::Subject,
     accounts::{
         case_numbers::case_with_number,
         owners::user_of,
@@ -54,6 +55,9 @@ pub(super) fn covers(
 ) -> Result<bool, StateError> {
     if let Some(space) = space {
         return Ok(rule.spaces.contains(space));
+    }
+    if rule.added.from_administrators == Some(true) && Subject::of_owner(view, sender)?.sees_everything() {
+        return Ok(true);
     }
     let Some(sender) = sender else { return Ok(false) };
     let Some(user) = user_of(view, sender)? else { return Ok(false) };

@@ -49,6 +49,11 @@ pub(super) async fn rule(
 fn complete_and_check(rule: &mut FullIntakeRule, before: &FullIntakeRule) -> Result<(), Problem> {
     keep_unless_given(&mut rule.added.barcodes, before.added.barcodes.as_ref());
     keep_unless_given(&mut rule.added.ignored_sources, before.added.ignored_sources.as_ref());
+    rule.added.from_administrators = match rule.added.from_administrators {
+        None => before.added.from_administrators,
+        Some(false) => None,
+        on => on,
+    };
     let barcodes = rule.added.barcodes.as_deref().unwrap_or_default();
     for barcode in barcodes {
         validate::name("a barcode", &barcode.text)?;
@@ -88,6 +93,9 @@ pub(super) async fn set_rule(
     app.check_notify(&rule.notify)?;
     let before = stored_rule(&app, &team)?;
     complete_and_check(&mut rule, &before)?;
+    if rule.added.from_administrators > before.added.from_administrators {
+        app.require(&app.subject(&caller)?, Action::Administer, Resource::Cluster)?;
+    }
     for space in rule.spaces.iter_mut().filter(|space| !before.spaces.contains(space)) {
         app.require(&app.subject(&caller)?, Action::Administer, Resource::Cluster)?;
         *space = app.stored_space(&caller, space)?;

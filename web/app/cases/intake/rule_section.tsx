@@ -44,7 +44,7 @@ export function IntakeRuleSection({ team }: { team: string }): Child {
     actions: (example) => [["Remove", () => api.put(path, { ...rule, examples: rule.examples.filter((other) => other !== example), barcodes: rule.barcodes?.filter((other) => other !== example) })]],
   };
   const hasRule = examplesOf(rule).length + rule.spaces.length > 0;
-  const facts = properties({ "Takes slides from": dotted(rule.from_members && "members", ...rule.spaces) || "nobody", Ignores: rule.ignored_sources?.map((source) => SOURCES[source]).join(", "), "Tells of complete cases": rule.notify.join(" ") });
+  const facts = properties({ "Takes slides from": dotted(rule.from_members && "members", rule.from_administrators && "administrators", ...rule.spaces) || "nobody", Ignores: rule.ignored_sources?.map((source) => SOURCES[source]).join(", "), "Tells of complete cases": rule.notify.join(" ") });
   return tableSection(table, [["Add an example", () => addExample(team, rule)], hasRule && ["Senders and recipients", () => editSenders(path, rule)], hasRule && ["Sources", () => editSources(path, rule)]], hasRule && [facts, <FileWaiting team={team} />]);
 }
 
@@ -87,7 +87,7 @@ export function addExample(team: string, rule: IntakeRule, given: Record<string,
     const { last, error } = useLoad(() => (pieces.accession.read() ? preview(team, read()) : undefined), [JSON.stringify(read())]);
     return last ? plannedTable(last) : <p class="muted">{error}</p>;
   }
-  const about = (examplesOf(rule).length === 0 || "text" in given) && "Slides that members upload outside a case will go to the team's cases.";
+  const about = (examplesOf(rule).length === 0 || "text" in given) && `Slides that members${rule.from_administrators ? " and administrators" : ""} upload outside a case will go to the team's cases.`;
   const fields = { ...pieces, isBarcode, changed: { element: <Trial />, read } };
   return openForm({ title: "Add an example", text: [about], fields, action: "Save", send: ({ changed }) => api.put(`/v1/teams/${team}/intake`, changed) });
 }
@@ -97,11 +97,12 @@ function editSenders(path: string, rule: IntakeRule): Promise<unknown> {
     title: "Senders and recipients",
     fields: {
       members: checkbox("Take what members upload outside a case", rule.from_members),
+      administrators: checkbox("Take what the cluster's administrators upload outside a case", rule.from_administrators === true, "Without logins, everybody is one"),
       spaces: text("Take the slides of these spaces", { value: rule.spaces.join(", "), optional: true, hint: "Separated by commas. Only an administrator of the cluster adds one" }),
       notify: text("Tell of complete cases", { value: rule.notify.join(" "), optional: true, hint: "Webhooks or mailto: addresses, separated by spaces" }),
     },
     action: "Save",
-    send: ({ members, spaces, notify }) => api.put(path, { ...rule, from_members: members, spaces: spaces.split(/\s*,\s*/).filter(Boolean), notify: notify.split(/\s+/).filter(Boolean) }),
+    send: ({ members, administrators, spaces, notify }) => api.put(path, { ...rule, from_members: members, from_administrators: administrators, spaces: spaces.split(/\s*,\s*/).filter(Boolean), notify: notify.split(/\s+/).filter(Boolean) }),
   });
 }
 
