@@ -2,9 +2,8 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { screenshot } from "./canvas_and_tile_checks.ts";
-import { click, Desk, drawArrow, SEED, seededRandom, waitUntilSeen } from "./desk.ts";
-import { assertAccessible, logIn, typeAtOnce, until } from "./shared_steps.ts";
+import { click, Desk, drawArrow, inspect, SEED, seededRandom, waitUntilSeen } from "./desk.ts";
+import { logIn, typeAtOnce, until } from "./shared_steps.ts";
 import { ViewerPage } from "./viewer_page.ts";
 
 const desk = new Desk();
@@ -60,8 +59,7 @@ test("finishing names all that is not in order, and asks again if more comes up"
   const reasons =
     "2 slides not seen, 3 slides not arrived, 1 slide waiting in “Needs a case”, 1 question open, assigned to second.";
   assert.equal(await page.locator("dialog p").innerText(), `S26-00002: ${reasons}`);
-  await screenshot(page, "desk-finish");
-  await assertAccessible(page);
+  await inspect(page, "finish");
   await cluster.call("POST", `/v1/cases/${id}/consultations`, { expires_in_s: 600 });
   await click(page, "Finish anyway");
   await page.getByText("1 consultation without an opinion").waitFor();

@@ -5,9 +5,9 @@ import { appendFileSync, existsSync } from "node:fs";
 import { test } from "node:test";
 import { launch } from "puppeteer-core";
 import type { Material } from "../../app/api/types.ts";
-import { screenshot, TIMEOUT_MS } from "./canvas_and_tile_checks.ts";
-import { click, Desk, SCREEN, SEED, seededRandom, waitUntilSeen } from "./desk.ts";
-import { assertAccessible, submit, typeAtOnce, until } from "./shared_steps.ts";
+import { TIMEOUT_MS } from "./canvas_and_tile_checks.ts";
+import { click, Desk, inspect, SCREEN, SEED, seededRandom, waitUntilSeen } from "./desk.ts";
+import { submit, typeAtOnce, until } from "./shared_steps.ts";
 import { isInL, makeTiff } from "./tiled_slide_generator.ts";
 import { assertNear, eventually, ViewerPage } from "./viewer_page.ts";
 
@@ -90,8 +90,7 @@ test("a damaged tile comes from the other replica, or is hatched on the screen a
   await desk.open(slides[0], WHOLE);
   await page.getByText("the hatched parts are damaged").waitFor();
   assert.deepEqual(await hatchedTiles(), ["1_1"]);
-  await screenshot(page, "desk-damaged");
-  await assertAccessible(page);
+  await inspect(page, "damaged");
   await page.keyboard.press("s");
   const { bytes } = await new ViewerPage(page).download("Save a picture");
   await page.getByText("The picture is incomplete").waitFor();
