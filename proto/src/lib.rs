@@ -7,6 +7,7 @@
 #![cfg_attr(test, allow(clippy::unwrap_used, clippy::expect_used, clippy::panic))]
 
 pub mod account;
+pub mod admission;
 pub mod alert;
 pub mod annotation;
 pub mod annotation_files;

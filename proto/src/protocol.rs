@@ -21,7 +21,7 @@ pub const CLUSTERED_IDS: u32 = 6;
 pub const RECOVERY: u32 = 7;
 /// Adds grants with parents, results that follow their sources, and the hash chain of the audit log.
 pub const GRANTS: u32 = 8;
-/// Adds lasting identities, remembered arrivals, and several changes in one log entry.
+/// Adds lasting identities, remembered arrivals, several changes in one log entry, and credentials of nodes.
 pub const ARRIVALS: u32 = 9;
 
 /// The protocol of version 0.6.0, the oldest from which a cluster can be upgraded.

@@ -12,7 +12,7 @@ use std::ops::Not;
 mod versioned_description;
 
 pub use versioned_description::{
-    DescriptionExchange, DescriptionPart, LINEAGE_ENTRY, PartVersions, VersionedDescription,
+    DescriptionExchange, DescriptionPart, LINEAGE_ENTRY, PartVersions, SIGNATURE_ENTRY, VersionedDescription,
 };
 
 /// Maximum materials listed or recovered by one request.

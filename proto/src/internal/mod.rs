@@ -1,4 +1,4 @@
-//! The API between nodes and coordinators, under `/internal/v1`. It requires a token with the role `server`.
+//! The API between nodes and coordinators, under `/internal/v1`. It requires a pass, or a token with the role `server`.
 //!
 //! Nodes pull their work. A node registers, sends its inventory once after each start, and then sends heartbeats. Each
 //! response contains *orders*, the difference between the node's desired and actual state. Orders are repeated until
@@ -7,6 +7,11 @@
 //! | call | request | response |
 //! |---|---|---|
 //! | coordinator `POST /internal/v1/nodes` | [`Register`] | [`Registered`] |
+//! | coordinator `POST /internal/v1/admissions`, without a token | `AdmissionRequest` | `Admitted` |
+//! | coordinator `POST /internal/v1/nodes/{id}/credential` | `CredentialRequest` | `NodeCredential` |
+//! | coordinator `POST /internal/v1/nodes/{id}/tickets` | `TicketRequest` | the ticket |
+//! | coordinator `POST /internal/v1/nodes/{id}/confirmations` | a caller's token | its bearer, or the refusal |
+//! | coordinator `POST /internal/v1/materials/{id}/redirect` | a caller's token | a token for the material |
 //! | coordinator `POST /internal/v1/nodes/{id}/inventory/begin` | – | [`InventoryTicket`] |
 //! | coordinator `POST /internal/v1/nodes/{id}/inventory` | [`Inventory`] | [`InventoryResponse`] |
 //! | coordinator `POST /internal/v1/nodes/{id}/heartbeat` | [`Heartbeat`] | [`HeartbeatResponse`] |
@@ -43,6 +48,8 @@ mod archive;
 mod combined_calls;
 mod heartbeat;
 mod inspection;
+#[doc(hidden)]
+pub mod node_credentials;
 mod orders;
 mod registration_and_inventory;
 mod repeated_uploads;

@@ -40,6 +40,10 @@ impl DescriptionPart {
 #[doc(hidden)]
 pub const LINEAGE_ENTRY: &str = "microtome lineage";
 
+/// The entry that holds the coordinators' signature of all the rest.
+#[doc(hidden)]
+pub const SIGNATURE_ENTRY: &str = "microtome signature";
+
 /// The version in which each part last changed.
 pub type PartVersions = BTreeMap<DescriptionPart, u64>;
 
@@ -104,7 +108,12 @@ impl DerefMut for VersionedDescription {
 impl VersionedDescription {
     /// See [`MaterialDescription::fingerprint`].
     pub fn fingerprint(&self) -> String {
-        fingerprint(self)
+        if !self.terms.metadata.contains_key(SIGNATURE_ENTRY) {
+            return fingerprint(self);
+        }
+        let mut unsigned = self.clone();
+        unsigned.terms.metadata.remove(SIGNATURE_ENTRY);
+        fingerprint(&unsigned)
     }
 
     /// Whether it says no more than the plain description.

@@ -13,6 +13,7 @@ mod email_link;
 mod error;
 mod grantor;
 mod jwks;
+mod pass;
 mod provider_accounts;
 mod role_mapping;
 mod scope;
@@ -30,6 +31,8 @@ pub use email_link::{Link, Purpose};
 pub use error::TokenError;
 pub use grantor::{Grantor, Parent};
 pub use jwks::Jwks;
+#[doc(hidden)]
+pub use pass::{PASS_PREFIX, PASS_S, Pass, Transfer, origin};
 pub use provider_accounts::Person;
 pub use role_mapping::{Policy, find_claim};
 pub use scope::{Allowed, Denied, admits_wrong_clocks, material_read, may_be_anonymous};

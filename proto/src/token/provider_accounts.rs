@@ -12,7 +12,7 @@ use serde_json::{Map, Value};
 const SUBJECT_LEN_MAX: usize = 255;
 
 /// A user of an identity provider who has an account in this cluster.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct Person {
     /// The account.
     pub user: UserId,

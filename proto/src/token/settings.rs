@@ -104,6 +104,26 @@ impl Settings {
         }
     }
 
+    /// Returns a signer with a public key for the signing key, the secret and the previous secret. The first one signs.
+    #[doc(hidden)]
+    pub fn public_signers(&self) -> Result<Vec<Signer>, InvalidKey> {
+        let derived =
+            self.secret.iter().chain(&self.previous_secret).map(|secret| Signer::derived_from(secret.as_str()));
+        self.signing_key.iter().map(|key| Signer::from_pem(key.as_str())).chain(derived).collect()
+    }
+
+    /// Returns public names for what these settings can sign with.
+    #[doc(hidden)]
+    pub fn secret_ids(&self) -> std::collections::BTreeSet<String> {
+        self.public_signers().into_iter().flatten().filter_map(|signer| signer.key().id).collect()
+    }
+
+    /// Returns what keys for other purposes are derived from. The first signs, and all verify.
+    #[doc(hidden)]
+    pub fn secrets(&self) -> impl Iterator<Item = &Secret> {
+        self.secret.iter().chain(&self.signing_key).chain(&self.previous_secret)
+    }
+
     /// Returns the cluster's keys, except those in [`Settings::verifying_keys`].
     ///
     /// # Errors
@@ -113,9 +133,7 @@ impl Settings {
         for secret in self.secret.iter().chain(&self.previous_secret) {
             keys.push(Key::from_secret(secret.as_str())?);
         }
-        if let Some(key) = &self.signing_key {
-            keys.push(Signer::from_pem(key.as_str())?.key());
-        }
+        keys.extend(self.public_signers()?.iter().map(Signer::key));
         Ok(keys)
     }
 

@@ -1,6 +1,9 @@
 //! Signing tokens.
 
-use super::{Grantor, InvalidKey, Key, Link, Role};
+use super::{
+    Grantor, InvalidKey, Key, Link, Role,
+    pass::{AUDIENCE, PASS_PREFIX, Pass, PassClaims},
+};
 use crate::{MaterialId, SessionId};
 use base64::{
     Engine as _,
@@ -17,6 +20,11 @@ use jsonwebtoken::{
 use serde::Serialize;
 use serde_json::{Value, json};
 
+/// Begins the id of a key that is derived from a secret.
+pub(super) const DERIVED: &str = "s.";
+/// PKCS#8 encoding of an Ed25519 key, without its 32 bytes (RFC 8410, 7).
+const PKCS8_BEGIN: [u8; 16] =
+    [0x30, 0x2e, 0x02, 0x01, 0x00, 0x30, 0x05, 0x06, 0x03, 0x2b, 0x65, 0x70, 0x04, 0x22, 0x04, 0x20];
 const PEM_BEGIN: &str = "-----BEGIN PRIVATE KEY-----";
 const PEM_END: &str = "-----END PRIVATE KEY-----";
 
@@ -75,7 +83,6 @@ impl Signer {
     /// # Errors
     /// Fails if it is not an Ed25519 key in that format.
     pub fn from_pem(pem: &str) -> Result<Self, InvalidKey> {
-        install_crypto_provider();
         let wrong = || {
             InvalidKey::new(
                 "not an Ed25519 key in PKCS#8 PEM format (BEGIN PRIVATE KEY): generate one with 'openssl genpkey \
@@ -85,12 +92,35 @@ impl Signer {
         let body = pem.split_once(PEM_BEGIN).and_then(|(_, rest)| rest.split_once(PEM_END)).ok_or_else(wrong)?.0;
         let body: String = body.split_ascii_whitespace().collect();
         let der = STANDARD.decode(body).map_err(|_| wrong())?;
+        Self::from_pkcs8(&der, "").ok_or_else(wrong)
+    }
+
+    /// Derives an Ed25519 key, so that all coordinators have the same one, and nodes need only its public half.
+    pub(super) fn derived_from(secret: &str) -> Result<Self, InvalidKey> {
+        let seed = blake3::derive_key("microtome 2026-12-31 signing key", secret.as_bytes());
+        Self::from_pkcs8(&[&PKCS8_BEGIN[..], &seed].concat(), DERIVED)
+            .ok_or_else(|| InvalidKey::new("cannot derive a key from the secret"))
+    }
+
+    fn from_pkcs8(der: &[u8], id_prefix: &str) -> Option<Self> {
+        install_crypto_provider();
         let utils = &aws_lc::DEFAULT_PROVIDER.key_utils;
-        let public = (utils.ed_pub_components_from_private_key)(&der, &EllipticCurve::Ed25519).map_err(|_| wrong())?;
-        let id = thumbprint(&public).ok_or_else(wrong)?;
+        let public = (utils.ed_pub_components_from_private_key)(der, &EllipticCurve::Ed25519).ok()?;
+        let mut id = thumbprint(&public)?;
+        if !id_prefix.is_empty() {
+            // It is part of every tile's URL.
+            id = format!("{id_prefix}{id:.8}");
+        }
         let header = Header { kid: Some(id.clone()), ..Header::new(Algorithm::EdDSA) };
-        let key = Key::from_ed25519(Some(id), &public)?;
-        Ok(Self { encoding: EncodingKey::from_ed_der(&der), header, key })
+        let key = Key::from_ed25519(Some(id), &public).ok()?;
+        Some(Self { encoding: EncodingKey::from_ed_der(der), header, key })
+    }
+
+    /// Signs a pass that is valid for `seconds` from `now_s`.
+    #[doc(hidden)]
+    pub fn sign_pass(&self, pass: Pass, now_s: u64, seconds: u64) -> Result<String, InvalidKey> {
+        let token = self.encode(&PassClaims { aud: AUDIENCE.to_owned(), iat: now_s, exp: now_s + seconds, pass })?;
+        Ok(format!("{PASS_PREFIX}{token}"))
     }
 
     /// Signs an access token.
@@ -131,9 +161,7 @@ impl Signer {
 
     /// Returns the public key as a JWKS, or `None` for a secret.
     pub fn jwks(&self) -> Option<Value> {
-        let x = URL_SAFE_NO_PAD.encode(self.key.ed25519()?);
-        let kid = &self.key.id;
-        Some(json!({ "keys": [{ "kty": "OKP", "crv": "Ed25519", "alg": "EdDSA", "use": "sig", "kid": kid, "x": x }] }))
+        Some(json!({ "keys": [self.key.jwk()?] }))
     }
 }
 

@@ -86,7 +86,9 @@ impl Checker {
         shard.tokens.get(&hash).filter(|cached| *cached.token == *token).map(|cached| Arc::clone(&cached.bearer))
     }
 
-    fn remember(&self, token: &str, bearer: &Arc<Bearer>, now_s: u64) {
+    /// Caches a token that has been verified elsewhere.
+    #[doc(hidden)]
+    pub fn remember(&self, token: &str, bearer: &Arc<Bearer>, now_s: u64) {
         let (hash, shard) = self.locate(token);
         let mut shard = shard.write().unwrap_or_else(PoisonError::into_inner);
         if !shard.has_capacity_for(token) {

@@ -1,7 +1,9 @@
 //! Verification keys. Each has a fixed algorithm, which a token cannot override.
 
 use super::{SECRET_LEN_MIN, signer::install_crypto_provider};
+use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
 use jsonwebtoken::{Algorithm, DecodingKey, crypto};
+use serde_json::{Value, json};
 
 /// Minimum and maximum size of an RSA key.
 const RSA_BITS: (usize, usize) = (2048, 8192);
@@ -90,6 +92,15 @@ impl Key {
     /// Returns the raw public key, for Ed25519.
     pub fn ed25519(&self) -> Option<&[u8]> {
         self.ed25519.as_deref()
+    }
+
+    pub(super) fn jwk(&self) -> Option<Value> {
+        let x = URL_SAFE_NO_PAD.encode(self.ed25519()?);
+        Some(json!({ "kty": "OKP", "crv": "Ed25519", "alg": "EdDSA", "use": "sig", "kid": self.id, "x": x }))
+    }
+
+    pub(super) fn is_derived(&self) -> bool {
+        self.id.as_ref().is_some_and(|id| id.starts_with(super::signer::DERIVED))
     }
 
     /// Verifies a base64url `signature` over `message`.

@@ -27,7 +27,7 @@ pub enum Role {
 
 /// The claims of a verified token. An uploader has a space, a viewer a material, a user a session, and a member a space
 /// or an account.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Bearer {
     /// The subject, or empty. For a user, this is the id.
     pub name: String,
@@ -48,7 +48,7 @@ pub struct Bearer {
 }
 
 /// A token's validity period, in Unix seconds.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Validity {
     /// Not before.
     pub from_s: u64,

@@ -1,6 +1,10 @@
 //! Verifies tokens against the keys of the cluster and its identity providers.
 
-use super::{Bearer, Key, Link, Policy, Purpose, TOKEN_LEN_MAX, TokenError, Validity, role_mapping};
+use super::{
+    Bearer, Key, Link, Policy, Purpose, TOKEN_LEN_MAX, TokenError, Validity,
+    pass::{AUDIENCE, PASS_PREFIX, Pass, PassClaims},
+    role_mapping,
+};
 use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
 use jsonwebtoken::{Algorithm, dangerous::insecure_decode_claims};
 use serde::Deserialize;
@@ -97,6 +101,25 @@ impl KeyRing {
         Ok(link)
     }
 
+    /// Verifies that the cluster has signed a pass. Its time is left to the caller.
+    #[doc(hidden)]
+    pub fn check_pass(&self, token: &str) -> Result<(Pass, Validity), TokenError> {
+        let (claims, provider) = self.verify(token.strip_prefix(PASS_PREFIX).ok_or(TokenError::Audience)?)?;
+        match serde_json::from_value(Value::Object(claims)) {
+            Ok(PassClaims { aud, iat, exp, pass }) if provider.is_none() && aud == AUDIENCE => {
+                Ok((pass, Validity { from_s: iat, until_s: exp }))
+            }
+            _ => Err(TokenError::Audience),
+        }
+    }
+
+    /// Returns the cluster's Ed25519 keys as a JWKS.
+    #[doc(hidden)]
+    pub fn public_keys(&self) -> String {
+        let keys: Vec<_> = self.own.iter().filter_map(Key::jwk).collect();
+        serde_json::json!({ "keys": keys }).to_string()
+    }
+
     /// Verifies the signature. Returns the claims and the provider, or `None` if the cluster signed the token.
     fn verify(&self, token: &str) -> Result<(Map<String, Value>, Option<&Issuer>), TokenError> {
         if token.len() > TOKEN_LEN_MAX {
@@ -159,7 +182,7 @@ impl KeyRing {
 /// Returns the keys that match the algorithm and key id. A token without a key id needs an unambiguous key, except for
 /// the cluster's few secrets, which have no ids.
 fn candidates<'a>(keys: &'a [Key], algorithm: Algorithm, id: Option<&str>) -> Vec<&'a Key> {
-    let of_kind = || keys.iter().filter(|key| key.algorithm == algorithm);
+    let of_kind = || keys.iter().filter(|key| key.algorithm == algorithm && (id.is_some() || !key.is_derived()));
     match id {
         Some(id) => of_kind().filter(|key| key.id.as_deref().is_none_or(|own| own == id)).collect(),
         None if algorithm == Algorithm::HS256 || of_kind().count() == 1 => of_kind().collect(),

@@ -1,0 +1,145 @@
+//! How a node gets and uses its own credential.
+
+use super::{Register, Registered, SecretsInUse};
+use crate::{MaterialId, account::Confidential, token::Transfer};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
+
+/// A node has this label while it runs with `--without-authentication`.
+pub const UNPROTECTED_LABEL: &str = "without-authentication";
+
+/// The registration of a node in a cluster with authentication.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct AdmissionRequest {
+    /// As without authentication.
+    pub registration: Register,
+    /// Its keys.
+    pub keys: CredentialRequest,
+    /// For a node whose key the cluster does not know.
+    pub admission_key: Option<Confidential>,
+    /// In place of an admission key, a server token that the node has signed with the secret.
+    pub server_token: Option<Confidential>,
+    /// Admits nobody, but shows a coordinator without a state that there has been a cluster.
+    pub last_pass: Option<Confidential>,
+    /// The ids of the secrets in its configuration.
+    pub secret_ids: BTreeSet<String>,
+    /// Those of the secrets and keys that it has had, which a restored state may not know.
+    pub former_ids: BTreeSet<String>,
+    /// Further names for its certificate. Only a node with the secret is believed.
+    pub hosts: BTreeSet<String>,
+    /// The spaces of its DICOM senders.
+    pub dicom_spaces: BTreeSet<String>,
+}
+
+/// Asks for a new pass and certificate.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct CredentialRequest {
+    /// Random, and kept in the data folder. The cluster state has its hash.
+    pub node_key: Confidential,
+    /// A public P-256 key. `None` if the operator supplies the certificate.
+    pub certificate_key: Option<Vec<u8>>,
+}
+
+/// The response to [`AdmissionRequest`].
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct Admitted {
+    /// As without authentication.
+    pub registered: Registered,
+    /// Its credential.
+    pub credential: NodeCredential,
+    /// See [`HeartbeatAdditions::has_earlier_nodes`].
+    pub has_earlier_nodes: bool,
+}
+
+/// All that a node needs in place of the secret.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct NodeCredential {
+    /// For calls to coordinators.
+    pub pass: Confidential,
+    /// Its certificate chain in PEM.
+    pub certificate: Option<String>,
+    /// The cluster's certificate authorities in PEM.
+    pub authorities: String,
+    /// The JWKS that verifies the cluster's tokens.
+    pub public_keys: String,
+    /// The public names of the secrets that these come from.
+    pub secrets: Option<SecretsInUse>,
+    /// See [`HeartbeatAdditions::keys_digest`].
+    pub keys_digest: String,
+}
+
+/// The later fields of the response to a heartbeat.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct HeartbeatAdditions {
+    /// Changes with the cluster's keys, upon which nodes renew their credentials. `None` if the cluster issues none.
+    pub keys_digest: Option<String>,
+    /// Whether nodes still have to call each other with the secret, because some are of an earlier version.
+    pub has_earlier_nodes: bool,
+}
+
+/// The later fields of [`NodeIdentity`](super::NodeIdentity).
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct IdentityAdditions {
+    /// Keeps others from registering this node's address with their key.
+    pub key_hash: Option<String>,
+    /// How its last registration ended.
+    pub standing: Standing,
+}
+
+/// Where a running node stands with its cluster.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Standing {
+    /// It has had no answer yet.
+    #[default]
+    Unknown,
+    /// It needs a new admission key.
+    Refused,
+    /// It belongs to the cluster.
+    Registered,
+}
+
+/// Asks for a ticket to another node.
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct TicketRequest {
+    /// The material.
+    pub material: MaterialId,
+    /// What the node is going to do with it.
+    pub transfer: Transfer,
+}
+
+/// The later fields of an S3 operation's result.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct WithTicket {
+    /// For the node that has or receives the object.
+    pub ticket: Option<Confidential>,
+}
+
+/// The later fields of [`S3Call`](super::S3Call), which show that a holder of the key pair has asked the node.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct S3Proof {
+    /// To get the secret key.
+    pub request: Option<SignedRequest>,
+    /// For all other operations, the [`key_hash`] of the secret key.
+    pub secret_hash: Option<Confidential>,
+}
+
+/// The head of a client's S3 request.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct SignedRequest {
+    /// Its method.
+    pub method: String,
+    /// Its path and query.
+    pub uri: Confidential,
+    /// Its headers, including `Host`.
+    pub headers: Vec<(String, Confidential)>,
+}
+
+/// Returns the BLAKE3 of a random key, in hexadecimal.
+pub fn key_hash(key: &str) -> String {
+    blake3::hash(key.as_bytes()).to_hex().to_string()
+}
