@@ -4,7 +4,7 @@ use crate::tls::authority_fingerprint;
 use microtome_proto::{
     Timestamp,
     internal::SecretsInUse,
-    token::{ACCESS_TOKEN_S, Bearer, InvalidKey, Key, KeyRing, Settings},
+    token::{ACCESS_TOKEN_S, Bearer, InvalidKey, KeyRing, Settings},
 };
 use parking_lot::Mutex;
 
@@ -29,9 +29,9 @@ impl SecretRotation {
             signs_tokens: settings.signing_key.is_none(),
             ..SecretsInUse::default()
         };
-        let key = previous.map(|secret| Key::from_secret(secret.as_str())).transpose()?;
+        let keys = previous.map(|secret| Settings::of_secret(secret.as_str()).own_keys()).transpose()?;
         let ring = settings.ring()?;
-        Ok(Some(Self { previous: key.map(|key| ring.with_own(vec![key])), in_use: Mutex::new(in_use) }))
+        Ok(Some(Self { previous: keys.map(|keys| ring.with_own(keys)), in_use: Mutex::new(in_use) }))
     }
 
     /// If this is a valid, long-lived token of the previous secret, notes its use and returns its bearer.
