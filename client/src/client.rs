@@ -24,8 +24,16 @@ const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
 pub struct Client {
     pub(crate) shared: Arc<ClientShared>,
     pub(crate) deadline: Duration,
+    /// Set on a node, whose own token is only for the coordinators.
+    to_nodes: Option<ToNodes>,
     pub(crate) refused_max: Duration,
     pub(crate) trace_parent: fn() -> Option<HeaderValue>,
+}
+
+#[derive(Clone)]
+struct ToNodes {
+    http: Result<reqwest::Client, String>,
+    token: TokenSource,
 }
 
 pub(crate) struct ClientShared {
@@ -60,7 +68,13 @@ impl Client {
             http: config.and_then(|config| http_client(config, is_server)),
             requires_tls,
         };
-        Self { shared: Arc::new(shared), deadline: DEADLINE, refused_max: DEADLINE, trace_parent: || None }
+        Self {
+            shared: Arc::new(shared),
+            deadline: DEADLINE,
+            to_nodes: None,
+            refused_max: DEADLINE,
+            trace_parent: || None,
+        }
     }
 
     /// Returns a client that stops retrying after `deadline`. The default is 30 s.
@@ -113,10 +127,36 @@ impl Client {
         server_addresses::parse(&tls::address(url, self.shared.requires_tls))
     }
 
-    pub(crate) fn http(&self) -> Result<&reqwest::Client, ClientError> {
-        self.shared.http.as_ref().map_err(|cause| ClientError::Unreachable {
+    /// Returns a client that uses other TLS settings, and no token, for all servers outside its list.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_nodes_apart(&self, tls: rustls::ClientConfig) -> Self {
+        Self { to_nodes: Some(ToNodes { http: http_client(tls, true), token: Arc::new(|| None) }), ..self.clone() }
+    }
+
+    /// Sets the token for those servers.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_token_for_nodes(&self, token: TokenSource) -> Self {
+        Self { to_nodes: self.to_nodes.clone().map(|to_nodes| ToNodes { token, ..to_nodes }), ..self.clone() }
+    }
+
+    /// Begins a request, with the token that is meant for its server.
+    pub(crate) fn request(&self, method: reqwest::Method, url: Url) -> Result<reqwest::RequestBuilder, ClientError> {
+        let is_listed =
+            || self.servers().iter().any(|server| self.address(server).is_ok_and(|it| it.origin() == url.origin()));
+        let (http, token) = match &self.to_nodes {
+            Some(nodes) if !is_listed() => (&nodes.http, &nodes.token),
+            _ => (&self.shared.http, &self.shared.token),
+        };
+        let http = http.as_ref().map_err(|cause| ClientError::Unreachable {
             servers: self.servers().join(", "),
             cause: format!("cannot create an HTTP client: {cause}"),
+        })?;
+        let request = http.request(method, url);
+        Ok(match token() {
+            Some(token) => request.bearer_auth(token),
+            None => request,
         })
     }
 }

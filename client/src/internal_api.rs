@@ -114,10 +114,8 @@ impl Client {
     /// Fails if the replica is missing or damaged, or the node does not respond.
     #[doc(hidden)]
     pub async fn verify_replica(&self, node: &str, material: &MaterialId, size: u64) -> Result<(), ClientError> {
-        let mut request = self.http()?.post(self.address(&format!("{node}/internal/v1/blobs/{material}/verify"))?);
-        if let Some(token) = (self.shared.token)() {
-            request = request.bearer_auth(token);
-        }
+        let url = self.address(&format!("{node}/internal/v1/blobs/{material}/verify"))?;
+        let request = self.request(reqwest::Method::POST, url)?;
         let response = request.timeout(full_read_timeout(size)).send().await;
         let response =
             response.map_err(|error| ClientError::Unreachable { servers: node.to_owned(), cause: cause(&error) })?;

@@ -27,6 +27,7 @@ mod file_body;
 mod intake;
 mod internal_api;
 mod materials;
+mod node_credentials;
 mod sites;
 mod slides;
 #[rustfmt::skip]

@@ -257,12 +257,9 @@ impl Client {
             url.query_pairs_mut().extend_pairs(&call.query);
         }
         for hop in 0..=REDIRECTS_MAX {
-            let mut request = self.http().map_err(FailedAttempt::permanent)?.request(call.method.clone(), url.clone());
-            request = request.headers(call.headers.clone());
             // Servers only redirect within the cluster, so the token is forwarded.
-            if let Some(token) = (self.shared.token)() {
-                request = request.bearer_auth(token);
-            }
+            let mut request = self.request(call.method.clone(), url.clone()).map_err(FailedAttempt::permanent)?;
+            request = request.headers(call.headers.clone());
             if let Some(parent) = (self.trace_parent)() {
                 request = request.header(microtome_proto::proxy::TRACE_PARENT, parent);
             }

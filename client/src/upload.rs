@@ -107,13 +107,11 @@ impl Client {
     }
 
     fn patch_request(&self, url: &str, offset: u64, len: u64) -> Result<reqwest::RequestBuilder, ClientError> {
-        let request =
-            self.http()?.patch(self.address(url)?).header(tus::RESUMABLE, VERSION).header(tus::OFFSET, offset);
-        let request = request.header(CONTENT_TYPE, tus::PATCH_TYPE).header(CONTENT_LENGTH, len);
-        Ok(match (self.shared.token)() {
-            Some(token) => request.bearer_auth(token),
-            None => request,
-        })
+        let request = self
+            .request(Method::PATCH, self.address(url)?)?
+            .header(tus::RESUMABLE, VERSION)
+            .header(tus::OFFSET, offset);
+        Ok(request.header(CONTENT_TYPE, tus::PATCH_TYPE).header(CONTENT_LENGTH, len))
     }
 
     /// Uploads the content of a new material. Returns once it is durable and verified on a node. Resumes
