@@ -47,3 +47,6 @@ pub const LINEAGES: u32 = ARRIVALS;
 pub const SURE_INTAKE: u32 = ARRIVALS;
 
 pub const CONDITIONAL_MARKERS: u32 = ARRIVALS;
+
+/// Also signed descriptions, and the rank of replicas that nobody ordered.
+pub const NODE_CREDENTIALS: u32 = ARRIVALS;

@@ -258,7 +258,8 @@ pub(crate) fn with_inventory_entry(
         }
         _ => ReplicaState::Verified,
     };
-    let counted = ReplicaRecord::new(node, state, held.generation);
+    let is_unordered = replica.map_or(protocol >= since::NODE_CREDENTIALS, |replica| replica.is_unordered);
+    let counted = ReplicaRecord { is_unordered, ..ReplicaRecord::new(node, state, held.generation) };
     match after.replicas.iter_mut().find(|replica| replica.node == *node) {
         Some(replica) => *replica = counted,
         None => after.replicas.push(counted),

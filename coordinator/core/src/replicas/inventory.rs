@@ -62,6 +62,7 @@ pub fn reconcile_inventory(
         held: inventory.held.iter().map(|held| (&held.material, held)).collect(),
         generation_last: Generation(meta.generation_last),
         protocol: meta.protocol(),
+        is_restored: meta.awaits_review() || meta.was_restored_recently(at),
         lost: BTreeMap::new(),
         found: Vec::new(),
         kept: Vec::new(),
@@ -69,6 +70,7 @@ pub fn reconcile_inventory(
         response: InventoryResponse::default(),
     };
     let raised = page.raise_counters(inventory);
+    page.is_restored |= raised.is_some();
     page.find_lost(inventory)?;
     page.reconcile_complete()?;
     if inventory.last {
@@ -102,6 +104,7 @@ struct PageReconciler<'a> {
     held: BTreeMap<&'a MaterialId, &'a InventoryEntry>,
     generation_last: Generation,
     protocol: u32,
+    is_restored: bool,
     lost: BTreeMap<MaterialId, Generation>,
     found: Vec<InventoryEntry>,
     /// Replicas that were marked for deletion but are now the last ones.
@@ -165,7 +168,9 @@ impl PageReconciler<'_> {
                 }
                 continue;
             };
-            if let Some(after) = with_inventory_entry(&before, self.node, held, self.protocol) {
+            // Otherwise any node could put its own bytes in place of an upload to another one.
+            let is_credible = before.blake3.is_some() || before.replica(self.node).is_some() || self.is_restored;
+            if is_credible && let Some(after) = with_inventory_entry(&before, self.node, held, self.protocol) {
                 if held.description.as_ref() != Some(&after.versioned_description().fingerprint()) {
                     self.response.outdated_descriptions.push(material.clone());
                 }

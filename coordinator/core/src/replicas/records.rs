@@ -14,12 +14,15 @@ pub struct ReplicaRecord {
     /// For a move, the node whose replica this one replaces. Cleared once that replica is gone.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub replaces: Option<NodeId>,
+    /// Whether only its node's inventory vouches for it. It then takes no other replica's place.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_unordered: bool,
 }
 
 impl ReplicaRecord {
     /// Creates a replica that replaces no other.
     pub fn new(node: &NodeId, state: ReplicaState, generation: Generation) -> Self {
-        Self { node: node.clone(), state, generation, replaces: None }
+        Self { node: node.clone(), state, generation, replaces: None, is_unordered: false }
     }
 }
 

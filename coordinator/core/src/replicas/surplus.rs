@@ -109,7 +109,7 @@ impl<'a> MaterialExaminer<'a> {
         let progress = (replica.state == ReplicaState::Copying).then(|| Reverse(arrival.map_or(0, |it| it.offset)));
         let lacks_room =
             self.room.node(&replica.node).map(|node| (!node.status.accepts_work(), self.room.is_nearly_full(node)));
-        (is_moved, progress, lacks_room, replica.generation)
+        (is_moved, progress, replica.is_unordered, lacks_room, replica.generation)
     }
 
     /// Returns a run on the node that has the material as its input.

@@ -4,7 +4,7 @@ use super::support::*;
 use crate::{command::Command, nodes::observations::Observations};
 use microtome_proto::{
     Code, Generation, MaterialId, NodeId,
-    internal::Order,
+    internal::{InventoryEntry, Order},
     material::{MaterialState, ReplicaState::*},
 };
 
@@ -205,4 +205,19 @@ fn a_replica_marked_for_deletion_is_eventually_deleted() {
         assert_eq!(world.replica(&m, &n[0]), None);
         assert_eq!(world.orders(&n[0]), []);
     }
+}
+
+#[test]
+fn a_replica_that_a_node_merely_claims_takes_no_other_ones_place() {
+    let mut world = TestCluster::new();
+    world.limits.trim_after_ms = 0;
+    let n = world.nodes(2);
+    world.stored(5, 1, &[&n[0]]);
+    let m = world.stored(5, 1, &[&n[0]]);
+    // It poses as the older replica, on the emptier node.
+    let claim =
+        InventoryEntry { material: m.clone(), generation: Generation(1), size: 5, blake3: hash(&m), description: None };
+    world.accept(Command::ReconcileInventory { node: n[1].clone(), lost: Vec::new(), held: vec![claim] });
+    world.beat_as(&n[0], report(GIB));
+    assert_eq!(world.plan(), [drop_replica(&m, &n[1], Generation(1))]);
 }
