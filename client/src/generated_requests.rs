@@ -8,6 +8,15 @@ use std::fmt::Display;
 /// Returns a tile of the file's native grid.
 pub(crate) fn get_tile(id: impl Display, level: impl Display, column: impl Display, row: impl Display) -> Call { Call::new(Method::GET, format!("/tiles/{id}/{level}/{column}_{row}.jpg", id = segment(id), level = segment(level), column = segment(column), row = segment(row))) }
 
+/// Lists the keys and join tokens that still admit servers.
+pub(crate) fn list_admission_keys() -> Call { Call::new(Method::GET, "/v1/admission-keys") }
+
+/// Creates a key that admits nodes.
+pub(crate) fn create_admission_key(body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::POST, "/v1/admission-keys").json(body) }
+
+/// Ends a key or join token.
+pub(crate) fn end_admission_key(id: impl Display) -> Call { Call::new(Method::DELETE, format!("/v1/admission-keys/{id}", id = segment(id))) }
+
 /// Lists the problems that need an administrator.
 pub(crate) fn list_alerts() -> Call { Call::new(Method::GET, "/v1/alerts") }
 

@@ -42,6 +42,10 @@ pub struct Config {
     /// Token verification settings, the same on every server. If none are set, authentication is off and the server
     /// only listens on loopback.
     pub auth: token::Settings,
+    /// Lets it start without authentication on a data folder that has had it.
+    pub without_authentication: bool,
+    /// The spaces of `[[dicom.senders]]`, for which nodes may store series.
+    pub dicom_spaces: std::collections::BTreeSet<String>,
     /// TLS settings.
     pub tls: tls::Settings,
     /// Reverse proxy settings.
@@ -115,6 +119,8 @@ pub struct Smtp {
 impl Default for Config {
     fn default() -> Self {
         Self {
+            dicom_spaces: Default::default(),
+            without_authentication: Default::default(),
             id: 1,
             commit: "unknown",
             listen: "127.0.0.1:7400".to_owned(),

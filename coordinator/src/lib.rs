@@ -20,7 +20,8 @@ mod config;
 mod control;
 mod error;
 mod http;
-pub mod join;
+mod protection;
+
 mod login;
 mod raft;
 mod startup;
@@ -32,13 +33,12 @@ pub use self::core::{
 };
 pub use config::{Config, NotificationSettings, Smtp};
 pub use error::CoordinatorError;
-pub use login::openid_connect::LoginProvider;
-pub use login::{AccountSettings, UnusedAccountPolicy};
+pub use login::{AccountSettings, UnusedAccountPolicy, openid_connect::LoginProvider};
 pub use microtome_core as core;
 pub use microtome_server::{
-    Tls,
+    Tls, join,
     private_folders::set_private_umask,
-    tls::authority_pem,
+    tls::{Peer, authority_pem},
     traces::{SPANS, TraceLayer, TraceSettings},
 };
 pub use raft::RaftSettings;

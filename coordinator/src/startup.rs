@@ -40,7 +40,7 @@ pub fn run(
 }
 
 async fn run_unboxed(
-    config: Config,
+    mut config: Config,
     console: Router,
     stop: CancellationToken,
     ready: oneshot::Sender<SocketAddr>,
@@ -70,6 +70,7 @@ async fn run_unboxed(
     let peers = Arc::new(peers.map_err(CoordinatorError::Stopped)?);
     let group = Arc::new(raft::open(Arc::clone(&folder), peers, config.raft).await?);
     group.check_protocol()?;
+    config.alerts.protection = crate::protection::check(&config, &group)?;
     let control = Arc::new(Control::new(Arc::clone(&group), Arc::clone(&folder), &config));
     let passwords = Arc::new(Passwords::new());
     let first_password = config.first_password.clone();
@@ -90,7 +91,8 @@ async fn run_unboxed(
     );
     let app = Arc::new(app);
     let router = http::router(&app, &metrics, &tracer, console);
-    http::prepare_search_index(app);
+    app.note_earlier_servers();
+    http::prepare_search_index(Arc::clone(&app));
     let (serving, leading) = (CancellationToken::new(), CancellationToken::new());
     let serve = microtome_server::serve(listener, tls.acceptor(), proxies, None, router, serving.clone());
     let server = tokio::spawn(serve);
@@ -123,6 +125,7 @@ async fn run_unboxed(
         leading.clone(),
     ));
     let revoked = tokio::spawn(account_maintenance::follow_revoked(Arc::clone(&group), auth.clone(), serving.clone()));
+    let earlier = tokio::spawn(app.follow_earlier_servers(serving.clone()));
     let keys = tokio::spawn(auth.refresh_keys(serving.clone()));
     let certificates = tokio::spawn(tls.watch_files(serving.clone()));
     let upgrader = tokio::spawn(protocol_upgrade::raise(Arc::clone(&group), leading.clone()));
@@ -149,6 +152,7 @@ async fn run_unboxed(
         inspecting,
         upgrader,
         keys,
+        earlier,
         certificates,
         first,
         cleanup,

@@ -74,6 +74,10 @@ pub struct FolderOptions {
     pub reloads: Option<tokio::sync::watch::Receiver<Vec<PathBuf>>>,
     /// Gives the folder a new node identity and keeps its files. Takes effect only once.
     pub new_identity: bool,
+    /// The file with the key that admits this node. It is read again whenever the node registers.
+    pub admission_key_file: Option<PathBuf>,
+    /// Lets the node start without authentication on a folder that has had it.
+    pub without_authentication: bool,
     /// The disk that must be mounted. Defaults to the one that the system is configured to mount there, if any.
     pub require_mount: Option<RequireMount>,
 }
@@ -92,7 +96,26 @@ impl fmt::Debug for Config {
     }
 }
 
+impl FolderOptions {
+    /// Whether the node uses authentication even without a secret. Blocks.
+    pub fn replace_the_secret(&self, first: &PathBuf) -> bool {
+        let mut folders = [first].into_iter().chain(&self.others);
+        !self.without_authentication
+            && (self.admission_key_file.is_some()
+                || folders.any(|folder| crate::storage::identity::has_credential(folder)))
+    }
+}
+
 impl Config {
+    /// Sets up the checks of tokens and certificates for the node at `url`. Blocks.
+    pub(crate) fn auth_and_tls(&self, url: &str) -> Result<(Auth, Tls), NodeError> {
+        let is_protected = self.auth.is_on() || self.folder.replace_the_secret(&self.data_dir);
+        let auth = if is_protected { Auth::of_node(&self.auth, url) } else { Auth::new(&self.auth) };
+        let auth = auth.map_err(|error| NodeError::Config(error.to_string()))?;
+        let tls = Tls::open_protected(&self.tls, &self.auth, is_protected, [url, &self.listen]);
+        Ok((auth, tls.map_err(|error| NodeError::Config(error.to_string()))?))
+    }
+
     /// Validates the settings.
     pub(crate) fn check(&self) -> Result<(), NodeError> {
         let reject = |text: String| Err(NodeError::Config(text));
@@ -102,8 +125,7 @@ impl Config {
         for url in self.coordinators.iter().chain(&self.url).chain(&self.proxy.public_url) {
             microtome_client::check_address(url).map_err(|error| NodeError::Config(error.to_string()))?;
         }
-        self.auth.check().map_err(|error| NodeError::Config(error.to_string()))?;
-        self.tls.check(self.auth.is_on()).map_err(|error| NodeError::Config(error.to_owned()))?;
+        self.auth.own_keys().map_err(|error| NodeError::Config(error.to_string()))?;
         let texts = self.name.iter().chain(&self.zone).chain(self.labels.iter().flat_map(|(key, value)| [key, value]));
         if texts.clone().any(|text| text.len() > NAME_LEN_MAX) || self.all_labels().len() > LABELS_MAX {
             return reject(format!(
@@ -121,9 +143,7 @@ impl Config {
     /// [`NodeError::Config`], [`NodeError::Exposed`].
     pub fn check_start(&self) -> Result<(), NodeError> {
         self.check()?;
-        let auth = Auth::new(&self.auth).map_err(|error| NodeError::Config(error.to_string()))?;
-        let tls = Tls::open(&self.tls, &self.auth, [self.listen.as_str()]);
-        tls.map_err(|error| NodeError::Config(error.to_string()))?;
+        let (auth, _) = self.auth_and_tls(&self.listen)?;
         // The host name may resolve only on the machine that the configuration is for.
         let Some(address) = self.listen.to_socket_addrs().ok().and_then(|mut all| all.next()) else { return Ok(()) };
         auth.check_address(address.ip()).map_err(NodeError::Exposed)?;

@@ -13,6 +13,13 @@ pub enum NodeError {
     /// The node would be reachable from the network without authentication.
     #[error("{0}")]
     Exposed(String),
+    /// The node would give out, to everybody on the machine, files that it has had to protect.
+    #[error(
+        "the data folder {0} belongs to a cluster with authentication, but this node has no credential, secret or \
+         admission key: pass --config or --admission-key-file. To let everybody on this machine read its files, pass \
+         --without-authentication"
+    )]
+    WasProtected(PathBuf),
     /// The configuration is invalid.
     #[error("{0}")]
     Config(String),
@@ -44,7 +51,8 @@ pub enum NodeError {
     /// An operator removed the node from the cluster.
     #[error(
         "an operator removed this node from the cluster: the files in {0} are untouched, but the cluster no longer \
-         uses them. To join as a new node with these files, start once with 'microtome nodes serve --new-identity'"
+         uses them. To join as a new node with these files, start once with 'microtome nodes serve --new-identity', \
+         and with a new admission key if it has joined with one"
     )]
     Removed(PathBuf),
     /// The coordinators rejected the registration.

@@ -12,8 +12,11 @@ use crate::{
     transfers::Transfers,
 };
 use microtome_proto::{
-    Problem,
-    internal::{S3Call, S3Refusal, S3Upload},
+    Extended, Problem,
+    internal::{
+        S3Call, S3Refusal, S3Upload,
+        node_credentials::{S3Proof, Standing, WithTicket},
+    },
 };
 use microtome_server::{Auth, CallCombiner, Metrics, Tls};
 use parking_lot::Mutex;
@@ -25,6 +28,9 @@ use std::{
     time::Instant,
 };
 use tokio::sync::Notify;
+
+type S3UploadCombiner =
+    CallCombiner<Extended<S3Call, S3Proof>, Result<Result<Extended<S3Upload, WithTicket>, S3Refusal>, Problem>>;
 
 /// A running node.
 pub(crate) struct Node {
@@ -41,7 +47,7 @@ pub(crate) struct Node {
     pub(crate) pixels: Arc<PixelEngine>,
     /// Number of tiles served since startup.
     pub(crate) tiles_served: AtomicU64,
-    pub(crate) s3_upload_combiner: CallCombiner<S3Call, Result<Result<S3Upload, S3Refusal>, Problem>>,
+    pub(crate) s3_upload_combiner: S3UploadCombiner,
     /// Runs in progress.
     pub(crate) runs: Arc<RunExecutor>,
     /// Progress of the scrub.
@@ -50,7 +56,8 @@ pub(crate) struct Node {
     /// Viewings and downloads.
     pub(crate) accesses: Arc<AccessLog>,
     pub(crate) grants: GrantCache,
-    /// Verifies and issues tokens.
+    pub(crate) standing: Mutex<Standing>,
+    /// Verifies tokens.
     pub(crate) auth: Auth,
     pub(crate) tls: Tls,
     pub(crate) metrics: Metrics,

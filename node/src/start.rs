@@ -2,7 +2,7 @@
 
 use crate::{
     access::{access_log, grant_cache::GrantCache},
-    agent::{Agent, RegistrationInfo, disk_care},
+    agent::{Agent, RegistrationInfo, admission::Admission, disk_care},
     archive::Archives,
     config::Config,
     dicom_receiver::{self, Inbox},
@@ -18,6 +18,7 @@ use crate::{
         scrub::{self, Scrub},
         store::ReplicaStore,
         surplus,
+        tickets::Tickets,
     },
     runs::RunExecutor,
     spawn_helpers,
@@ -32,9 +33,10 @@ use crate::{
 };
 use futures_util::future::BoxFuture;
 use microtome_client::{BandwidthLimit, Client, TlsConfig};
-use microtome_proto::protocol::PROTOCOL;
+use microtome_proto::{internal::node_credentials::UNPROTECTED_LABEL, protocol::PROTOCOL};
 use microtome_server::{
     Auth, CallCombiner, Metrics, Proxies, Tls, listen, raise_open_files_max, serve,
+    tls::Peer,
     traces::{Tracer, trace_parent},
 };
 use parking_lot::Mutex;
@@ -80,14 +82,14 @@ async fn run_unboxed(
     ready: oneshot::Sender<SocketAddr>,
 ) -> Result<(), NodeError> {
     config.check()?;
-    let auth = Auth::new(&config.auth).map_err(|error| NodeError::Config(error.to_string()))?;
+
     let listener = listen(&config.listen).await?;
     let folder_error = |cause| NodeError::Folder { folder: config.data_dir.clone(), cause };
     let address = listener.local_addr().map_err(folder_error)?;
+    let url = config.url_at(address);
+    let (auth, tls) = config.auth_and_tls(url.as_ref().unwrap_or(&config.listen))?;
     auth.check_address(address.ip()).map_err(NodeError::Exposed)?;
-    let url = config.url_at(address)?;
-    let tls = Tls::open(&config.tls, &config.auth, [url.as_str(), config.listen.as_str()]);
-    let tls = tls.map_err(|error| NodeError::Config(error.to_string()))?;
+    let url = url?;
     // Also stop the tasks if this future is dropped or the node fails.
     let stop = stop.child_token();
     let _stopped = stop.clone().drop_guard();
@@ -95,6 +97,7 @@ async fn run_unboxed(
     let opened = tokio::task::spawn_blocking(move || open(&owned, url, auth, tls, token)).await;
     // The folders stay locked until this function returns.
     let (node, interrupted, _lock) = opened.map_err(|error| folder_error(io::Error::other(error)))??;
+    let admission = Admission::resume(&node, &config)?;
     if let Some(address) = &config.dicom.listen {
         let listener = listen(address).await?;
         let address = listener.local_addr().map_err(folder_error)?;
@@ -118,10 +121,14 @@ async fn run_unboxed(
 
     let _ = ready.send(address);
     tracing::info!(%address, url = node.store.url, data_dir = %config.data_dir.display(), "node is listening");
+    let mut labels = config.all_labels();
+    if !node.auth.is_on() && node.store.identity.key().is_some() {
+        labels.insert(UNPROTECTED_LABEL.to_owned(), "true".to_owned());
+    }
     let info = RegistrationInfo {
         name: config.name_or_host(),
         zone: config.zone.clone(),
-        labels: config.all_labels(),
+        labels,
         coordinators: node.store.client.servers(),
     };
     // Add the stored coordinators, in case all configured ones are down.
@@ -132,7 +139,7 @@ async fn run_unboxed(
     let (tls, proxies) = (node.tls.acceptor(), Proxies::new(&config.proxy));
     let serving = serve(listener, tls, proxies, fast_path, tracer.instrument(http::router(&node)), stop.clone());
     node.store.tasks.spawn(tracer.export(stop.clone()));
-    let agent = Box::pin(Agent::new(Arc::clone(&node), info).run());
+    let agent = Box::pin(Agent::new(Arc::clone(&node), info, admission).run());
     let ended = async {
         let ended = tokio::select! {
             ended = agent => ended,
@@ -183,16 +190,27 @@ pub(crate) fn open(
         folders.open(&config.data_folders(), config.folder.new_identity, &blobs)?;
     let (layout, space) = (home.layout.clone(), Arc::clone(&home.space));
     let folder = |cause: io::Error| NodeError::Folder { folder: home.layout.root().to_owned(), cause };
+    if auth.is_on() {
+        identity.protect().map_err(folder)?;
+    } else if identity.key().is_some() && !config.folder.without_authentication {
+        return Err(NodeError::WasProtected(config.data_dir.clone()));
+    }
     let (clones, uploads) = interrupted.into_iter().partition(IncomingReplica::is_clone);
     let readers = ReadActivity::open(&layout).map_err(folder)?;
     let pixels = PixelEngine::new(&PixelLimits::default());
     pixels.register_metrics(&metrics);
     let (tokens, name) = (auth.clone(), format!("node {}", config.name_or_host()));
-    let tls_config = tls.client_config().map_err(|error| NodeError::Config(error.to_string()))?;
-    let tls_config = TlsConfig::of_server(tls_config, tls.encrypts());
-    let tokens = Arc::new(move || tokens.server_token(&name));
-    let client = Client::encrypted(config.coordinators.clone(), tokens, tls_config).with_trace_parent(trace_parent);
+    let tls_for = |peer| tls.client_config(peer).map_err(|error| NodeError::Config(error.to_string()));
+    let tls_config = TlsConfig::of_server(tls_for(Peer::Coordinator)?, tls.encrypts());
+    let tokens = Arc::new(move || match tokens.credential() {
+        Some(credential) => Some(credential.pass.0.clone()),
+        None => tokens.server_token(&name),
+    });
+    let client = Client::encrypted(config.coordinators.clone(), tokens, tls_config)
+        .with_trace_parent(trace_parent)
+        .with_nodes_apart(tls_for(Peer::Server)?);
     let store = Arc::new(ReplicaStore {
+        tickets: Tickets::new(&auth),
         locator: Locator::new(&client, &url, &config.proxy),
         identity,
         url,
@@ -209,6 +227,7 @@ pub(crate) fn open(
         stop,
         tasks: TaskTracker::new(),
     });
+    auth.confirm_with(crate::access::confirmation::confirmer(&store));
     let archives = Archives::new(&store, config.archives.clone(), scrub_settings(config));
     let transfers = Arc::new(Transfers {
         store: Arc::clone(&store),
@@ -241,6 +260,7 @@ pub(crate) fn open(
         metrics,
         requests_active: Arc::default(),
         started: Instant::now(),
+        standing: Mutex::default(),
         store,
     });
     Clones::restore(&node.transfers, clones);

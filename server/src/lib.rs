@@ -22,6 +22,7 @@ mod gauges;
 mod header_timer;
 pub mod health;
 mod http2;
+pub mod join;
 mod linger;
 pub mod listen;
 pub mod metrics;

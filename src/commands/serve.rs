@@ -45,6 +45,9 @@ struct ServerArgs {
     #[arg(long, value_name = "URL")]
     public_url: Option<String>,
 
+    /// Start without a secret although the data folder has had one: everybody on this machine gets full access
+    #[arg(long)]
+    without_authentication: bool,
     /// Log format; set the log filter with MICROTOME_LOG (info, debug, microtome_node=debug, …)
     #[arg(long, value_enum, default_value = "text")]
     log_format: LogFormat,
@@ -88,6 +91,9 @@ pub(crate) struct NodeArgs {
     /// folder whose original is still in use
     #[arg(long)]
     new_identity: bool,
+    /// File with a key from 'microtome nodes keys add', with which the node joins without the cluster's secret
+    #[arg(long, value_name = "FILE")]
+    admission_key_file: Option<String>,
     /// Data folder; repeat it for each disk
     #[arg(long, value_name = "FOLDER")]
     data_dir: Vec<String>,
@@ -135,6 +141,7 @@ pub(crate) async fn node(terminal: Terminal, options: NodeArgs) -> anyhow::Resul
         labels: options.labels,
         coordinators: options.coordinator,
         new_identity: options.new_identity,
+        admission_key_file: options.admission_key_file,
         ..options.common.into_flags()
     };
     let mut config = layers.node(&flags)?;
@@ -181,7 +188,13 @@ fn reload_on_hangup(file: Option<PathBuf>, flags: ConfigFlags) -> io::Result<wat
 
 impl ServerArgs {
     fn into_flags(self) -> ConfigFlags {
-        ConfigFlags { listen: self.listen, url: self.url, public_url: self.public_url, ..ConfigFlags::default() }
+        ConfigFlags {
+            listen: self.listen,
+            url: self.url,
+            public_url: self.public_url,
+            without_authentication: self.without_authentication,
+            ..ConfigFlags::default()
+        }
     }
 }
 

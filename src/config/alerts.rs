@@ -49,6 +49,7 @@ impl ConfigLayers {
         };
         let to = self.get_or(&section.to, None, "ALERTS_TO", defaults.to)?.value;
         Ok(AlertSettings {
+            protection: Default::default(),
             to: to.iter().map(|to| to.trim().trim_start_matches("mailto:").to_owned()).collect(),
             webhooks,
             delay: duration(&section.delay, "ALERTS_DELAY", defaults.delay)?,

@@ -25,13 +25,25 @@ const FILE_LEN_MAX: u64 = 256 << 10;
 impl ConfigLayers {
     /// Resolves the settings for verifying tokens.
     pub(crate) fn auth(&self) -> Result<Settings, ConfigError> {
+        self.auth_of(false)
+    }
+
+    /// With `has_credential`, no secret is needed, and files with secrets may be closed to this process.
+    pub(super) fn auth_of(&self, has_credential: bool) -> Result<Settings, ConfigError> {
+        let if_readable = |file: &ConfigValue<String>| match file {
+            Some(path) if has_credential && fs::File::open(systemd_credentials::resolve(path.get_ref())).is_err() => {
+                None
+            }
+            _ => file.clone(),
+        };
         let section = &self.file.auth;
-        let secret = self.secret((&section.secret, "AUTH_SECRET"), (&section.secret_file, "AUTH_SECRET_FILE"))?;
+        let secret =
+            self.secret((&section.secret, "AUTH_SECRET"), (&if_readable(&section.secret_file), "AUTH_SECRET_FILE"))?;
         let previous = self.secret(
             (&section.previous_secret, "AUTH_PREVIOUS_SECRET"),
-            (&section.previous_secret_file, "AUTH_PREVIOUS_SECRET_FILE"),
+            (&if_readable(&section.previous_secret_file), "AUTH_PREVIOUS_SECRET_FILE"),
         )?;
-        let signing_key = match self.get(&section.signing_key_file, None, "AUTH_SIGNING_KEY_FILE")? {
+        let signing_key = match self.get(&if_readable(&section.signing_key_file), None, "AUTH_SIGNING_KEY_FILE")? {
             None => None,
             Some(file) => {
                 let pem = read(&file)?;
@@ -57,6 +69,9 @@ impl ConfigLayers {
         };
         if let Some(pair) = duplicate_issuer(&section.providers) {
             return Err(self.at(pair, format!("two providers have the issuer '{}'", pair.get_ref())));
+        }
+        if has_credential {
+            return Ok(settings);
         }
         // The only remaining error is that the servers have no signing secret or key.
         settings.check().map_err(|error| match section.providers.first() {

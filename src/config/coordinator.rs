@@ -47,6 +47,15 @@ impl ConfigLayers {
         Ok(RestoreTarget { id, path: PathBuf::from(data_dir.value), cluster_name: setting_validation::name(name)? })
     }
 
+    /// Whether the data folder of any listed coordinator is on this machine.
+    pub(crate) fn has_coordinator_data(&self) -> bool {
+        let mut ids = self.file.coordinators.iter().map(|one| Some(*one.id.get_ref())).chain([None]);
+        ids.any(|id| {
+            self.coordinator_folder(&ConfigFlags { id, ..ConfigFlags::default() })
+                .is_ok_and(|folder| folder.path.exists())
+        })
+    }
+
     /// Resolves a coordinator's configuration.
     pub(crate) fn coordinator(&self, flags: &ConfigFlags) -> Result<CoordinatorConfig, ConfigError> {
         let all = setting_validation::coordinators(self.all_coordinators(&flags.coordinators)?)?;
@@ -84,6 +93,8 @@ impl ConfigLayers {
             cluster_name,
             tls: self.tls(auth.is_on())?,
             traces: self.traces()?,
+            without_authentication: flags.without_authentication,
+            dicom_spaces: self.dicom_spaces(),
             auth,
             proxy: self.proxy(
                 own.map_or(&None, |own| &own.public_url),

@@ -45,6 +45,10 @@ impl ConfigLayers {
         })
     }
 
+    pub(super) fn dicom_spaces(&self) -> std::collections::BTreeSet<String> {
+        self.file.dicom.senders.iter().map(|sender| sender.space.get_ref().clone()).collect()
+    }
+
     fn dicom_sender(&self, section: &SenderSection) -> Result<DicomSender, ConfigError> {
         let setting =
             |text: &Spanned<String>| Setting { value: text.get_ref().clone(), origin: Some(self.file.origin(text)) };

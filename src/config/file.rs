@@ -167,6 +167,7 @@ pub(crate) struct CoordinatorSection {
 #[derive(Debug, Default, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub(crate) struct NodeSection {
+    pub(crate) admission_key_file: ConfigValue<String>,
     pub(crate) listen: ConfigValue<String>,
     pub(crate) url: ConfigValue<String>,
     pub(crate) public_url: ConfigValue<String>,

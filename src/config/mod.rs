@@ -82,6 +82,8 @@ impl<T> Setting<T> {
 /// Per-machine settings from the command line.
 #[derive(Debug, Default, Clone)]
 pub(crate) struct ConfigFlags {
+    pub(crate) admission_key_file: Option<String>,
+    pub(crate) without_authentication: bool,
     pub(crate) id: Option<CoordinatorId>,
     pub(crate) listen: Option<String>,
     pub(crate) url: Option<String>,

@@ -42,7 +42,18 @@ impl ConfigLayers {
         let runs_max = self.get_or(&node.runs_max, None, "NODE_RUNS_MAX", 2)?;
         let scrub_rate = self.get_or(&node.scrub_rate, None, "NODE_SCRUB_RATE", Size(SCRUB_RATE))?;
         let scrub_every = self.get_or(&node.scrub_every, None, "NODE_SCRUB_EVERY", ConfigDuration(SCRUB_INTERVAL))?;
-        let auth = self.auth()?;
+        let admission_key_file =
+            self.get(&node.admission_key_file, flags.admission_key_file.as_deref(), "NODE_ADMISSION_KEY_FILE")?;
+        let folder = FolderOptions {
+            others: folders[1..].to_vec(),
+            reloads: None,
+            new_identity: flags.new_identity,
+            require_mount: require_mount.map(|setting| setting.value.into()),
+            admission_key_file: admission_key_file.map(|file| super::systemd_credentials::resolve(&file.value)),
+            without_authentication: flags.without_authentication,
+        };
+        let has_credential = folder.replace_the_secret(&folders[0]);
+        let auth = self.auth_of(has_credential)?;
         Ok(NodeConfig {
             listen: setting_validation::listen(listen)?,
             url: url.as_ref().map(setting_validation::url).transpose()?,
@@ -51,7 +62,7 @@ impl ConfigLayers {
             name: name.map(setting_validation::name).transpose()?,
             zone: zone.map(setting_validation::name).transpose()?,
             labels: self.labels(&flags.labels)?,
-            tls: self.tls(auth.is_on())?,
+            tls: self.tls(auth.is_on() || has_credential)?,
             traces: self.traces()?,
             auth,
             proxy: self.proxy(&node.public_url, flags.public_url.as_deref(), "NODE_PUBLIC_URL")?,
@@ -64,12 +75,7 @@ impl ConfigLayers {
             programs: self.programs(&folders)?,
             scrub_bytes_per_s: scrub_rate.value.0,
             scrub_every: scrub_every.value.0,
-            folder: FolderOptions {
-                others: folders[1..].to_vec(),
-                reloads: None,
-                new_identity: flags.new_identity,
-                require_mount: require_mount.map(|setting| setting.value.into()),
-            },
+            folder,
         })
     }
 

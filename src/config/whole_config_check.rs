@@ -21,6 +21,13 @@ impl ConfigLayers {
         let mut validated = ValidationReport::default();
         let listed = self.all_coordinators(&[]).and_then(setting_validation::coordinators);
         let ids: Vec<CoordinatorId> = match &listed {
+            // The configuration of a machine that is only a node.
+            _ if self.file.node.admission_key_file.is_some()
+                && !self.names_own_coordinator()
+                && self.auth_of(true).is_ok_and(|auth| !auth.is_on()) =>
+            {
+                Vec::new()
+            }
             Ok(all) if !all.is_empty() => all.keys().copied().collect(),
             _ => vec![1],
         };

@@ -68,6 +68,7 @@ pub(crate) const VARIABLES: &[&str] = &[
     "NODE_PUBLIC_URL",
     "NODE_DATA_DIR",
     "NODE_REQUIRE_MOUNT",
+    "NODE_ADMISSION_KEY_FILE",
     "NODE_NAME",
     "NODE_ZONE",
     "NODE_LABELS",

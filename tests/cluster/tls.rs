@@ -95,7 +95,7 @@ async fn traffic_between_servers_is_encrypted() {
 #[tokio::test(flavor = "multi_thread")]
 async fn traffic_is_plaintext_when_tls_is_off() {
     let (recorders, bytes) = record_traffic("[tls]\nbetween_servers = \"off\"\n").await;
-    assert!(recorders.iter().all(|recorder| recorder.contains(b"/internal/v1/") && recorder.contains(b"Bearer eyJ")));
+    assert!(recorders.iter().all(|recorder| recorder.contains(b"/internal/v1/") && recorder.contains(b"Bearer ")));
     assert!(recorders.iter().any(|recorder| recorder.contains(&bytes[500_000..500_032])), "the cloned bytes");
 }
 

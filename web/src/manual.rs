@@ -35,6 +35,8 @@ const PAGES: &[(&str, &str)] = pages![
     "events/new-hardware.md",
     "events/restore.md",
     "events/secret.md",
+    "events/stolen-node.md",
+    "admission.md",
     "events/server-dead.md",
     "events/upgrade.md",
     "features.md",

@@ -59,7 +59,7 @@ fn dispatch(txn: &mut StateTransaction<'_>, proposal: &Proposal, command: &Comma
         Command::ScheduleNode { node, scheduling } => nodes::apply::schedule(txn, node, *scheduling),
         Command::MaintainNode { node, for_ms } => nodes::apply::maintain(txn, at, node, *for_ms),
         Command::EndMaintenance { node } => nodes::apply::end_maintenance(txn, at, node),
-        Command::RemoveNode { node, force } => nodes::apply::remove(txn, node, *force),
+        Command::RemoveNode { node, force } => nodes::apply::remove(txn, at, node, *force),
         Command::SetBandwidth { limits } => cluster::apply::set_bandwidth(txn, *limits),
         Command::Rebalance { wanted } => nodes::apply::rebalance(txn, at, *wanted),
         Command::ReconcileInventory { node, lost, held } => {
@@ -124,6 +124,7 @@ fn dispatch(txn: &mut StateTransaction<'_>, proposal: &Proposal, command: &Comma
         Command::Arrival(command) => arrivals::apply::apply(txn, at, command),
         Command::Worklist(command) => worklist::apply::apply(txn, at, command),
         Command::Alert(command) => alerts::apply::apply(txn, at, command),
+        Command::Admission(command) => crate::admission::apply::apply(txn, at, command),
         Command::Site(command) => second_sites::apply::apply(txn, at, command),
         Command::Once { request, command } => {
             idempotency::remember(txn, at, request)?;

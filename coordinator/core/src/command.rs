@@ -23,8 +23,8 @@ use super::{
     state::tables::is_default,
 };
 use crate::{
-    accounts::provider_login::ProviderLogin, arrivals::commands::ArrivalCommand, intake::commands::IntakeCommand,
-    worklist::commands::WorklistCommand,
+    accounts::provider_login::ProviderLogin, admission::commands::AdmissionCommand, arrivals::commands::ArrivalCommand,
+    intake::commands::IntakeCommand, worklist::commands::WorklistCommand,
 };
 use microtome_proto::{
     CaseId, ClusterId, Generation, MaterialId, NodeId, RunId, Timestamp,
@@ -331,6 +331,7 @@ pub enum Command {
     Share(ShareCommand),
     S3(S3Command),
     Site(SiteCommand),
+    Admission(Box<AdmissionCommand>),
     /// Applies a command unless a request with the same `Idempotency-Key` has done so.
     Once {
         request: RecentRequest,

@@ -18,6 +18,7 @@
 
 pub mod access;
 pub mod accounts;
+pub mod admission;
 pub mod alerts;
 pub mod annotations;
 pub mod apply;

@@ -22,6 +22,7 @@ pub(crate) mod protocol_upgrade;
 mod repeated_uploads;
 mod reservations;
 pub(crate) mod schedules;
+mod signed_descriptions;
 pub(crate) mod unknown_replicas;
 pub(crate) mod upload_inspections;
 
@@ -91,6 +92,8 @@ pub(crate) struct Control {
     group: Arc<RaftGroup>,
     folder: Arc<DataFolder>,
     cluster_name: String,
+    /// The first one signs. Empty without authentication.
+    description_keys: Vec<[u8; 32]>,
     heartbeat_ms: u64,
     pending_init: Mutex<PendingInit>,
     timing: HeartbeatTimeouts,
@@ -120,6 +123,7 @@ impl Control {
             group,
             folder,
             cluster_name: config.cluster_name.clone(),
+            description_keys: signed_descriptions::keys(&config.auth),
             heartbeat_ms: config.heartbeat_ms,
             pending_init: Mutex::default(),
             timing: HeartbeatTimeouts {

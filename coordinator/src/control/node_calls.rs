@@ -8,7 +8,7 @@ use serde::de::DeserializeOwned;
 
 impl Control {
     /// Returns the reachable nodes with their base URLs.
-    pub(super) fn nodes_up(&self) -> Result<Vec<(NodeId, String)>, Problem> {
+    pub(crate) fn nodes_up(&self) -> Result<Vec<(NodeId, String)>, Problem> {
         self.with_snapshot(|snapshot| {
             let statuses = NodeStatuses::all(snapshot.view, snapshot.observations, snapshot.now_ms, snapshot.timing);
             let statuses = statuses.map_err(|error| unreadable(&error))?;

@@ -66,6 +66,7 @@ impl Control {
         let adoptable = listed.materials.iter().filter(|(_, blocker)| blocker.is_none());
         let materials: Vec<_> = adoptable.map(|(found, _)| found.clone()).collect();
         let is_end = matches!(action, RecoveryAction::Adopt(_)) && listed.next.is_none();
+        let administrator = if let RecoveryAction::Adopt(by) = &action { by.clone() } else { None };
         let adoptions = match action {
             _ if materials.is_empty() => Vec::new(),
             RecoveryAction::List => self.preview_adoption(materials)?,
@@ -87,12 +88,14 @@ impl Control {
             };
             to_unknown_material(found, recoverable, notes)
         });
-        Ok(RecoveryPage {
+        let mut page = RecoveryPage {
             items: items.collect(),
             next: listed.next,
             unknown_copies: listed.unknown_copies,
             silent_nodes: listed.silent_nodes,
-        })
+        };
+        Box::pin(self.recover_unsigned(after, &mut page, administrator)).await?;
+        Ok(page)
     }
 
     /// Permanently deletes unknown materials. Nodes delete the replicas after their next inventory.
@@ -320,7 +323,7 @@ fn found_material(
     (found, blocker)
 }
 
-fn to_unknown_material(
+pub(super) fn to_unknown_material(
     found: FoundMaterial<VersionedDescription>,
     recoverable: bool,
     notes: Vec<String>,

@@ -1,23 +1,33 @@
 //! Turns a request's credential into a subject, or into the parent of a new grant.
 
 use super::App;
-use crate::core::{
-    access::{Scope, Subject},
-    accounts::{owners::owner_of, records::Sessions},
-    cluster::records::has_grants,
-    state::reader::TableReader as _,
+use crate::{
+    core::{
+        access::{Scope, Subject},
+        accounts::{owners::owner_of, records::Sessions},
+        cluster::records::has_grants,
+        state::reader::TableReader as _,
+    },
+    http::access::forbidden,
 };
 use microtome_proto::{
     Problem, Timestamp, UserId,
     internal::Reader,
     material::Owner,
-    token::{Grantor, Parent, Role},
+    token::{Grantor, Parent, Pass, Role},
 };
 use microtome_server::auth::Caller;
 
 impl App {
     /// Returns whom a request speaks for. Fails if its credential has ended.
     pub(crate) fn subject(&self, caller: &Caller) -> Result<Subject, Problem> {
+        match caller.pass() {
+            Some(Pass::Node { node, key_hash }) => {
+                return Ok(self.read_state(|view| Subject::of_node(view, node, key_hash))??);
+            }
+            Some(_) => return Err(forbidden("the pass is for a node")),
+            None => {}
+        }
         let Grantor { owner, anonymous, even_in_trash, parent } = caller.grantor();
         let scope = match caller.bearer().map(|bearer| (bearer.role, &bearer.material)) {
             Some((Role::Server, _)) => return Ok(Subject::administrator()),

@@ -11,7 +11,7 @@ use axum::{
 };
 use bytes::Bytes;
 use microtome_proto::{Code, Problem, token::Role};
-use microtome_server::{ClientIp, Scheme, extract};
+use microtome_server::{ClientIp, Scheme, extract, tls::Peer};
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -213,7 +213,10 @@ async fn leader_request(app: &super::App, leader: &str, parts: &Parts) -> reqwes
     headers.extend(
         app.entry_coordinator_header(&parts.headers, &parts.extensions).map(|entry| (ENTRY_COORDINATOR, entry)),
     );
-    app.group.peers().proxy_request(parts.method.clone(), &format!("{leader}{path}")).headers(headers)
+    app.group
+        .peers()
+        .plain_request(Peer::Coordinator, parts.method.clone(), &format!("{leader}{path}"))
+        .headers(headers)
 }
 
 /// Returns the original client's address without verifying it, or an empty string if it is unknown.

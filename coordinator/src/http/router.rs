@@ -31,6 +31,11 @@ use std::{collections::BTreeSet, sync::Arc};
 
 pub(crate) fn router(app: &Arc<App>, metrics: &Metrics, tracer: &Tracer, console: Router) -> Router {
     let (mut users, mut open) = (Router::new(), internal::join::routes());
+    let admission = with_forwarding(app, post(internal::admission::admit), Forwarding::Buffered);
+    open = open.route(
+        "/internal/v1/admissions",
+        admission.route_layer(from_fn_with_state(app.tls.clone(), microtome_server::tls::require_tls)),
+    );
     let mut routed = BTreeSet::new();
     for operation in tags::all().into_iter().flat_map(|tag| tag.operations) {
         let Operation { handler: Some((required, handler)), method, router_path, forwarding, .. } = operation else {
@@ -117,7 +122,13 @@ fn internal_routes(app: &Arc<App>) -> Router {
         .route("/internal/v1/s3/combined", post(s3::execute_combined))
         .route("/internal/v1/shares/resolve", post(shares::links::resolve))
         .route("/internal/v1/accesses", post(audit::handlers::record_accesses))
+        .route("/internal/v1/nodes/{id}/credential", post(internal::node_credentials::renew))
+        .route("/internal/v1/nodes/{id}/tickets", post(internal::node_credentials::ticket))
+        .route("/internal/v1/materials/{id}/redirect", post(internal::node_credentials::redirect_token))
+        .route("/internal/v1/join/uses", post(internal::join::record_use))
+        .route_layer(from_fn_with_state(Arc::clone(app), internal::node_credentials::guard))
         .route_layer(from_fn_with_state(Arc::clone(app), leader_forwarding::forward_to_leader))
+        .route("/internal/v1/nodes/{id}/confirmations", post(internal::node_credentials::confirm))
         .route("/internal/v1/health", get(internal::health))
         .merge(raft::routes())
         .with_state(Arc::clone(app))
@@ -152,6 +163,7 @@ mod tests {
             let is_under = |prefixes: &[&str]| prefixes.iter().any(|prefix| operation.path.starts_with(prefix));
             let expected = match (operation.method, operation.id) {
                 (_, "listUsers" | "holdMaterial" | "listSites" | "forgetSite" | "showWebhookSecret") => true,
+                _ if is_under(&["/v1/admission-keys"]) => true,
                 (_, "endSession" | "showRestoreState" | "showBandwidth") => false,
                 ("get", _) => is_under(&["/v1/alerts", "/v1/audit", "/v1/cluster/", "/v1/recovery"]),
                 _ => is_under(&["/v1/cluster", "/v1/coordinators", "/v1/nodes", "/v1/recovery", "/v1/users"]),

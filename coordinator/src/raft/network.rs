@@ -11,7 +11,7 @@ use crate::store::snapshot_format::Snapshot;
 use bytes::Bytes;
 use futures_util::{Stream, StreamExt as _, future::BoxFuture, stream::BoxStream};
 use microtome_proto::{ClusterId, CoordinatorId, protocol};
-use microtome_server::{Auth, Tls};
+use microtome_server::{Auth, Tls, tls::Peer};
 use openraft::{
     BasicNode, OptionalSend,
     alias::SnapshotOf,
@@ -66,9 +66,45 @@ pub(crate) struct Peers {
     pub(crate) protocol: u32,
     auth: Auth,
     tls: Tls,
-    http: reqwest::Client,
+    http: Pools,
     /// Apart from `http`, so that raft messages never wait for the lookups of nodes.
-    polling_http: reqwest::Client,
+    polling_http: Pools,
+}
+
+/// A client for each kind of peer, so that a connection is never reused for one that it was not verified for.
+struct Pools {
+    coordinators: reqwest::Client,
+    servers: reqwest::Client,
+    unverified: reqwest::Client,
+}
+
+impl Pools {
+    fn new(tls: &Tls, builder: impl Fn() -> reqwest::ClientBuilder) -> Result<Self, String> {
+        let client = |peer| {
+            builder()
+                .tls_backend_preconfigured(tls.client_config(peer).map_err(|error| error.to_string())?)
+                .http1_only()
+                .no_proxy()
+                .redirect(reqwest::redirect::Policy::none())
+                .connect_timeout(CONNECT_TIMEOUT)
+                .tcp_nodelay(true)
+                .build()
+                .map_err(|error| error.to_string())
+        };
+        Ok(Self {
+            coordinators: client(Peer::Coordinator)?,
+            servers: client(Peer::Server)?,
+            unverified: client(Peer::Unverified)?,
+        })
+    }
+
+    const fn of(&self, peer: Peer) -> &reqwest::Client {
+        match peer {
+            Peer::Coordinator => &self.coordinators,
+            Peer::Server => &self.servers,
+            Peer::Unverified => &self.unverified,
+        }
+    }
 }
 
 impl Peers {
@@ -80,19 +116,8 @@ impl Peers {
         auth: Auth,
         tls: Tls,
     ) -> Result<Self, String> {
-        let tls_config = tls.client_config().map_err(|error| error.to_string())?;
-        let builder = || {
-            reqwest::Client::builder()
-                .tls_backend_preconfigured(tls_config.clone())
-                .http1_only()
-                .no_proxy()
-                .redirect(reqwest::redirect::Policy::none())
-                .connect_timeout(CONNECT_TIMEOUT)
-                .tcp_nodelay(true)
-        };
-        let http = builder().build().map_err(|error| error.to_string())?;
-        let polling_http =
-            builder().dns_resolver(LimitedResolver::default()).build().map_err(|error| error.to_string())?;
+        let http = Pools::new(&tls, reqwest::Client::builder)?;
+        let polling_http = Pools::new(&tls, || reqwest::Client::builder().dns_resolver(LimitedResolver::default()))?;
         Ok(Self {
             id,
             urls,
@@ -134,36 +159,51 @@ impl Peers {
         self.lineage.get_or_init(|| lineage);
     }
 
-    /// Builds a request without this server's token. Uses TLS if the cluster does.
+    /// Builds a request to a node without this server's token. Uses TLS if the cluster does.
     pub(crate) fn proxy_request(&self, method: reqwest::Method, url: &str) -> reqwest::RequestBuilder {
-        let request = self.http.request(method, &*self.tls.request_url(url));
+        self.plain_request(Peer::Server, method, url)
+    }
+
+    pub(crate) fn plain_request(&self, peer: Peer, method: reqwest::Method, url: &str) -> reqwest::RequestBuilder {
+        let request = self.http.of(peer).request(method, &*self.tls.request_url(url));
         match microtome_server::traces::trace_parent() {
             Some(parent) => request.header(microtome_proto::proxy::TRACE_PARENT, parent),
             None => request,
         }
     }
 
-    /// Builds a request with this server's token, if authentication is on.
+    /// Builds a request to a node, with a pass for that node if authentication is on.
     pub(crate) fn call(&self, method: reqwest::Method, url: &str) -> reqwest::RequestBuilder {
-        self.with_token(self.proxy_request(method, url))
+        self.with_token(Peer::Server, url, self.proxy_request(method, url))
     }
 
-    fn with_token(&self, request: reqwest::RequestBuilder) -> reqwest::RequestBuilder {
-        match self.auth.server_token(&format!("coordinator {}", self.id)) {
+    pub(crate) fn call_coordinator(&self, method: reqwest::Method, url: &str) -> reqwest::RequestBuilder {
+        self.with_token(Peer::Coordinator, url, self.plain_request(Peer::Coordinator, method, url))
+    }
+
+    fn with_token(&self, peer: Peer, url: &str, request: reqwest::RequestBuilder) -> reqwest::RequestBuilder {
+        let token = if peer == Peer::Coordinator || self.auth.signs_for_earlier_servers() {
+            self.auth.server_token(&format!("coordinator {}", self.id))
+        } else {
+            self.auth.pass_to_node(url)
+        };
+        match token {
             Some(token) => request.bearer_auth(token),
             None => request,
         }
     }
 
     /// Like [`call`](Self::call), for a GET that is sent to all servers.
-    pub(crate) fn poll(&self, url: &str) -> reqwest::RequestBuilder {
-        self.with_token(self.polling_http.get(&*self.tls.request_url(url)))
+    pub(crate) fn poll(&self, peer: Peer, url: &str) -> reqwest::RequestBuilder {
+        self.with_token(peer, url, self.polling_http.of(peer).get(&*self.tls.request_url(url)))
     }
 
     /// Builds a request to another coordinator, with the raft headers.
     pub(crate) fn request(&self, method: reqwest::Method, url: &str, target: CoordinatorId) -> reqwest::RequestBuilder {
-        let request =
-            self.call(method, url).header(TO, target).header(PROTOCOL, protocol::for_handshake(self.protocol));
+        let request = self
+            .call_coordinator(method, url)
+            .header(TO, target)
+            .header(PROTOCOL, protocol::for_handshake(self.protocol));
         let request = match self.lineage() {
             Some(Some(lineage)) => request.header(LINEAGE, lineage),
             _ => request,

@@ -32,6 +32,8 @@ pub(crate) struct GrantCache {
     /// By the token's signature, which for an upload is followed by the material.
     confirmed: Cache<String, ()>,
     links: Cache<SharedPath, Arc<SharedMaterial>>,
+    /// By the signature of the caller's token.
+    redirect_tokens: Cache<(String, MaterialId), String>,
     last_outage: Mutex<Option<Instant>>,
 }
 
@@ -42,6 +44,7 @@ impl GrantCache {
             readers: cache(),
             confirmed: cache(),
             links: cache(),
+            redirect_tokens: cache(),
             last_outage: Mutex::default(),
         }
     }
@@ -105,6 +108,17 @@ impl GrantCache {
             }
         };
         self.confirmed.try_get_with(key, query).await.map_err(Arc::unwrap_or_clone)
+    }
+
+    /// Returns a coordinator's token with which the caller can follow a redirect.
+    pub(crate) async fn redirect_token(&self, caller: &Caller, id: &MaterialId) -> Result<String, Problem> {
+        let client = self.client.with_deadline(DECISION_TIMEOUT);
+        let query =
+            async { client.redirect_token(id, caller.token().unwrap_or_default()).await.map_err(Problem::from) };
+        self.redirect_tokens
+            .try_get_with((signature(caller).to_owned(), id.clone()), query)
+            .await
+            .map_err(Arc::unwrap_or_clone)
     }
 
     /// Returns the material that a link leads to. Asks again if the remembered one is not the expected one.

@@ -1,4 +1,5 @@
 //! Who may read, as the coordinators have said, and who has read.
 
 pub(crate) mod access_log;
+pub(crate) mod confirmation;
 pub(crate) mod grant_cache;

@@ -7,6 +7,7 @@
 //!
 //! If no coordinator is reachable, the node keeps serving its replicas and the agent keeps retrying.
 
+pub(crate) mod admission;
 mod clock;
 pub(crate) mod disk_care;
 mod gauges;
@@ -18,10 +19,10 @@ use crate::{error::NodeError, node::Node, spawn_helpers::blocking};
 use heartbeat_stats::StatsReporter;
 use microtome_client::ClientError;
 use microtome_proto::{
-    Code, Generation, MaterialId, NodeId, Problem, Timestamp,
+    Code, Extended, Generation, MaterialId, NodeId, Problem, Timestamp,
     internal::{
         Heartbeat, HeartbeatResponse, Inventory, InventoryEntry, MarkedHeartbeat, MarkedHeartbeatResponse, Register,
-        Registered,
+        Registered, node_credentials::Standing,
     },
     limits::{DAMAGED_MAX, INVENTORY_PAGE_SENT},
     protocol::{self, PROTOCOL},
@@ -61,8 +62,8 @@ pub(crate) struct Agent {
     reporter: StatsReporter,
     orders: OrderDispatcher,
     reached: Option<bool>,
-    /// Error code of the last call, if a coordinator rejected it.
-    last_rejection: Option<Code>,
+    /// Why a coordinator rejected the last call, if one did.
+    last_rejection: Option<String>,
     /// Whether this process was registered before.
     was_registered: bool,
     /// Whether storing the coordinator list failed last time.
@@ -74,14 +75,16 @@ pub(crate) struct Agent {
     /// The leader's applied log index at the last heartbeat.
     applied: u64,
     witness: RestoreWitness,
+    admission: admission::Admission,
 }
 
 impl Agent {
-    pub(crate) fn new(node: Arc<Node>, info: RegistrationInfo) -> Self {
+    pub(crate) fn new(node: Arc<Node>, info: RegistrationInfo, admission: admission::Admission) -> Self {
         let reporter = StatsReporter::new(Arc::clone(&node));
         let orders = OrderDispatcher::new(Arc::clone(&node));
         Self {
             witness: RestoreWitness::open(node.store.layout.last_change()),
+            admission,
             node,
             info,
             reporter,
@@ -134,7 +137,7 @@ impl Agent {
                 start: Some(self.node.store.identity.process_id().to_owned()),
                 report: self.reporter.report().await,
             };
-            match self.node.store.client.with_deadline(CALL_TIMEOUT).register(&registration).await {
+            match Box::pin(self.admission.register(registration)).await {
                 Ok(registered) if !protocol::work_together(registered.protocol, PROTOCOL) => {
                     let detail = format!(
                         "the coordinator uses protocol {}, but this node uses protocol {PROTOCOL}",
@@ -154,6 +157,7 @@ impl Agent {
                     }
                     self.reached = Some(true);
                     self.was_registered = true;
+                    *self.node.standing.lock() = Standing::Registered;
 
                     self.node.transfers.coordinator_protocol.store(registered.protocol, Ordering::Relaxed);
                     return Ok(registered);
@@ -169,6 +173,15 @@ impl Agent {
                         return Err(NodeError::Rejected(problem));
                     }
                     self.log_failure(&ClientError::Problem(problem));
+                }
+                // Authentication has just been turned on, or an earlier version left no mark in the folder.
+                Err(error)
+                    if error.code() == Some(Code::Unauthorized)
+                        && !self.node.auth.is_on()
+                        && self.node.store.identity.cluster().is_some()
+                        && self.node.store.identity.key().is_none() =>
+                {
+                    return Err(NodeError::WasProtected(self.node.store.layout.root().to_owned()));
                 }
                 Err(error) if error.code() == Some(Code::Gone) => return Err(self.handle_removal().await),
                 Err(error) => self.log_failure(&error),
@@ -282,13 +295,17 @@ impl Agent {
             // Heartbeats for new orders take at most half of the time.
             paused_until = Instant::now() + started.elapsed().min(shortest);
             match result {
-                Err(error) if error.code() == Some(Code::NotFound) => {
+                Err(error)
+                    if matches!(error.code(), Some(Code::NotFound | Code::Unauthorized | Code::TokenExpired)) =>
+                {
                     tracing::warn!(%error, "the coordinator does not know this node; registering again");
                     return Ok(());
                 }
                 // Another process has registered as this node. Registering again decides which one stays.
                 Err(error) if error.code() == Some(Code::WrongCluster) => return Ok(()),
                 Err(error) if error.code() == Some(Code::Gone) => return Err(self.handle_removal().await),
+                // The coordinators may have an authority that only a new key names.
+                Err(_) if self.admission.has_new_key().await => return Ok(()),
                 Err(error) => self.log_failure(&error),
                 Ok(()) if std::mem::take(&mut self.registration_due) => return Ok(()),
                 Ok(()) => {}
@@ -342,8 +359,9 @@ impl Agent {
             compares_descriptions: self.node.recovery.compares_descriptions(),
         };
         let sent_at = Timestamp::of_machine();
-        let MarkedHeartbeatResponse { response, last_change, awaits_review, bandwidth } =
-            self.node.store.client.with_deadline(CALL_TIMEOUT).marked_heartbeat(id, &marked).await?;
+        let Extended {
+            base: MarkedHeartbeatResponse { response, last_change, awaits_review, bandwidth }, added, ..
+        } = self.node.store.client.with_deadline(CALL_TIMEOUT).full_heartbeat(id, &marked).await?;
         self.witness.remember(last_change);
         self.node.store.clone_limit.set(bandwidth.clones);
         self.node.store.archive_limit.set(bandwidth.archives);
@@ -353,13 +371,16 @@ impl Agent {
         }
         clock::synchronise(sent_at, response.at);
         self.node.read_activity.lock().acknowledge(&marked.heartbeat.uses, &response.reads_due);
+        let needs_credential = Box::pin(self.admission.follow(id, added)).await;
         self.handle_response(response).await;
+        self.registration_due |= needs_credential?;
         Ok(())
     }
 
     async fn handle_response(&mut self, response: HeartbeatResponse) {
         if self.reached != Some(true) {
             tracing::info!("a coordinator is reachable again");
+            *self.node.standing.lock() = Standing::Registered;
             self.reached = Some(true);
         }
         self.node.store.locator.update_public_urls(&response.coordinators, &response.public);
@@ -413,12 +434,16 @@ impl Agent {
 
     /// Logs a warning when the kind of failure changes, not on every attempt.
     fn log_failure(&mut self, error: &ClientError) {
-        if self.reached == Some(false) && self.last_rejection == error.code() {
+        let is_refused = error.code() == Some(Code::Unauthorized) || matches!(error, ClientError::Untrusted { .. });
+        *self.node.standing.lock() = if is_refused { Standing::Refused } else { Standing::Unknown };
+        // The operator who tries another key must hear what is wrong with that one.
+        let rejection = error.code().map(|code| if is_refused { error.to_string() } else { code.to_string() });
+        if self.reached == Some(false) && self.last_rejection == rejection {
             tracing::debug!(%error, "still no coordinator");
             return;
         }
         self.reached = Some(false);
-        self.last_rejection = error.code();
+        self.last_rejection = rejection;
         let servers = self.node.store.client.servers().join(", ");
         match error {
             ClientError::Problem(problem) => {
@@ -474,7 +499,7 @@ mod tests {
             labels: BTreeMap::new(),
             coordinators: config.coordinators.clone(),
         };
-        let agent = Agent::new(Arc::clone(&node), info);
+        let agent = Agent::new(Arc::clone(&node), info, admission::Admission::resume(&node, &config).unwrap());
         assert_eq!(agent.inventory(), replicas);
 
         // Stall the deletion halfway.

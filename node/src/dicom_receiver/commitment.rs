@@ -147,7 +147,7 @@ impl Commitment {
         let client = &self.inbox.store.client;
         let mut safe = HashSet::new();
         // For a lost slide, the sender should send again, and not wait.
-        for slide in stored_slides(client, to).await?.into_iter().filter(|slide| slide.arrived.is_present) {
+        for slide in stored_slides(&self.inbox.store, to).await?.into_iter().filter(|slide| slide.arrived.is_present) {
             let material = client.material(&slide.arrived.material).await?;
             let nodes = client.nodes(&PageQuery { limit: Some(material.population), cursor: None }).await?.items;
             ensure!(material.population_live as usize >= nodes.len(), "{} lacks replicas", material.id);
@@ -171,7 +171,8 @@ impl Commitment {
         let stream = timeout(HANDSHAKE_TIMEOUT, TcpStream::connect(address)).await??;
         let mut connection = if self.sender.tls {
             let host = address.rsplit_once(':').unwrap_or_default().0.trim_matches(['[', ']']).to_owned();
-            let encrypted = TlsConnector::from(Arc::new(tls.client_config()?)).connect(host.try_into()?, stream);
+            let encrypted = TlsConnector::from(Arc::new(tls.client_config(microtome_server::tls::Peer::Server)?))
+                .connect(host.try_into()?, stream);
             Connection::new(Box::new(timeout(HANDSHAKE_TIMEOUT, encrypted).await??))
         } else {
             Connection::new(Box::new(stream))

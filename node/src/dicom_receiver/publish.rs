@@ -7,16 +7,18 @@ use super::{
 };
 use crate::{
     pixels::{BlockingReader, hash_range},
+    replicas::store::ReplicaStore,
     spawn_helpers::blocking,
 };
 use anyhow::{Context as _, ensure};
 use futures_util::{StreamExt as _, stream::FuturesUnordered};
-use microtome_client::{Client, Source};
+use microtome_client::Source;
 use microtome_proto::{
     arrival::ArrivedFile,
     material::{CreateMaterial, CreateMaterialAdditions, Material, MaterialState},
     media_type,
     protocol::ARRIVALS,
+    token::Transfer,
 };
 use microtome_slide::{FileSource, ReadAt, Slide, SlideArchive, SlideError, ZipOfFiles};
 use std::{
@@ -98,7 +100,7 @@ async fn publish(inbox: &Arc<Inbox>, folder: &Path, to: &Destination, waited: Du
     let client = &inbox.store.client;
     let owned = folder.to_owned();
     let waiting = blocking(move || waiting_in(&owned)).await?;
-    let mut stored = stored_slides(client, to).await?;
+    let mut stored = stored_slides(&inbox.store, to).await?;
     let (repeats, mut new): (Vec<_>, Vec<_>) =
         waiting.into_iter().partition(|name| stored.iter().any(|slide| is_among(name, &slide.files)));
     let mut scan = Scan::default();
@@ -137,7 +139,7 @@ async fn publish(inbox: &Arc<Inbox>, folder: &Path, to: &Destination, waited: Du
             _ => None,
         };
         let key = continued.as_ref().map_or(next_key, |slide| slide.key.clone());
-        Box::pin(upload(client, to, key, continued, zip())).await?;
+        Box::pin(upload(&inbox.store, to, key, continued, zip())).await?;
     }
     let (inbox, folder) = (Arc::clone(inbox), folder.to_owned());
     Ok(blocking(move || inbox.remove(&folder, &paths)).await?)
@@ -152,7 +154,7 @@ async fn files_of(inbox: &Inbox, material: &Material) -> anyhow::Result<Vec<(Str
         Arc::new(BlockingReader(blob))
     } else {
         let (path, _room) = (inbox.partial_file(material.id.as_str()), inbox.store.space.try_reserve(material.size)?);
-        inbox.store.client.download(material, &path, &|_| {}).await?;
+        inbox.store.client_for(Transfer::Fetch, &material.id).await?.download(material, &path, &|_| {}).await?;
         // The file lasts while it is open.
         Arc::new(
             blocking(move || FileSource::open(&path).and_then(|file| std::fs::remove_file(path).map(|()| file)))
@@ -164,12 +166,13 @@ async fn files_of(inbox: &Inbox, material: &Material) -> anyhow::Result<Vec<(Str
 
 /// Fails if another node has stored a part of the series meanwhile, so that the next attempt includes it.
 async fn upload(
-    client: &Client,
+    store: &ReplicaStore,
     to: &Destination,
     key: String,
     continued: Option<ArrivedFile>,
     zip: ZipOfFiles,
 ) -> anyhow::Result<()> {
+    let client = &store.client;
     let request = CreateMaterial {
         name: to.name.clone(),
         size: zip.len(),
@@ -184,7 +187,12 @@ async fn upload(
     let material = client
         .create_material_extended_for(&format!("DICOM {}", to.sender), &request, &added, replaced.as_deref())
         .await?;
-    if let Err(error) = client.upload(&material, Arc::new(SeriesSource(zip)), &|_| {}).await {
+    if let Err(error) = store
+        .client_for(Transfer::Send, &material.id)
+        .await?
+        .upload(&material, Arc::new(SeriesSource(zip)), &|_| {})
+        .await
+    {
         if client.material(&material.id).await.is_ok_and(|current| current.state == MaterialState::Receiving) {
             client.delete_material(&material.id).await?;
         }

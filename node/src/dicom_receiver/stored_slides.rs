@@ -4,9 +4,10 @@ use super::{
     inbox::Destination,
     publish::{CONFIRMATION_TIMEOUT, POLL_INTERVAL},
 };
+use crate::replicas::store::ReplicaStore;
 use anyhow::ensure;
 use microtome_client::Client;
-use microtome_proto::arrival::ArrivedFile;
+use microtome_proto::{arrival::ArrivedFile, token::Transfer};
 use std::{
     collections::{BTreeMap, HashSet},
     time::Instant,
@@ -23,7 +24,8 @@ pub(super) struct StoredSlide {
 }
 
 /// The latest comes last.
-pub(super) async fn stored_slides(client: &Client, to: &Destination) -> anyhow::Result<Vec<StoredSlide>> {
+pub(super) async fn stored_slides(store: &ReplicaStore, to: &Destination) -> anyhow::Result<Vec<StoredSlide>> {
+    let client = &store.client;
     let mut numbered = under(client, &to.space, &to.key_prefix).await?;
     if numbered.is_empty()
         && let Some(prefix) = &to.earlier_key_prefix
@@ -37,6 +39,7 @@ pub(super) async fn stored_slides(client: &Client, to: &Destination) -> anyhow::
     for (number, arrived) in numbered.into_iter().skip(skipped) {
         let mut files = HashSet::new();
         if arrived.is_present {
+            let client = store.client_for(Transfer::Fetch, &arrived.material).await?;
             files.extend(client.slide_files(&arrived.material).await?.files.into_iter().map(|file| file.path));
         }
         slides.push(StoredSlide { number, arrived, files });

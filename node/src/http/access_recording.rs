@@ -1,6 +1,5 @@
 //! Recognises the requests that are viewings or downloads, and records them for the audit log.
 
-use super::file::check_secret;
 use crate::node::Node;
 use axum::{
     extract::Request,
@@ -48,7 +47,6 @@ fn classify(method: &Method, uri: &Uri) -> Option<(MaterialId, AccessKind, Optio
     }
     let material = material_read(method, &path).filter(|_| method == Method::GET)?.parse().ok()?;
     let part = match path.split('/').skip(1).collect::<Vec<_>>()[..] {
-        ["v1", "materials", _, "file"] if check_secret(uri.query()).is_some() => return None,
         ["v1", "materials", _, "file" | "files.zip"] | ["v1", "materials", _, "files" | "dicom", _, ..] => {
             return Some((material, AccessKind::Download, None));
         }
@@ -93,7 +91,7 @@ mod tests {
         ] {
             assert_eq!(kind(uri), Some((AccessKind::View, Some(part))), "{uri}");
         }
-        assert_eq!(kind("/v1/materials/m-1/file?check=x"), None);
+        assert_eq!(kind("/v1/materials/m-1/file?check=x"), Some((AccessKind::Download, None)));
         assert_eq!(kind("/v1/uploads/m-1"), Some((AccessKind::Download, None)));
     }
 }

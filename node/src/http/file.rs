@@ -39,22 +39,18 @@ pub(super) async fn download(
     uri: Uri,
     headers: HeaderMap,
 ) -> Response {
-    if let Some(secret) = check_secret(uri.query()) {
-        return serve_to_check(&node, &id, secret).await;
-    }
     let Some(blob) = node.transfers.readable(&id) else { return redirect_to_replica(&node, &id, &uri).await };
     serve(&node, &id, &blob, &method, &uri, &headers).await
 }
 
-/// Extracts the secret from a check service's download URL.
-pub(super) fn check_secret(query: Option<&str>) -> Option<&str> {
-    query?.split('&').find_map(|pair| pair.strip_prefix("check="))
-}
-
 /// Serves an upload that has not been accepted yet to its check service.
-async fn serve_to_check(node: &Node, id: &MaterialId, secret: &str) -> Response {
+/// The secret in its URL stands in for a token.
+pub(super) async fn serve_to_check(State(node): State<Arc<Node>>, Path(id): Path<MaterialId>, uri: Uri) -> Response {
+    let secret = uri.query().unwrap_or_default().split('&').find_map(|pair| pair.strip_prefix("check="));
     let gone = || Problem::new(Code::NotFound, format!("{id} is not being checked")).into_response();
-    let Some(upload) = node.transfers.uploads.get(id).filter(|upload| upload.is_checked_by(secret)) else {
+    let Some(upload) =
+        node.transfers.uploads.get(&id).filter(|upload| secret.is_some_and(|secret| upload.is_checked_by(secret)))
+    else {
         return gone();
     };
     let file = match tokio::fs::File::open(upload.path()).await {

@@ -35,7 +35,11 @@ use axum::{
     routing::{any, get, post},
 };
 use microtome_proto::{
-    internal::{HealthReport, NodeIdentity, SHARE_ROUTE},
+    Extended,
+    internal::{
+        HealthReport, NodeIdentity, SHARE_ROUTE,
+        node_credentials::{IdentityAdditions, key_hash},
+    },
     proxy,
 };
 use microtome_server::{
@@ -95,6 +99,7 @@ pub(crate) fn router(node: &Arc<Node>) -> Router {
         .layer(middleware::from_fn_with_state(state(), rewrite_redirects))
         .route("/dicomweb/{sender}/studies", post(dicom_store::store))
         .route("/dicomweb/{sender}/studies/{study}", post(dicom_store::store))
+        .route("/checks/{id}", get(file::serve_to_check))
         .route("/internal/v1/identity", get(identity))
         .with_state(state());
     let owner = Arc::clone(node);
@@ -108,8 +113,11 @@ pub(crate) fn router(node: &Arc<Node>) -> Router {
 }
 
 /// Lets a coordinator verify that the registered address reaches this process.
-async fn identity(State(node): State<Arc<Node>>) -> axum::Json<NodeIdentity> {
-    axum::Json(node.store.identity.to_response())
+async fn identity(State(node): State<Arc<Node>>) -> axum::Json<Extended<NodeIdentity, IdentityAdditions>> {
+    let identity = &node.store.identity;
+    let added =
+        IdentityAdditions { key_hash: identity.key().map(|key| key_hash(&key.0)), standing: *node.standing.lock() };
+    axum::Json(Extended::new(identity.to_response(), added))
 }
 
 async fn health(State(node): State<Arc<Node>>) -> axum::Json<HealthReport> {

@@ -90,11 +90,18 @@ pub(super) async fn authorise_with_coordinator<F: Future<Output = Response>>(
     if let Some(id) = needs_token
         && (response.status() == StatusCode::TEMPORARY_REDIRECT
             || (caller.needs_permission_check() && response.status().is_redirection()))
-        && let Err(problem) = node.auth.add_redirect_token(&caller, &id, &mut response)
+        && let Err(problem) = Box::pin(add_token(node, &caller, &id, &mut response)).await
     {
         return problem.into_response();
     }
     response
+}
+
+async fn add_token(node: &Node, caller: &Caller, id: &MaterialId, response: &mut Response) -> Result<(), Problem> {
+    if caller.material_token().is_some() || node.auth.signs_for_earlier_servers() {
+        return node.auth.add_redirect_token(caller, id, response);
+    }
+    microtome_server::auth::set_redirect_token(&node.grants.redirect_token(caller, id).await?, response)
 }
 
 /// 307 to the same path and query at another server.

@@ -122,7 +122,7 @@ fn check_owner(node: &Node, id: &MaterialId, method: &Method, request: &Request)
     if !caller.owns(owner.as_ref()) {
         return Err(Problem::new(Code::NotFound, format!("there is no upload of {id}")));
     }
-    if is_complete && *method == Method::DELETE && caller.owner().is_some() {
+    if is_complete && *method == Method::DELETE && (caller.owner().is_some() || caller.pass().is_some()) {
         return Err(Problem::new(
             Code::Forbidden,
             format!("the upload of {id} is complete: only an administrator can delete it now"),
@@ -344,7 +344,12 @@ async fn delete(node: &Arc<Node>, id: &MaterialId, caller: &Caller, uri: &Uri) -
     if !is_local && (caller.owner().is_some() || !is_pending_concatenation(node, id).await) {
         return Ok(redirect_upload(node, id, uri).await);
     }
-    let unknown = match node.store.client.delete_material_for(id, caller.name()).await.map_err(Problem::from) {
+    let deleted = match caller.token() {
+        // A node may cancel only its own unfinished uploads, and an administrator may do more.
+        Some(token) if caller.owner().is_none() => node.store.client.delete_material_as(id, token).await,
+        _ => node.store.client.delete_material_for(id, caller.name()).await,
+    };
+    let unknown = match deleted.map_err(Problem::from) {
         Ok(()) => None,
         Err(problem) if matches!(problem.code, Code::NotFound | Code::Gone) => Some(problem),
         Err(problem) => return Err(problem),

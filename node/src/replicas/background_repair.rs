@@ -10,7 +10,7 @@ use crate::{
     storage::blobs::{Blob, RepairPiece, RepairSource},
 };
 use microtome_client::{ByteStream, ClientError};
-use microtome_proto::MaterialId;
+use microtome_proto::{MaterialId, token::Transfer};
 use rustix::io::Errno;
 use std::{
     io,
@@ -88,7 +88,11 @@ async fn fetch_from(
     material: &MaterialId,
     piece: &RepairPiece,
 ) -> Result<Vec<u8>, ClientError> {
-    let client = store.client.with_deadline(RESPONSE_TIMEOUT).with_refused_max(Duration::ZERO);
+    let client = store
+        .client_for(Transfer::Fetch, material)
+        .await?
+        .with_deadline(RESPONSE_TIMEOUT)
+        .with_refused_max(Duration::ZERO);
     let (stream, len) = match piece {
         RepairPiece::Bytes(range) => (client.data(holder, material, range.clone()).await?, range.end - range.start),
         RepairPiece::Leaves(len) => (client.leaves(holder, material).await?, *len),
@@ -97,7 +101,7 @@ async fn fetch_from(
 }
 
 /// Collects the first `len` bytes of the stream and ignores the rest.
-async fn collect_bytes(mut stream: ByteStream, len: u64) -> Result<Vec<u8>, ClientError> {
+pub(super) async fn collect_bytes(mut stream: ByteStream, len: u64) -> Result<Vec<u8>, ClientError> {
     let mut bytes = Vec::new();
     while (bytes.len() as u64) < len {
         let Some(piece) = stream.chunk().await? else { break };

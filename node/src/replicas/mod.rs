@@ -7,4 +7,5 @@ pub(crate) mod reports;
 pub(crate) mod scrub;
 pub(crate) mod store;
 pub(crate) mod surplus;
+pub(crate) mod tickets;
 pub(crate) mod unknown;

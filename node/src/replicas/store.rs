@@ -39,6 +39,7 @@ pub(crate) struct ReplicaStore {
     pub(crate) locator: Locator,
     /// API client that authenticates with a server token.
     pub(crate) client: Client,
+    pub(crate) tickets: super::tickets::Tickets,
     /// Cancelled when the node stops.
     pub(crate) stop: CancellationToken,
     /// Background tasks that must finish before the process exits.

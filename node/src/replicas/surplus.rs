@@ -7,13 +7,15 @@ use crate::{
     storage::{blobs::Blob, disk},
 };
 use microtome_client::ClientError;
-use microtome_proto::{Code, MaterialId, Problem};
+use microtome_proto::{Code, MaterialId, Problem, token::Transfer};
 use std::{
     sync::{Arc, atomic::Ordering},
     time::Duration,
 };
 use tokio::sync::Semaphore;
 
+const SAMPLE_LEN: u64 = 4 << 10;
+const SAMPLES_MAX: u64 = 4;
 const DUPLICATES_RETRY_DELAY: Duration = Duration::from_secs(60);
 /// A disk reads a few files in a row faster than many at once.
 static READING: Semaphore = Semaphore::const_new(2);
@@ -37,7 +39,7 @@ pub(crate) async fn is_dispensable(store: &ReplicaStore, id: &MaterialId) -> Res
     let size = store.blobs.get(id).map_or(0, |blob| blob.len());
     let _turn = ASKING.acquire().await;
     for holder in holders.iter().filter(|url| **url != store.url) {
-        if let Err(error) = store.client.verify_replica(holder, id, size).await {
+        if let Err(error) = verify_at(store, holder, id, size).await {
             tracing::warn!(material = %id, holder, %error, "cannot verify the replica that is to remain");
             continue;
         }
@@ -46,6 +48,28 @@ pub(crate) async fn is_dispensable(store: &ReplicaStore, id: &MaterialId) -> Res
         return Ok(now.is_none_or(|now| now.contains(holder) && !now.contains(&store.url)));
     }
     Ok(false)
+}
+
+/// A node's word is not enough, so some of its bytes are compared with this node's.
+async fn verify_at(store: &ReplicaStore, holder: &str, id: &MaterialId, size: u64) -> anyhow::Result<()> {
+    let client = store.client_for(Transfer::Fetch, id).await?;
+    client.verify_replica(holder, id, size).await?;
+    for _ in 0..size.div_ceil(SAMPLE_LEN).min(SAMPLES_MAX) {
+        let Some(blob) = store.blobs.get(id) else { break };
+        let len = SAMPLE_LEN.min(size);
+        let start = rand::random_range(0..=size - len);
+        let theirs =
+            super::background_repair::collect_bytes(client.data(holder, id, start..start + len).await?, len).await?;
+        let own = blocking(move || {
+            let mut own = vec![0; len as usize];
+            blob.read_exact_at(&mut own, start).map(|()| own)
+        });
+        // This replica may be the damaged one.
+        if let Ok(own) = own.await {
+            anyhow::ensure!(own == theirs, "it has other bytes at offset {start}");
+        }
+    }
+    Ok(())
 }
 
 /// Returns `None` if the material needs no replica at present.

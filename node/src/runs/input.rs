@@ -16,7 +16,7 @@ use crate::{
     },
 };
 use microtome_client::ClientError;
-use microtome_proto::{Code, MaterialId, Problem, material::StorageOptions};
+use microtome_proto::{Code, MaterialId, Problem, material::StorageOptions, token::Transfer};
 use microtome_slide::{FileSource, ReadAt, Slide, SlideError};
 use std::{
     path::{Path, PathBuf},
@@ -102,7 +102,8 @@ impl LocalInput {
             reservation.set_left(material.size.saturating_sub(downloaded));
             handle.add_bytes_moved(downloaded.saturating_sub(reported.swap(downloaded, Ordering::Relaxed)));
         };
-        store.client.download(&material, &path, &progress).await.map_err(fetch_error)?;
+        let client = store.client_for(Transfer::Fetch, &material.id).await.map_err(fetch_error)?;
+        client.download(&material, &path, &progress).await.map_err(fetch_error)?;
         progress(material.size);
         tracing::info!(material = %id, size = material.size, "downloaded an input for a run");
         Ok(Self {

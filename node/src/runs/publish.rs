@@ -11,6 +11,7 @@ use microtome_client::{ClientError, FileSource};
 use microtome_proto::{
     Code, MaterialId,
     material::{CreateMaterial, Origin},
+    token::Transfer,
 };
 use std::{io, sync::Arc, time::Duration};
 
@@ -83,7 +84,7 @@ async fn send(
 ) -> Result<MaterialId, ClientError> {
     let material = runs.store.client.create_material_once(request, key).await?;
     let source = FileSource::open(&file.path)?;
-    runs.store.client.upload(&material, Arc::new(source), &|_| {}).await?;
+    runs.store.client_for(Transfer::Send, &material.id).await?.upload(&material, Arc::new(source), &|_| {}).await?;
     Ok(material.id)
 }
 

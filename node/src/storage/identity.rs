@@ -2,10 +2,10 @@
 //!
 //! Wiping all of them therefore means a new node id. A data folder belongs to one cluster for life.
 
-use super::disk;
 use microtome_proto::{
     ClusterId, NodeId,
-    internal::{NodeIdentity, Registered},
+    account::Confidential,
+    internal::{NodeIdentity, Registered, node_credentials::NodeCredential},
 };
 use parking_lot::RwLock;
 use rand::Rng as _;
@@ -38,6 +38,20 @@ struct IdentityFile {
     /// The data folders, if there are several.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     folders: BTreeSet<PathBuf>,
+    /// Random. The cluster knows the node by it. Only a folder that has been used with authentication has one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    key: Option<Confidential>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    credential: Option<StoredCredential>,
+}
+
+/// Lets a node check tokens and speak TLS after a restart, while no coordinator answers.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct StoredCredential {
+    pub(crate) issued: NodeCredential,
+    pub(crate) certificate_key: Confidential,
+    /// The ids of the secrets and the admission key that the node has had. Only a new one may name another authority.
+    pub(crate) known_ids: BTreeSet<String>,
 }
 
 /// A random instance id, generated once per data folder, and the node id that the cluster assigned to it.
@@ -68,6 +82,8 @@ impl Identity {
                     cluster: None,
                     coordinators: Vec::new(),
                     folders: BTreeSet::new(),
+                    key: None,
+                    credential: None,
                     is_renewed: false,
                 };
                 store(path, &stored)?;
@@ -88,7 +104,14 @@ impl Identity {
     pub(crate) fn renew(&self) -> io::Result<bool> {
         let is_new = !self.stored.read().is_renewed;
         if is_new {
-            self.change(|stored| IdentityFile { instance: random_id(), node: None, is_renewed: true, ..stored })?;
+            self.change(|stored| IdentityFile {
+                instance: random_id(),
+                node: None,
+                is_renewed: true,
+                // The original of a copied folder has the old one.
+                key: stored.key.as_ref().map(|_| Confidential(random_id())),
+                ..stored
+            })?;
         }
         Ok(is_new)
     }
@@ -118,6 +141,27 @@ impl Identity {
     /// Lets the next [`renew`](Self::renew) take effect, after the coordinators rejected this identity. Blocks.
     pub(crate) fn allow_renewal(&self) -> io::Result<()> {
         self.change(|stored| IdentityFile { is_renewed: false, ..stored })
+    }
+
+    pub(crate) fn key(&self) -> Option<Confidential> {
+        self.stored.read().key.clone()
+    }
+
+    /// Creates the node's key if it has none. Blocks.
+    pub(crate) fn protect(&self) -> io::Result<()> {
+        self.change(|mut stored| {
+            stored.key.get_or_insert_with(|| Confidential(random_id()));
+            stored
+        })
+    }
+
+    pub(crate) fn credential(&self) -> Option<StoredCredential> {
+        self.stored.read().credential.clone()
+    }
+
+    /// Blocks.
+    pub(crate) fn store_credential(&self, credential: StoredCredential) -> io::Result<()> {
+        self.change(|stored| IdentityFile { credential: Some(credential), ..stored })
     }
 
     /// Random id of the data folder.
@@ -200,6 +244,12 @@ fn sorted(coordinators: &[String]) -> Vec<String> {
     all
 }
 
+/// Whether a data folder holds a credential. Blocks.
+pub(crate) fn has_credential(folder: &Path) -> bool {
+    std::fs::read(folder.join("node.json"))
+        .is_ok_and(|bytes| read(&bytes).is_ok_and(|stored| stored.credential.is_some()))
+}
+
 /// Reads the node id from the identity file at `path`.
 pub(crate) fn read_node_id(path: &Path) -> io::Result<NodeId> {
     let stored =
@@ -217,7 +267,7 @@ fn read(bytes: &[u8]) -> Result<IdentityFile, String> {
 }
 
 fn store(path: &Path, stored: &IdentityFile) -> io::Result<()> {
-    disk::write(path, &serde_json::to_vec_pretty(stored).map_err(io::Error::other)?)
+    microtome_server::durable_fs::write_private(path, &serde_json::to_vec_pretty(stored).map_err(io::Error::other)?)
 }
 
 #[cfg(test)]

@@ -221,9 +221,11 @@ pub struct S3ListedPart {
 
 /// The later fields of [`S3Object`].
 #[doc(hidden)]
-#[derive(Debug, Clone, Copy, Default, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct S3ObjectAdditions {
+    /// For the nodes that have it.
+    pub ticket: Option<crate::account::Confidential>,
     /// Where it begins in its material, if it is one file of a slide.
     pub offset: u64,
     /// Whether its file has been moved out of the space.

@@ -11,7 +11,7 @@ use microtome_proto::{
     Code, Problem, UserId,
     account::Confidential,
     material::Owner,
-    token::{Bearer, Denied, Grantor, Parent, Role},
+    token::{Bearer, Denied, Grantor, Parent, Pass, Role},
 };
 use std::sync::Arc;
 
@@ -20,6 +20,7 @@ use std::sync::Arc;
 #[derive(Debug, Clone)]
 pub struct Caller {
     pub(super) bearer: Option<Arc<Bearer>>,
+    pub(super) pass: Option<Arc<Pass>>,
     pub(super) token: Option<Confidential>,
     pub(super) needs_permission_check: bool,
 }
@@ -35,17 +36,31 @@ impl Caller {
 
     /// The caller when tokens are not checked.
     pub(super) const fn unrestricted() -> Self {
-        Self { bearer: None, token: None, needs_permission_check: false }
+        Self { bearer: None, pass: None, token: None, needs_permission_check: false }
     }
 
     /// A caller without a token, limited to anonymous access.
     pub(super) const fn anonymous() -> Self {
-        Self { bearer: None, token: None, needs_permission_check: true }
+        Self { bearer: None, pass: None, token: None, needs_permission_check: true }
     }
 
     /// Returns the verified token, if any.
     pub fn bearer(&self) -> Option<&Bearer> {
         self.bearer.as_deref()
+    }
+
+    /// Returns the pass that limits a server.
+    pub fn pass(&self) -> Option<&Pass> {
+        self.pass.as_deref()
+    }
+
+    /// Returns the token if a redirect can reuse it: it is short-lived already, and a copy would survive its revocation.
+    pub fn material_token(&self) -> Option<&str> {
+        if self.bearer()?.role == Role::Viewer && Grantor::of_verified(self.token()?).is_some() {
+            self.token()
+        } else {
+            None
+        }
     }
 
     /// Returns the text of the verified token.

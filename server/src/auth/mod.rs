@@ -4,6 +4,8 @@
 //! description, login and `OPTIONS`, which browsers send without one. A cluster with neither checks nothing and may
 //! listen only on loopback ([`Auth::check_address`]).
 //!
+//! Only coordinators sign. Nodes have public keys ([`on_node`]), and servers call each other with [`passes`].
+//!
 //! Each server verifies tokens locally ([`verifying_keys`]), and the fast path accepts only cached ones. Coordinators
 //! decide what a caller may do. Nodes serve what is in a token's [scope](microtome_proto::token::Bearer::may).
 //!
@@ -11,6 +13,9 @@
 //! therefore carries a short-lived token for the material ([`Auth::add_redirect_token`]).
 
 mod middleware;
+mod on_node;
+mod passes;
+mod recent_tokens;
 mod request_token;
 mod revoked;
 mod secret_rotation;
@@ -19,6 +24,7 @@ mod tests;
 mod verifying_keys;
 
 pub use middleware::{Caller, administrators, server, user};
+pub use on_node::Confirmer;
 pub use revoked::{ISSUED_BEFORE, token_hash};
 
 use axum::{
@@ -30,14 +36,18 @@ use microtome_proto::{
     account::Confidential,
     internal::SecretsInUse,
     token::{
-        Allowed, Bearer, Claims, Denied, Grantor, InvalidKey, IssuedToken, LEEWAY_S, Link, MATERIAL_TOKEN_S, Purpose,
-        Role, SERVER_LEEWAY_S, Settings, Signer, admits_wrong_clocks, material_read, may_be_anonymous, now_s,
+        Allowed, Bearer, Claims, Denied, Grantor, InvalidKey, IssuedToken, LEEWAY_S, Link, MATERIAL_TOKEN_S,
+        PASS_PREFIX, Purpose, Role, SERVER_LEEWAY_S, Settings, Signer, admits_wrong_clocks, material_read,
+        may_be_anonymous, now_s,
     },
 };
 use request_token::{in_query, method_override, token};
 use std::{
     net::IpAddr,
-    sync::{Arc, Mutex, PoisonError},
+    sync::{
+        Arc, Mutex, PoisonError,
+        atomic::{AtomicBool, Ordering},
+    },
 };
 use tokio_util::sync::CancellationToken;
 use verifying_keys::{RefreshIntervals, VerifyingKeys};
@@ -62,7 +72,16 @@ enum AnonymousPolicy {
 
 struct AuthState {
     keys: Arc<VerifyingKeys>,
-    signer: Signer,
+    /// Signs as earlier versions do. `None` on a node without the secret.
+    signer: Option<Signer>,
+    /// Signs what nodes can verify without the secret. `None` on a node.
+    public_signer: Option<Signer>,
+    /// Whether some server knows only the tokens of `signer`.
+    has_earlier_servers: AtomicBool,
+    /// `None` on a coordinator.
+    node: Option<on_node::NodeAuth>,
+    passes: passes::PassCache,
+    recent: recent_tokens::RecentTokens,
     /// Subject, issue time and text of the last server token.
     server_token: Mutex<Option<(String, u64, String)>>,
 }
@@ -78,9 +97,11 @@ impl Auth {
 
     fn with_intervals(settings: &Settings, intervals: RefreshIntervals) -> Result<Self, InvalidKey> {
         settings.check()?;
-        let Some(signer) = settings.signer()? else { return Ok(Self(None, AnonymousPolicy::default())) };
-        let keys = Arc::new(VerifyingKeys::open(settings, intervals)?);
-        let state = AuthState { keys, signer, server_token: Mutex::default() };
+        if !settings.is_on() {
+            return Ok(Self::default());
+        }
+        let public_signer = settings.public_signers()?.into_iter().next();
+        let state = AuthState { public_signer, ..AuthState::new(settings, intervals)? };
         Ok(Self(Some(Arc::new(state)), AnonymousPolicy::default()))
     }
 
@@ -89,6 +110,18 @@ impl Auth {
     #[must_use]
     pub fn with_cluster_state(self) -> Self {
         Self(self.0, AnonymousPolicy::CheckState)
+    }
+
+    /// Says whether some server is of a version that needs the secret, which is assumed at first.
+    pub fn set_earlier_servers(&self, exist: bool) {
+        if let Some(state) = &self.0 {
+            state.has_earlier_servers.store(exist, Ordering::Relaxed);
+        }
+    }
+
+    /// Whether this server signs with the secret for the sake of earlier versions.
+    pub fn signs_for_earlier_servers(&self) -> bool {
+        self.0.as_ref().is_some_and(|state| state.signer.is_some() && state.has_earlier_servers.load(Ordering::Relaxed))
     }
 
     /// Whether tokens are checked.
@@ -125,7 +158,7 @@ impl Auth {
         }
         Err(format!(
             "without a secret, anyone who can reach {address} could read and delete everything: set 'secret' under \
-             [auth] in cluster.toml (the same on every server), or listen on 127.0.0.1"
+             [auth] in cluster.toml on coordinators, give nodes an admission key, or listen on 127.0.0.1"
         ))
     }
 
@@ -138,6 +171,7 @@ impl Auth {
         let bearer = state.keys.cached(&token, now_s())?;
         let is_allowed = bearer.may(method, uri.path()) == Ok(Allowed::Always);
         is_allowed.then(|| Caller {
+            pass: None,
             bearer: Some(bearer),
             token: Some(Confidential(token.into_owned())),
             needs_permission_check: false,
@@ -149,7 +183,11 @@ impl Auth {
         self.0.as_ref().map(|state| state.keys.unreachable_providers()).unwrap_or_default()
     }
 
-    pub(crate) fn secrets_in_use(&self) -> Option<SecretsInUse> {
+    /// Names the secrets whose tokens this server accepts.
+    pub fn secrets_in_use(&self) -> Option<SecretsInUse> {
+        if let Some(credential) = self.credential() {
+            return credential.secrets.clone();
+        }
         Some(self.0.as_ref()?.keys.rotation.as_ref()?.in_use())
     }
 
@@ -170,21 +208,29 @@ impl Auth {
                 Err(Problem::new(Code::Unauthorized, "the request carries no token"))
             };
         };
+        if token.starts_with(PASS_PREFIX) {
+            return state.caller_with_pass(&token, method, uri.path());
+        }
         let leeway_s = if admits_wrong_clocks(method, uri.path()) { SERVER_LEEWAY_S } else { LEEWAY_S };
-        let bearer = state.keys.verify(&token, leeway_s).await.map_err(|error| state.keys.explain(error))?;
+        let bearer = state.verify(&token, leeway_s).await?;
         let needs_permission_check = Self::scope(role, &bearer, method, uri, headers)? == Allowed::DependsOnState;
         // Some redirected clients send their own token along with the material token in the query. Prefer the latter.
         if needs_permission_check
             && let Some(given) = in_query(uri)
-            && let Ok(bearer) = state.keys.verify(given, LEEWAY_S).await
+            && let Ok(bearer) = state.verify(given, LEEWAY_S).await
             && Self::scope(role, &bearer, method, uri, headers) == Ok(Allowed::Always)
  // A coordinator needs no stand-in for the token that it has, which may allow more.
  && (self.1 == AnonymousPolicy::Reject || Grantor::of_verified(given).is_none_or(|by| by.parent.token != Some(token_hash(&token))))
         {
             let token = Some(Confidential(given.to_owned()));
-            return Ok(Caller { bearer: Some(bearer), token, needs_permission_check: false });
+            return Ok(Caller { pass: None, bearer: Some(bearer), token, needs_permission_check: false });
         }
-        Ok(Caller { bearer: Some(bearer), token: Some(Confidential(token.into_owned())), needs_permission_check })
+        Ok(Caller {
+            pass: None,
+            bearer: Some(bearer),
+            token: Some(Confidential(token.into_owned())),
+            needs_permission_check,
+        })
     }
 
     /// Checks that a request is in the token's scope.
@@ -202,10 +248,15 @@ impl Auth {
     /// # Errors
     /// As [`Auth::bearer`].
     pub async fn caller_of(&self, token: Confidential) -> Result<Caller, Problem> {
-        Ok(Caller { bearer: Some(self.bearer(&token.0).await?), token: Some(token), needs_permission_check: true })
+        Ok(Caller {
+            pass: None,
+            bearer: Some(self.bearer(&token.0).await?),
+            token: Some(token),
+            needs_permission_check: true,
+        })
     }
 
-    /// Returns a token for requests to other servers, if tokens are checked.
+    /// Returns a token that allows everything, if this server has the secret. It is only for servers that have it too.
     pub fn server_token(&self, subject: &str) -> Option<String> {
         let state = self.0.as_ref()?;
         let now = now_s();
@@ -216,7 +267,7 @@ impl Auth {
         {
             return Some(token.clone());
         }
-        let token = state.signer.sign(&Claims::new(subject, Role::Server, now, SERVER_TOKEN_S)).ok()?;
+        let token = state.signer.as_ref()?.sign(&Claims::new(subject, Role::Server, now, SERVER_TOKEN_S)).ok()?;
         *own = Some((subject.to_owned(), now, token.clone()));
         Some(token)
     }
@@ -228,7 +279,7 @@ impl Auth {
     pub fn user_token(&self, user: &UserId, session: &SessionId, seconds: u64) -> Result<String, Problem> {
         let mut claims = Claims::new(user.as_str(), Role::User, now_s(), seconds);
         claims.session = Some(session.clone());
-        self.state()?.signer.sign(&claims).map_err(|error| Problem::new(Code::Internal, error.to_string()))
+        self.state()?.signer()?.sign(&claims).map_err(|error| Problem::new(Code::Internal, error.to_string()))
     }
 
     /// Issues the token for an e-mail link.
@@ -236,7 +287,7 @@ impl Auth {
     /// # Errors
     /// `conflict` if tokens are not checked.
     pub fn link_token(&self, link: &Link) -> Result<String, Problem> {
-        self.state()?.signer.sign_link(link).map_err(|error| Problem::new(Code::Internal, error.to_string()))
+        self.state()?.signer()?.sign_link(link).map_err(|error| Problem::new(Code::Internal, error.to_string()))
     }
 
     /// Verifies a link token for `purpose`.
@@ -300,14 +351,26 @@ impl Auth {
     ) -> Option<MaterialId> {
         let survives_redirect =
             !caller.needs_permission_check() && !headers.contains_key(header::AUTHORIZATION) && in_query(uri).is_some();
-        if !self.is_on() || survives_redirect {
+        if !self.is_on() || survives_redirect || caller.pass().is_some() {
             return None;
         }
         material_read(method, uri.path())?.parse().ok()
     }
 
-    /// Adds a material token to the `Location` of a redirect. It replaces any token in the query, which would otherwise
-    /// take precedence.
+    /// Returns the token for a redirect, which only a server that signs can make.
+    ///
+    /// # Errors
+    /// `conflict` if tokens are not checked.
+    pub fn redirect_token(&self, caller: &Caller, material: &MaterialId) -> Result<String, Problem> {
+        if let Some(token) = caller.material_token() {
+            return Ok(token.to_owned());
+        }
+        let is_viewer = caller.bearer().is_some_and(|bearer| bearer.role == Role::Viewer);
+        let by = Grantor { even_in_trash: !is_viewer, ..caller.grantor() };
+        Ok(self.state()?.viewer(caller.name(), &by, material, MATERIAL_TOKEN_S)?.token)
+    }
+
+    /// Adds a material token to a redirect. A node gets none, because it would outlast the node's removal.
     ///
     /// # Errors
     /// `conflict` if tokens are not checked.
@@ -317,44 +380,62 @@ impl Auth {
         material: &MaterialId,
         response: &mut Response,
     ) -> Result<(), Problem> {
-        let Some(location) = response.headers().get(header::LOCATION).and_then(|value| value.to_str().ok()) else {
+        if caller.pass().is_some() {
             return Ok(());
-        };
-        let is_viewer = caller.bearer().is_some_and(|bearer| bearer.role == Role::Viewer);
-        let token = match caller.token().filter(|token| is_viewer && Grantor::of_verified(token).is_some()) {
-            // It is short-lived already, and a copy would survive its revocation.
-            Some(token) => token.to_owned(),
-            None => {
-                let by = Grantor { even_in_trash: !is_viewer, ..caller.grantor() };
-                self.state()?.viewer(caller.name(), &by, material, MATERIAL_TOKEN_S)?.token
-            }
-        };
-        let (path, query) = location.split_once('?').unwrap_or((location, ""));
-        let others = query.split('&').filter(|pair| !pair.is_empty() && !pair.starts_with("token="));
-        let own = format!("token={token}");
-        let query = others.chain([own.as_str()]).collect::<Vec<_>>().join("&");
-        let location = HeaderValue::try_from(format!("{path}?{query}"));
-        let location = location.map_err(|_| Problem::new(Code::BadRequest, "the path cannot be used in a redirect"))?;
-        response.headers_mut().insert(header::LOCATION, location);
-        Ok(())
-    }
-
-    /// Issues a material token for an external upload check, if tokens are checked.
-    pub fn token_for_check(&self, material: &MaterialId, seconds: u64) -> Option<String> {
-        let state = self.0.as_ref()?;
-        state.viewer("check", &Grantor::default(), material, seconds).ok().map(|issued| issued.token)
+        }
+        set_redirect_token(&self.redirect_token(caller, material)?, response)
     }
 }
 
 impl AuthState {
+    fn new(settings: &Settings, intervals: RefreshIntervals) -> Result<Self, InvalidKey> {
+        Ok(Self {
+            keys: Arc::new(VerifyingKeys::open(settings, intervals)?),
+            signer: settings.signer()?,
+            public_signer: None,
+            has_earlier_servers: AtomicBool::new(true),
+            node: None,
+            passes: passes::PassCache::default(),
+            recent: recent_tokens::RecentTokens::default(),
+            server_token: Mutex::default(),
+        })
+    }
+
+    /// Returns the signer whose tokens all servers can verify.
+    fn signer(&self) -> Result<&Signer, Problem> {
+        let signer = if self.has_earlier_servers.load(Ordering::Relaxed) { &self.signer } else { &self.public_signer };
+        signer.as_ref().ok_or_else(|| Problem::new(Code::NotReady, "only coordinators sign tokens"))
+    }
+
     fn viewer(&self, subject: &str, by: &Grantor, material: &MaterialId, seconds: u64) -> Result<IssuedToken, Problem> {
         let mut claims =
             Claims { material: Some(material.clone()), ..Claims::new(subject, Role::Viewer, now_s(), seconds) };
         claims.exp = claims.exp.min(by.parent.ends_at.map_or(u64::MAX, |at| at.as_millis().unsigned_abs() / 1000));
-        let token =
-            self.signer.sign_grant(&claims, by).map_err(|error| Problem::new(Code::Internal, error.to_string()))?;
+        let signer = self.signer()?;
+        let token = self
+            .recent
+            .get_or_sign(&claims, by, || signer.sign_grant(&claims, by))
+            .map_err(|error| Problem::new(Code::Internal, error.to_string()))?;
         Ok(IssuedToken { token, expires_at: time_of(claims.exp) })
     }
+}
+
+/// Puts a token into the `Location` of a redirect. It replaces any token in the query, which would take precedence.
+///
+/// # Errors
+/// `bad_request` if the result is no header.
+pub fn set_redirect_token(token: &str, response: &mut Response) -> Result<(), Problem> {
+    let Some(location) = response.headers().get(header::LOCATION).and_then(|value| value.to_str().ok()) else {
+        return Ok(());
+    };
+    let (path, query) = location.split_once('?').unwrap_or((location, ""));
+    let others = query.split('&').filter(|pair| !pair.is_empty() && !pair.starts_with("token="));
+    let own = format!("token={token}");
+    let query = others.chain([own.as_str()]).collect::<Vec<_>>().join("&");
+    let location = HeaderValue::try_from(format!("{path}?{query}"));
+    let location = location.map_err(|_| Problem::new(Code::BadRequest, "the path cannot be used in a redirect"))?;
+    response.headers_mut().insert(header::LOCATION, location);
+    Ok(())
 }
 
 /// Converts a time of a token's claims.

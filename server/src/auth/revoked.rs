@@ -1,4 +1,4 @@
-//! The set of revoked tokens, sessions and users.
+//! The set of revoked tokens, sessions, users and nodes.
 //!
 //! The cluster state holds the set, with a version and a size limit. A node reports its version in each heartbeat and
 //! receives the whole set if it differs. Sessions and users are included because nodes cannot look them up.
@@ -57,6 +57,10 @@ impl RevocationList {
     pub(super) fn has(&self, token: &str) -> bool {
         let current = self.current();
         !current.tokens.is_empty() && current.tokens.contains(&token_hash(token))
+    }
+
+    pub(super) fn has_node(&self, node: &microtome_proto::NodeId) -> bool {
+        self.current().tokens.contains(node.as_str())
     }
 
     /// Returns the time of the restore before which tokens are not accepted, or 0.

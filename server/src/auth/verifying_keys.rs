@@ -9,14 +9,17 @@ use futures_util::future::{join, join_all};
 use microtome_proto::{
     Problem,
     token::{
-        Bearer, Checker, InvalidKey, JWKS_LEN_MAX, Jwks, Key, KeysAt, Link, Provider, Purpose, Role, Settings,
+        Bearer, Checker, InvalidKey, JWKS_LEN_MAX, Jwks, Key, KeyRing, KeysAt, Link, Provider, Purpose, Role, Settings,
         TokenError, now_s,
     },
 };
 use std::{
     fs, io, mem,
     path::{Path, PathBuf},
-    sync::{Arc, Mutex, PoisonError, RwLock},
+    sync::{
+        Arc, Mutex, PoisonError, RwLock,
+        atomic::{AtomicU64, Ordering},
+    },
     time::Duration,
 };
 use tokio::time::Instant;
@@ -47,13 +50,15 @@ impl Default for RefreshIntervals {
 /// The current keys and their sources.
 pub(super) struct VerifyingKeys {
     checker: RwLock<Arc<Checker>>,
-    /// The cluster's keys from the configuration.
-    configured: Vec<Key>,
+    /// The cluster's keys from the configuration or a node's credential, and those from `file`.
+    own: parking_lot::Mutex<[Vec<Key>; 2]>,
+    /// Counts the changes of `own`.
+    generation: AtomicU64,
     /// A file with further cluster keys.
     file: Option<KeySource<PathBuf>>,
     providers: Vec<KeySource<Provider>>,
     intervals: RefreshIntervals,
-    revoked: RevocationList,
+    pub(super) revoked: RevocationList,
     pub(super) rotation: Option<SecretRotation>,
 }
 
@@ -120,9 +125,13 @@ impl<T> KeySource<T> {
 impl VerifyingKeys {
     /// Reads the configuration's keys and files.
     pub(super) fn open(settings: &Settings, intervals: RefreshIntervals) -> Result<Self, InvalidKey> {
+        let own = settings.own_keys()?;
+        let policies = settings.providers.iter().map(|provider| provider.policy.clone());
+        let ring = KeyRing::new(own.clone(), policies).with_space_claim(settings.space_claim.clone());
         let keys = Self {
-            checker: RwLock::new(Arc::new(Checker::new(settings.ring()?))),
-            configured: settings.own_keys()?,
+            checker: RwLock::new(Arc::new(Checker::new(ring))),
+            own: [own, Vec::new()].into(),
+            generation: AtomicU64::new(0),
             file: settings.verifying_keys.clone().map(KeySource::new),
             providers: settings.providers.iter().cloned().map(KeySource::new).collect(),
             intervals,
@@ -259,10 +268,22 @@ impl VerifyingKeys {
 
     fn read_own(&self) -> Result<(), InvalidKey> {
         let Some(source) = &self.file else { return Ok(()) };
-        source.update(read_file(&source.from), "the cluster", |more| {
-            let own = self.configured.iter().cloned().chain(more).collect();
-            self.change(|checker| Checker::new(checker.ring().with_own(own)));
-        })
+        source.update(read_file(&source.from), "the cluster", |keys| self.change_own(|[_, of_file]| *of_file = keys))
+    }
+
+    pub(super) fn replace_configured(&self, keys: Vec<Key>) {
+        self.change_own(|[configured, _]| *configured = keys);
+    }
+
+    fn change_own(&self, change: impl FnOnce(&mut [Vec<Key>; 2])) {
+        let mut own = self.own.lock();
+        change(&mut own);
+        self.change(|checker| Checker::new(checker.ring().with_own(own.concat())));
+        self.generation.fetch_add(1, Ordering::Release);
+    }
+
+    pub(super) fn generation(&self) -> u64 {
+        self.generation.load(Ordering::Acquire)
     }
 
     pub(super) fn unreachable_providers(&self) -> Vec<String> {
@@ -284,7 +305,7 @@ impl VerifyingKeys {
         if link.iat < self.revoked.issued_before_s() { Err(TokenError::Revoked) } else { Ok(link) }
     }
 
-    fn current_checker(&self) -> Arc<Checker> {
+    pub(super) fn current_checker(&self) -> Arc<Checker> {
         Arc::clone(&self.checker.read().unwrap_or_else(PoisonError::into_inner))
     }
 

@@ -1,12 +1,11 @@
 //! The cluster's certificate authority, derived from its secret.
 //!
 //! BLAKE3 derives a P-256 key (browsers do not support Ed25519). The name follows from that key, and the dates are
-//! fixed. All servers thus get the same authority without communicating, even if started alone, and none stores the key
+//! fixed. All coordinators get the same authority without communicating, even if started alone, and none stores the key
 //! on disk.
 //!
 //! The authorities of `secret`, `previous_secret` and `signing_key_file` are all trusted, so rotating one takes the
-//! same steps as for tokens. The secret already grants full access, so a certificate issued with it proves a server of
-//! this cluster regardless of its host name.
+//! same steps as for tokens. Nodes get [their certificates](super::node_certificates) from the leader.
 
 use super::{TlsError, cross_signing, provider};
 use microtome_proto::token::{Secret, Settings};
@@ -83,7 +82,18 @@ impl Authority {
 
     /// A new key and its certificate for a server that is reached at `hosts`.
     pub(super) fn issue(&self, hosts: &[String], now: SystemTime) -> Result<CertifiedKey, TlsError> {
-        let failed = |error: &dyn std::fmt::Display| TlsError(format!("cannot issue a certificate: {error}"));
+        let key = KeyPair::generate().map_err(|error| failed(&error))?;
+        let chain = self.certify(&key, hosts, now)?;
+        CertifiedKey::from_der(chain, PrivateKeyDer::from(key), &provider()).map_err(|error| failed(&error))
+    }
+
+    /// Returns the certificate chain for a public key.
+    pub(super) fn certify(
+        &self,
+        key: &impl rcgen::PublicKeyData,
+        hosts: &[String],
+        now: SystemTime,
+    ) -> Result<Vec<CertificateDer<'static>>, TlsError> {
         let mut params = CertificateParams::new(hosts).map_err(|error| failed(&error))?;
         params.distinguished_name.remove(DnType::CommonName);
         params.distinguished_name.push(DnType::CommonName, "Microtome server");
@@ -92,11 +102,13 @@ impl Authority {
         params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth];
         params.not_before = (now - BACKDATE).into();
         params.not_after = (now + VALIDITY).into();
-        let key = KeyPair::generate().map_err(|error| failed(&error))?;
-        let certificate = params.signed_by(&key, &self.issuer).map_err(|error| failed(&error))?;
-        let chain = [certificate.der()].into_iter().chain(&self.cross_certificate).cloned().collect();
-        CertifiedKey::from_der(chain, PrivateKeyDer::from(key), &provider()).map_err(|error| failed(&error))
+        let certificate = params.signed_by(key, &self.issuer).map_err(|error| failed(&error))?;
+        Ok([certificate.der()].into_iter().chain(&self.cross_certificate).cloned().collect())
     }
+}
+
+pub(super) fn failed(error: &dyn std::fmt::Display) -> TlsError {
+    TlsError(format!("cannot issue a certificate: {error}"))
 }
 
 /// Lets people and browsers distinguish the authorities of different secrets.

@@ -12,6 +12,7 @@ mod accept;
 mod authority;
 mod cross_signing;
 pub(crate) mod files;
+pub(crate) mod node_certificates;
 mod require_tls;
 mod resolver;
 #[cfg(test)]
@@ -20,9 +21,12 @@ mod trust;
 
 pub use accept::{AcceptedStream, Acceptor};
 pub(crate) use authority::authority_fingerprint;
-pub(crate) use require_tls::require_tls;
+pub use node_certificates::CertificateKey;
+pub use require_tls::require_tls;
+pub use trust::Peer;
 
 use authority::Authority;
+use base64::{Engine as _, prelude::BASE64_STANDARD};
 use microtome_proto::{
     Timestamp,
     tls::{BetweenServers, Settings, to_https},
@@ -32,6 +36,7 @@ use resolver::CertificateResolver;
 use rustls::{
     ClientConfig, RootCertStore,
     crypto::{CryptoProvider, aws_lc_rs},
+    pki_types::CertificateDer,
 };
 use std::{borrow::Cow, sync::Arc, time::Duration};
 use tokio_util::sync::CancellationToken;
@@ -54,6 +59,7 @@ pub struct Tls {
     acceptor: Option<Acceptor>,
     trust: Arc<TrustStore>,
     between: BetweenServers,
+    authorities: Arc<[Arc<Authority>]>,
 }
 
 impl Tls {
@@ -66,15 +72,28 @@ impl Tls {
         auth: &token::Settings,
         addresses: impl IntoIterator<Item = &'a str>,
     ) -> Result<Self, TlsError> {
-        settings.check(auth.is_on()).map_err(|error| TlsError(error.to_owned()))?;
-        let authorities = Authority::all(auth)?;
+        Self::open_protected(settings, auth, auth.is_on(), addresses)
+    }
+
+    /// Like [`Self::open`]. With `is_protected`, a node uses TLS although it has no secret.
+    ///
+    /// # Errors
+    /// Fails if a key or file is invalid.
+    pub fn open_protected<'a>(
+        settings: &Settings,
+        auth: &token::Settings,
+        is_protected: bool,
+        addresses: impl IntoIterator<Item = &'a str>,
+    ) -> Result<Self, TlsError> {
+        settings.check(is_protected).map_err(|error| TlsError(error.to_owned()))?;
+        let authorities: Vec<_> = Authority::all(auth)?.into_iter().map(Arc::new).collect();
         let mut own = RootCertStore::empty();
         for authority in &authorities {
             own.add(authority.certificate().clone()).map_err(|error| TlsError(error.to_string()))?;
         }
         let keys = auth.verifying_keys.as_deref();
         let trust = TrustStore::new(own, keys, settings.ca_file.as_deref(), settings.certificate.is_some())?;
-        let resolver = match (&settings.certificate, authorities.into_iter().next()) {
+        let resolver = match (&settings.certificate, authorities.first().cloned()) {
             (Some(files), _) => Some(CertificateResolver::from_files(files.clone())?),
             (None, Some(authority)) => {
                 let machine = rustix::system::uname().nodename().to_string_lossy().into_owned();
@@ -82,12 +101,13 @@ impl Tls {
                 let hosts = authority::hosts(addresses);
                 Some(CertificateResolver::from_authority(authority, hosts)?)
             }
+            (None, None) if is_protected => Some(CertificateResolver::self_signed()?),
             (None, None) => None,
         };
         let resolver = resolver.map(Arc::new);
         let acceptor = resolver.clone().map(Acceptor::new).transpose()?;
-        let between = settings.between_servers(auth.is_on());
-        Ok(Self { resolver, acceptor, trust: Arc::new(trust), between })
+        let between = settings.between_servers(is_protected);
+        Ok(Self { resolver, acceptor, trust: Arc::new(trust), between, authorities: authorities.into() })
     }
 
     /// Returns the TLS acceptor, if there is a certificate.
@@ -99,10 +119,11 @@ impl Tls {
     ///
     /// # Errors
     /// Fails if the cryptography provider does not support the default TLS versions.
-    pub fn client_config(&self) -> Result<ClientConfig, TlsError> {
+    pub fn client_config(&self, peer: Peer) -> Result<ClientConfig, TlsError> {
         let config = ClientConfig::builder_with_provider(Arc::new(provider())).with_safe_default_protocol_versions();
         let config = config.map_err(|error| TlsError(error.to_string()))?.dangerous();
-        Ok(config.with_custom_certificate_verifier(Arc::clone(&self.trust) as _).with_no_client_auth())
+        let verifier = trust::PeerVerifier { trust: Arc::clone(&self.trust), peer };
+        Ok(config.with_custom_certificate_verifier(Arc::new(verifier)).with_no_client_auth())
     }
 
     /// Returns when the operator's certificate expires, if there is one.
@@ -152,7 +173,13 @@ impl Tls {
 /// Plain HTTP, with no trusted authorities.
 impl Default for Tls {
     fn default() -> Self {
-        Self { resolver: None, acceptor: None, trust: Arc::new(TrustStore::empty()), between: BetweenServers::Off }
+        Self {
+            resolver: None,
+            acceptor: None,
+            trust: Arc::new(TrustStore::empty()),
+            between: BetweenServers::Off,
+            authorities: Arc::default(),
+        }
     }
 }
 
@@ -165,6 +192,13 @@ pub fn authority_pem(auth: &token::Settings) -> Result<Option<String>, TlsError>
     let all = Authority::all(auth)?;
     let previous = all.last().filter(|_| auth.previous_secret.is_some());
     Ok(all.first().map(|first| [first].into_iter().chain(previous).map(Authority::pem).collect()))
+}
+
+/// Encodes a certificate.
+pub fn to_pem(der: &CertificateDer<'_>) -> String {
+    let text = BASE64_STANDARD.encode(der);
+    let lines: Vec<_> = text.as_bytes().chunks(64).map(String::from_utf8_lossy).collect();
+    format!("-----BEGIN CERTIFICATE-----\n{}\n-----END CERTIFICATE-----\n", lines.join("\n"))
 }
 
 fn provider() -> CryptoProvider {

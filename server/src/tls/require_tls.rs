@@ -13,7 +13,7 @@ use axum::{
 use microtome_proto::{Code, Problem, tls::BetweenServers};
 
 /// Middleware that rejects unencrypted requests from other machines, before the token check.
-pub(crate) async fn require_tls(State(tls): State<Tls>, request: Request, next: Next) -> Response {
+pub async fn require_tls(State(tls): State<Tls>, request: Request, next: Next) -> Response {
     // Behind a proxy, check the connection from the proxy.
     let proxied = request.extensions().get::<Proxied>();
     let scheme = proxied.map_or_else(|| Scheme::of(request.extensions()), |proxied| proxied.scheme);

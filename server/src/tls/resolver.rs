@@ -26,35 +26,49 @@ const CLOCK_SETBACK_MAX: Duration = Duration::from_secs(3600);
 pub(super) struct CertificateResolver {
     source: CertificateSource,
     current: RwLock<(Arc<CertifiedKey>, SystemTime)>,
+    /// A node's certificate from the leader, which only the operator's overrules.
+    given: parking_lot::RwLock<Option<Arc<CertifiedKey>>>,
 }
 
 enum CertificateSource {
-    Authority { authority: Box<Authority>, hosts: Vec<String> },
+    Authority { authority: Arc<Authority>, hosts: Vec<String> },
     Files(CertificateFiles),
+    SelfSigned,
 }
 
 impl CertificateSource {
     fn load(&self, now: SystemTime) -> Result<Arc<CertifiedKey>, TlsError> {
         match self {
             Self::Authority { authority, hosts } => authority.issue(hosts, now).map(Arc::new),
+            Self::SelfSigned => super::node_certificates::self_signed().map(Arc::new),
             Self::Files(files) => read(files).map(Arc::new),
         }
     }
 }
 
 impl CertificateResolver {
-    pub(super) fn from_authority(authority: Authority, hosts: Vec<String>) -> Result<Self, TlsError> {
-        Self::new(CertificateSource::Authority { authority: Box::new(authority), hosts })
+    pub(super) fn from_authority(authority: Arc<Authority>, hosts: Vec<String>) -> Result<Self, TlsError> {
+        Self::new(CertificateSource::Authority { authority, hosts })
     }
 
     pub(super) fn from_files(files: CertificateFiles) -> Result<Self, TlsError> {
         Self::new(CertificateSource::Files(files))
     }
 
+    pub(super) fn self_signed() -> Result<Self, TlsError> {
+        Self::new(CertificateSource::SelfSigned)
+    }
+
+    pub(super) fn set_given(&self, certificate: CertifiedKey) {
+        if !matches!(self.source, CertificateSource::Files(_)) {
+            *self.given.write() = Some(Arc::new(certificate));
+        }
+    }
+
     fn new(source: CertificateSource) -> Result<Self, TlsError> {
         let now = SystemTime::now();
         let first = source.load(now)?;
-        Ok(Self { source, current: RwLock::new((first, now)) })
+        Ok(Self { source, current: RwLock::new((first, now)), given: parking_lot::RwLock::default() })
     }
 
     /// Reloads the operator's files. Returns whether the certificate has changed.
@@ -78,6 +92,9 @@ impl CertificateResolver {
     }
 
     fn at(&self, now: SystemTime) -> Arc<CertifiedKey> {
+        if let Some(given) = self.given.read().clone() {
+            return given;
+        }
         let (current, issued) = self.current.read().unwrap_or_else(PoisonError::into_inner).clone();
         if matches!(self.source, CertificateSource::Files(_)) || !needs_renewal(issued, now) {
             return current;
@@ -131,7 +148,7 @@ mod tests {
     #[test]
     fn a_certificate_is_renewed_daily_and_when_the_clock_goes_back() {
         let authority = Authority::all(&Settings::of_secret("a secret of some length")).unwrap().remove(0);
-        let resolver = CertificateResolver::from_authority(authority, vec!["localhost".to_owned()]).unwrap();
+        let resolver = CertificateResolver::from_authority(Arc::new(authority), vec!["localhost".to_owned()]).unwrap();
         let (first, begin) = resolver.current.read().unwrap().clone();
         let at = |after: Duration| resolver.at(begin + after);
         assert!(Arc::ptr_eq(&at(Duration::from_secs(3600)), &first));

@@ -38,7 +38,11 @@ async fn response(mut stream: impl AsyncRead + AsyncWrite + Unpin) -> String {
 
 /// Returns the response from `address`, or an error if `caller` does not trust the server.
 async fn fetch(caller: &Tls, address: SocketAddr, name: &str) -> Result<String, String> {
-    let connector = TlsConnector::from(Arc::new(caller.client_config().unwrap()));
+    fetch_from(caller, Peer::Server, address, name).await
+}
+
+async fn fetch_from(caller: &Tls, peer: Peer, address: SocketAddr, name: &str) -> Result<String, String> {
+    let connector = TlsConnector::from(Arc::new(caller.client_config(peer).unwrap()));
     let stream = TcpStream::connect(address).await.unwrap();
     let name = ServerName::try_from(name.to_owned()).unwrap();
     let stream = connector.connect(name, stream).await.map_err(|error| error.to_string())?;
@@ -187,4 +191,25 @@ async fn unencrypted_remote_requests_are_rejected_when_tls_is_on() {
     for between in [Prefer, Off] {
         assert_eq!(verdict(between, "10.0.0.7", Scheme::Http).await, 200);
     }
+}
+
+#[tokio::test]
+async fn the_certificate_of_a_node_counts_only_for_that_node() {
+    let coordinator = of(&AuthSettings::of_secret(SECRET));
+    let node = Tls::open_protected(&Settings::default(), &AuthSettings::default(), true, []).unwrap();
+    let address = served(&node).await;
+    assert!(fetch(&coordinator, address, "node-1").await.is_err());
+    assert!(fetch_from(&coordinator, Peer::Unverified, address, "node-1").await.is_ok());
+
+    let key = CertificateKey::generate().unwrap();
+    let credential = serde_json::json!({
+        "certificate": coordinator.certify_node(&key.public, ["http://node-1:7500"].into_iter()).unwrap(),
+        "authorities": coordinator.own_authorities(), "public_keys": r#"{"keys": []}"#, "pass": "", "keys_digest": "",
+    });
+    node.set_credential(&serde_json::from_value(credential).unwrap(), &key.private).unwrap();
+    assert!(fetch(&coordinator, address, "node-1").await.is_ok());
+    assert!(fetch(&coordinator, address, "node-2").await.is_err());
+    assert!(fetch_from(&coordinator, Peer::Coordinator, address, "node-1").await.is_err());
+    assert!(fetch_from(&node, Peer::Coordinator, served(&coordinator).await, "any").await.is_ok());
+    assert!(node.certify_node(&key.public, [].into_iter()).is_err());
 }

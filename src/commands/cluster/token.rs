@@ -4,8 +4,10 @@ use crate::{commands::Context, config::ConfigLayers, user_input::values::parse_d
 use anyhow::Context as _;
 use clap::{Args, Subcommand, ValueEnum};
 use microtome_client::transfer::failure::WrongUsage;
+use microtome_coordinator::join::{JoinToken, authorities};
 use microtome_proto::{
     MaterialId, Timestamp,
+    admission::ADMISSION_KEY_S_MAX,
     token::{Claims, IssuedToken, Role, now_s},
 };
 use std::{io::Read as _, path::PathBuf, time::Duration};
@@ -63,6 +65,9 @@ pub(crate) struct TokenArgs {
     /// Print the cluster's public signing key instead, as a JWKS for 'verifying_keys_file'
     #[arg(long, conflicts_with_all = ["role", "space", "material", "name"])]
     public_key: bool,
+    /// Print a reusable admission key for nodes instead, for a cluster that does not run yet
+    #[arg(long, conflicts_with_all = ["role", "space", "material", "name", "public_key"])]
+    admits_nodes: bool,
     /// Configuration file that contains the secret or the signing key
     #[arg(long, value_name = "FILE", env = "MICROTOME_CONFIG")]
     config: Option<PathBuf>,
@@ -81,7 +86,8 @@ pub(crate) async fn run(context: &Context, options: &TokenArgs) -> anyhow::Resul
         return context.terminal.done("token revoked; nodes will reject it after their next heartbeat");
     }
     let role = options.role()?;
-    let auth = ConfigLayers::load(options.config.as_deref())?.auth()?;
+    let layers = ConfigLayers::load(options.config.as_deref())?;
+    let auth = layers.auth()?;
     let signer = auth.signer()?.context(
         "there is no secret to sign with: pass the configuration file with --config, or set MICROTOME_AUTH_SECRET. A \
          cluster without a secret needs no token",
@@ -101,7 +107,17 @@ pub(crate) async fn run(context: &Context, options: &TokenArgs) -> anyhow::Resul
     let mut claims = Claims::new(name, role, now_s(), options.expires_in.as_secs());
     claims.space.clone_from(&options.space);
     claims.material.clone_from(&options.material);
-    let token = signer.sign(&claims)?;
+    let token = match auth.secrets().next() {
+        Some(secret) if options.admits_nodes => {
+            anyhow::ensure!(
+                options.expires_in.as_secs() <= ADMISSION_KEY_S_MAX,
+                WrongUsage("a key lasts 3650 days at most".to_owned())
+            );
+            let authorities = authorities(&layers.tls(true)?, &auth).map_err(anyhow::Error::msg)?;
+            JoinToken::for_nodes(secret, &authorities, true, claims.iat, options.expires_in.as_secs()).to_string()
+        }
+        _ => signer.sign(&claims)?,
+    };
     if terminal.json {
         let expires_ms = i64::try_from(claims.exp.saturating_mul(1000)).unwrap_or(i64::MAX);
         return terminal.document(&IssuedToken { token, expires_at: Timestamp::from_millis(expires_ms) });

@@ -1,5 +1,6 @@
 //! `nodes`: runs, lists and maintains storage nodes.
 
+mod keys;
 pub(super) mod listing;
 mod maintenance;
 pub(super) mod operation_summary;
@@ -17,6 +18,9 @@ pub(crate) enum NodesCommand {
     /// Run a storage node
     #[cfg(servers)]
     Serve(Box<super::serve::NodeArgs>),
+    /// Create, list and end the keys that admit nodes
+    #[command(subcommand)]
+    Keys(keys::KeysCommand),
     /// Stop placing new data on a node, keeping its existing data
     Cordon(operations::NodeOperationArgs),
     /// Return a node to service and cancel any drain
@@ -36,6 +40,7 @@ pub(super) async fn run(context: &Context, command: NodesCommand) -> anyhow::Res
         NodesCommand::Ls => listing::nodes(context).await,
         #[cfg(servers)]
         NodesCommand::Serve(options) => Box::pin(super::serve::node(context.terminal, *options)).await,
+        NodesCommand::Keys(command) => keys::run(context, command).await,
         NodesCommand::Cordon(options) => operations::act(context, Operation::Cordon, options).await,
         NodesCommand::Uncordon(options) => operations::act(context, Operation::Uncordon, options).await,
         NodesCommand::Maintenance(options) => maintenance::maintain(context, options).await,

@@ -53,6 +53,10 @@ fn servers_join_at_the_same_time_and_repeating_setup_changes_nothing() {
         }
     });
     assert!(fourth.json(&join)["coordinator"].is_null(), "three coordinators are enough");
+    let secret = first.run("cat /etc/microtome/secrets/cluster");
+    fourth.fail(&format!("grep -r {} /etc/microtome /var/lib/microtome", secret.trim()));
+    assert!(fourth.fail("sudo microtome cluster setup --invite").contains("on a server with a coordinator"));
+    fourth.run("microtome cluster check /etc/microtome/cluster.toml");
 
     for server in &site.servers {
         let before = server.run("cat /etc/microtome/cluster.toml");

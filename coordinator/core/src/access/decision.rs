@@ -40,6 +40,10 @@ pub fn decide(
     action: Action,
     resource: Resource<'_>,
 ) -> Result<Decision, StateError> {
+    if let Scope::Node(node) = &subject.scope {
+        let is_own = super::node_work::includes(view, node, action, resource)?;
+        return Ok(allow_if(is_own, format_args!("this is no part of the work that {node} has been given")));
+    }
     let decision = match subject.scope.excludes(action, resource) {
         Some(reason) => Err(Refusal::new(Code::Forbidden, reason)),
         None => Rules { view, subject }.any(action, resource)?,
@@ -85,7 +89,7 @@ impl Rules<'_> {
         let is_administrator = self.subject.is_administrator;
         let is_open = matches!(
             (action, resource),
-            (See | Read, Resource::Space(_) | Resource::Material(..) | Resource::FilesIn(_))
+            (See | Read, Resource::Folder(..) | Resource::Space(_) | Resource::Material(..) | Resource::FilesIn(_))
         );
         match resource {
             _ if self.subject.is_anonymous() && !is_open => Ok(allow_if(false, "this needs a login")),
@@ -99,7 +103,7 @@ impl Rules<'_> {
             Resource::Cluster => {
                 Ok(allow_if(matches!(action, See | Upload | Delegate), "this needs a space, case or material"))
             }
-            Resource::Space(name) => self.space(action, name),
+            Resource::Space(name) | Resource::Folder(name, _) => self.space(action, name),
             Resource::Team(id) => self.team(action, id),
             Resource::Case(id) => self.case(action, id),
             Resource::Material(id, record) => self.material(action, id, record),

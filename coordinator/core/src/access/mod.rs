@@ -1,6 +1,7 @@
 //! Authorisation. [`decide`] is the only function that grants access, and follows `docs/access.md`.
 
 mod decision;
+mod node_work;
 mod question;
 mod roles;
 mod scope;

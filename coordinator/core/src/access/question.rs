@@ -45,6 +45,8 @@ pub enum Action {
 pub enum Resource<'a> {
     Cluster,
     Space(&'a str),
+    /// The files of a space whose keys begin like this.
+    Folder(&'a str, &'a str),
     Team(&'a TeamId),
     Case(&'a CaseId),
     Material(&'a MaterialId, &'a MaterialRecord),

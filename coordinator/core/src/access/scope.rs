@@ -4,13 +4,15 @@ use crate::{
     access::{Action, Resource},
     shares::slide_detection::is_known_slide,
 };
-use microtome_proto::{MaterialId, redaction::Redaction, share::ShareTarget};
+use microtome_proto::{MaterialId, NodeId, redaction::Redaction, share::ShareTarget};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Scope {
     Everything,
     Uploads,
     Metrics,
+    /// The work that a node has been given.
+    Node(NodeId),
     /// Reading one material.
     Material {
         id: MaterialId,
@@ -29,7 +31,7 @@ impl Scope {
     pub(super) fn excludes(&self, action: Action, resource: Resource<'_>) -> Option<&'static str> {
         let reads = matches!(action, Action::See | Action::Read);
         match (self, resource) {
-            (Self::Everything, _) => None,
+            (Self::Everything | Self::Node(_), _) => None,
             (Self::Uploads, _) => (action != Action::Upload || matches!(resource, Resource::Team(_)))
                 .then_some("the token only allows uploads"),
             (Self::Metrics, _) => Some("the token only allows reading /metrics"),

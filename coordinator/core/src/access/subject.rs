@@ -6,12 +6,17 @@ use crate::{
         owners::{owner_of, user_of},
         records::{Revoked, Sessions, Users},
     },
+    nodes::records::Nodes,
     shares::records::Shares,
-    state::reader::{StateError, StateReader, TableReader as _},
+    state::{
+        catalog::NodeCredentials,
+        reader::{StateError, StateReader, TableReader as _},
+    },
 };
 use microtome_proto::{
-    Code, Timestamp, UserId,
+    Code, NodeId, Timestamp, UserId,
     material::Owner,
+    node::Lifecycle,
     token::{LEEWAY_S, Parent},
 };
 
@@ -29,13 +34,28 @@ pub struct Subject {
 }
 
 impl Subject {
-    /// A server, or anybody while authentication is off.
+    /// A server with the secret, or anybody while authentication is off.
     pub const fn administrator() -> Self {
         Self { is_administrator: true, account: None, owner: None, scope: Scope::Everything }
     }
 
     pub const fn anonymous() -> Self {
         Self { is_administrator: false, account: None, owner: None, scope: Scope::Everything }
+    }
+
+    /// Returns the subject of a node that shows a key with this hash, or why it has none.
+    pub fn of_node(view: &dyn StateReader, node: &NodeId, key_hash: &str) -> Result<Result<Self, Refusal>, StateError> {
+        if view.get_record::<NodeCredentials>(node)?.is_none_or(|known| known.key_hash != key_hash) {
+            return Ok(Err(Refusal::new(Code::Unauthorized, "the cluster does not know this node's credential")));
+        }
+        if view.get_record::<Nodes>(node)?.is_none_or(|record| record.lifecycle == Lifecycle::Removed) {
+            return Ok(Err(Refusal::new(Code::Gone, format!("{node} was removed from the cluster"))));
+        }
+        Ok(Ok(Self::anonymous().within(Scope::Node(node.clone()))))
+    }
+
+    pub const fn node(&self) -> Option<&NodeId> {
+        if let Scope::Node(node) = &self.scope { Some(node) } else { None }
     }
 
     /// Returns the subject of a grant that `owner` has made, or why the grant has ended. No owner is an administrator.

@@ -17,9 +17,9 @@ use crate::{
     },
 };
 use microtome_proto::{
-    Code, SessionId, Timestamp, UserId,
+    Code, NodeId, SessionId, Timestamp, UserId,
     limits::REVOKED_MAX,
-    token::{LEEWAY_S, MATERIAL_TOKEN_S_MAX},
+    token::{LEEWAY_S, MATERIAL_TOKEN_S_MAX, PASS_S},
 };
 
 pub(crate) fn revoke(txn: &mut StateTransaction<'_>, at: Timestamp, token: &str, until: Timestamp) -> ApplyResult {
@@ -65,6 +65,12 @@ pub(crate) fn revoke_user(txn: &mut StateTransaction<'_>, at: Timestamp, user: &
         bump_version(txn)?;
     }
     Ok(())
+}
+
+/// Revokes a removed node's tickets, even if the list is full.
+pub(crate) fn revoke_node(txn: &mut StateTransaction<'_>, at: Timestamp, node: &NodeId) -> Result<(), ApplyError> {
+    txn.put::<Revoked>(&node.to_string(), &at.plus_millis((PASS_S + LEEWAY_S) * 1000))?;
+    bump_version(txn)
 }
 
 /// Undoes [`revoke_user`].

@@ -121,10 +121,10 @@ fn kind_and_subject(topic: &str, subject: &str) -> (AlertKind, String) {
         "clock" => own(AlertKind::ClockSkew),
         "backup" => own(AlertKind::BackupTooOld),
         "log" => borrowed(AlertKind::CoordinatorDown),
-        "scrub" => borrowed(AlertKind::DamagedReplicas),
+        "scrub" | "descriptions" => borrowed(AlertKind::DamagedReplicas),
         "disk" => borrowed(AlertKind::DiskUsage),
         "audit_log" => borrowed(AlertKind::ArchiveFailing),
-        "secret" => borrowed(AlertKind::CertificateExpiring),
+        "secret" | "node_secrets" | "authentication" => borrowed(AlertKind::CertificateExpiring),
         _ => borrowed(AlertKind::MissingReplicas),
     }
 }

@@ -23,6 +23,13 @@ impl AlertInputs<'_> {
         evidence.extend(self.of_outside_copies()?);
         evidence.extend(intake::evidence::evidence(self.snapshot.view, self.at)?);
         evidence.extend(self.of_secret()?);
+        evidence.extend(crate::admission::evidence::evidence(
+            self.snapshot.view,
+            &statuses,
+            &self.settings.protection,
+            self.at,
+        )?);
+        evidence.extend(self.snapshot.observations.unsigned.evidence(self.at));
         evidence.extend(self.of_servers(&statuses)?);
         evidence.sort_by_key(|item| item.state);
         Ok(evidence)

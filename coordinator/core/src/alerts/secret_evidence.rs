@@ -42,6 +42,22 @@ impl AlertInputs<'_> {
             _ => None,
         };
         let Some(swapped_at) = swapped_at else {
+            let statuses = self.snapshot.statuses()?;
+            let absent: Vec<_> = statuses
+                .iter()
+                .filter(|(_, node)| node.is_member() && !node.is_up())
+                .map(|(id, _)| statuses.name_and_id(id))
+                .collect();
+            if !absent.is_empty() {
+                let summary = format!(
+                    "The secret is being rotated. Swapping the secrets may lock out these nodes: {}",
+                    list(&absent)
+                );
+                return Ok(Some(check.failed(
+                    summary,
+                    "Start them first, or admit them again afterwards: see admission.md in the manual.",
+                )));
+            }
             let summary =
                 "The secret is being rotated. Swapping the secrets locks out clients that trust only the old CA";
             let remedy = "Give every client both authorities from 'microtome cluster ca'. Then swap 'secret' and 'previous_secret', \

@@ -17,11 +17,14 @@ pub struct AlertSettings {
     /// Zero turns the alert off.
     pub backup_older_than: Duration,
     pub certificate_expires_within: Duration,
+    /// Set at the start, and not by the configuration.
+    pub protection: crate::admission::evidence::Protection,
 }
 
 impl Default for AlertSettings {
     fn default() -> Self {
         Self {
+            protection: Default::default(),
             to: Vec::new(),
             webhooks: BTreeMap::new(),
             delay: Duration::from_secs(60),

@@ -16,6 +16,7 @@ use super::{
 };
 use crate::{
     accounts::provider_login::ProviderLogin,
+    admission::commands::AdmissionCommand,
     alerts::commands::AlertCommand,
     annotations::commands::AnnotationEdits,
     archive::commands::ArchiveCommand,
@@ -167,6 +168,7 @@ pub(super) fn coverage<'a>(command: &'a Command, outcome: &Outcome) -> Coverage<
         Command::Recovery(command) => of_recovery(command),
         Command::Retention(command) => of_retention(command),
         Command::Once { command, .. } => coverage(command, outcome),
+        Command::Admission(command) => of_admission(command, outcome),
         Command::Site(command) => of_site(command),
         Command::S3(command) => of_s3(command),
         Command::Share(command) => of_share(command),
@@ -304,6 +306,27 @@ fn of_share(command: &ShareCommand) -> Coverage<'static> {
         }
         ShareCommand::Revoke { share } => OldEntry(AuditEvent::new("revoke_share", share)),
         ShareCommand::RecordUse { .. } => Exempt("notes when a share was last used; its reads have their entries"),
+    }
+}
+
+fn of_admission(command: &AdmissionCommand, outcome: &Outcome) -> Coverage<'static> {
+    match command {
+        AdmissionCommand::CreateKey { key } => Entry(AuditEvent::new("create_admission_key", &key.id).with(format!(
+            "for {} until {}",
+            key.admits.as_str(),
+            key.expires_at
+        ))),
+        AdmissionCommand::EndKey { id } => Entry(AuditEvent::new("end_admission_key", id)),
+        AdmissionCommand::Admit { key, .. } => {
+            let Outcome::Node { node } = outcome else { return Unchanged };
+            Entry(
+                AuditEvent::new("admit_node", node)
+                    .with(format!("with {}", key.as_ref().map_or("the secret", |key| &key.id))),
+            )
+        }
+        AdmissionCommand::GiveSecret { key } => Entry(AuditEvent::new("give_secret", &key.id)),
+        AdmissionCommand::SetCredential { .. } => Exempt("belongs to a registration, which has its entry"),
+        AdmissionCommand::GiveKeyPair { .. } => Exempt("notes which node serves a key pair"),
     }
 }
 

@@ -34,7 +34,9 @@ impl Command {
             Self::CreateMaterial(new) if !is_default(&new.spec.lineage) => ARRIVALS,
             Self::ConcatenateParts(new) if !is_default(&new.spec.lineage) => ARRIVALS,
             Self::Pipeline(PipelineCommand::Fire { handled, .. }) if !is_default(handled) => ARRIVALS,
-            Self::S3(S3Command::MarkFolder { existed: Some(_), .. }) | Self::Arrival(_) => ARRIVALS,
+            Self::S3(S3Command::MarkFolder { existed: Some(_), .. }) | Self::Arrival(_) | Self::Admission(_) => {
+                ARRIVALS
+            }
             Self::Intake(IntakeCommand::Announce { .. }) => ARRIVALS,
             Self::Share(ShareCommand::Create { record, .. })
                 if record.consultation.as_ref().is_some_and(|terms| terms.question.is_some()) =>

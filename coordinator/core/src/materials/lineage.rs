@@ -88,6 +88,7 @@ impl Lineage {
     }
 
     pub(crate) fn take_from_description(terms: &mut StorageOptions) -> Option<Box<Self>> {
+        terms.metadata.remove(microtome_proto::recovery::SIGNATURE_ENTRY);
         serde_json::from_str(&terms.metadata.remove(LINEAGE_ENTRY)?).ok()
     }
 }

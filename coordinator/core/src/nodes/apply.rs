@@ -13,7 +13,7 @@ use crate::{
     materials::records::Materials,
     outcome::Outcome,
     replicas::records::ReplicasByNode,
-    state::{key_encoding, reader::TableReader as _, transaction::StateTransaction},
+    state::{catalog::NodeCredentials, key_encoding, reader::TableReader as _, transaction::StateTransaction},
 };
 use microtome_proto::{
     Code, NodeId, Timestamp,
@@ -85,11 +85,14 @@ pub(crate) fn end_maintenance(txn: &mut StateTransaction<'_>, at: Timestamp, nod
     if is_over { maintain(txn, at, node, None) } else { Ok(Outcome::Done) }
 }
 
-pub(crate) fn remove(txn: &mut StateTransaction<'_>, node: &NodeId, force: bool) -> ApplyResult {
+pub(crate) fn remove(txn: &mut StateTransaction<'_>, at: Timestamp, node: &NodeId, force: bool) -> ApplyResult {
     let mut record = require_node(txn, node)?;
     if record.lifecycle != Lifecycle::Removed {
         if !force {
             check_no_sole_replica(txn, node)?;
+        }
+        if txn.get_record::<NodeCredentials>(node)?.is_some() {
+            crate::accounts::revoked_tokens::revoke_node(txn, at, node)?;
         }
         record.lifecycle = Lifecycle::Removed;
         txn.put::<Nodes>(node, &record)?;

@@ -79,28 +79,35 @@ pub fn outdated_on(view: &dyn StateReader, node: &NodeId) -> Result<Vec<Material
         .collect()
 }
 
-/// Returns the commands that follow from what a node has stored.
-pub fn compare(
+/// Returns the command that notes which descriptions a node has stored, if any are new.
+pub fn confirmation(
     view: &dyn StateReader,
     node: &NodeId,
     exchange: &DescriptionExchange,
-) -> Result<Vec<RecoveryCommand>, StateError> {
-    let (mut descriptions, mut versions) = (Vec::new(), Vec::new());
+) -> Result<Option<RecoveryCommand>, StateError> {
+    let mut versions = Vec::new();
     for id in &exchange.materials {
         let Some(record) = view.get_record::<Materials>(id)? else { continue };
-        match exchange.stored.iter().find(|(stored, ..)| stored == id) {
-            Some(found) if record.versioned_description().merge(&found.2) => descriptions.push(found.clone()),
-            Some((.., stored)) if *stored != record.versioned_description() => {}
-            // An older node cannot confirm anything. Its inventory shows what is missing once it is upgraded.
-            _ => versions.extend(
-                view.get_record::<OutdatedDescriptions>(&(node.clone(), id.clone()))?
-                    .map(|()| (id.clone(), record.description_version)),
-            ),
+        let stored = exchange.stored.iter().find(|(stored, ..)| stored == id);
+        // An older node cannot confirm anything. Its inventory shows what is missing once it is upgraded.
+        if stored.is_none_or(|(.., stored)| stored.fingerprint() == record.versioned_description().fingerprint())
+            && view.get_record::<OutdatedDescriptions>(&(node.clone(), id.clone()))?.is_some()
+        {
+            versions.push((id.clone(), record.description_version));
         }
     }
-    let merge = (!descriptions.is_empty()).then_some(RecoveryCommand::MergeDescriptions { descriptions });
-    let confirm = (!versions.is_empty()).then(|| RecoveryCommand::DescriptionsStored { node: node.clone(), versions });
-    Ok(merge.into_iter().chain(confirm).collect())
+    if versions.is_empty() {
+        return Ok(None);
+    }
+    Ok(Some(RecoveryCommand::DescriptionsStored { node: node.clone(), versions }))
+}
+
+/// Says what a description would change in a material.
+pub fn changes(record: &MaterialRecord, found: &VersionedDescription) -> Vec<String> {
+    let before = record.versioned_description();
+    let mut after = before.clone();
+    after.merge(found);
+    before.differences(&after).into_iter().map(|part| describe_change(part, &before, &after)).collect()
 }
 
 pub(super) fn confirm(txn: &mut StateTransaction<'_>, node: &NodeId, versions: &[(MaterialId, u64)]) -> ApplyResult {
@@ -160,18 +167,22 @@ pub(crate) fn merge(
         release_key(txn, id, &before)?;
         notes.extend(take_key(txn, at, id, &mut after)?);
     }
-    notes.extend(changed.iter().map(|part| describe_change(*part, &before, &after)));
+    notes.extend(
+        changed
+            .iter()
+            .map(|part| describe_change(*part, &before.versioned_description(), &after.versioned_description())),
+    );
     store_material_alone(txn, at, id, Some(&held), after)?;
     Ok(review::record_change(txn, at, id, &notes)?)
 }
 
-fn describe_change(part: DescriptionPart, before: &MaterialRecord, after: &MaterialRecord) -> String {
-    let terms = &after.spec.terms;
+fn describe_change(part: DescriptionPart, before: &VersionedDescription, after: &VersionedDescription) -> String {
+    let terms = &after.terms;
     let place = terms.case.as_ref().map(ToString::to_string).or(terms.space.clone());
     let either = |text: Option<String>, otherwise: &str| text.unwrap_or_else(|| otherwise.to_owned());
     match part {
-        DescriptionPart::Name => format!("renamed from '{}'", before.spec.name),
-        DescriptionPart::Population => format!("population {}", after.spec.population),
+        DescriptionPart::Name => format!("renamed from '{}'", before.name),
+        DescriptionPart::Population => format!("population {}", after.population),
         DescriptionPart::Place => either(place.map(|place| format!("moved to {place}")), "in no case or space"),
         DescriptionPart::Expiry => either(terms.expires_at.map(|at| format!("expires at {at}")), "no expiry date"),
         DescriptionPart::Trash if after.trashed_until.is_some() => "in the trash".to_owned(),

@@ -8,3 +8,4 @@ pub mod commands;
 pub mod descriptions;
 pub mod records;
 pub mod review;
+pub mod unsigned;

@@ -1,6 +1,7 @@
 //! The review after a restore: notices that the state has gone back, lists what an administrator should see, and ends.
 
 use crate::{
+    admission::views::{is_older, unexpired_keys},
     apply_error::ApplyResult,
     audit::{events::AuditEvent, log::append_automatic, records::Audit},
     cluster::{
@@ -123,6 +124,12 @@ impl ClusterSnapshot<'_> {
                 "Replicas of files that are newer than the backup. Run 'microtome cluster recover'",
             ),
             (
+                "unsigned",
+                true,
+                self.observations.unsigned.names(),
+                "Changes since the backup that no coordinator has signed. Run 'microtome cluster recover'",
+            ),
+            (
                 "archives",
                 true,
                 self.unread_archives(state.restored_at)?,
@@ -183,6 +190,9 @@ impl ClusterSnapshot<'_> {
             return Ok(false);
         };
         let (statuses, results) = (self.statuses()?, Dependents::of(self.view, id, &record)?.files);
+        if results.keys().chain([id]).any(|id| self.observations.unsigned.0.contains_key(id)) {
+            return Ok(true);
+        }
         let has_unread_archive = !self.unread_archives(state.restored_at)?.is_empty();
         let is_silent = |status: &NodeStatus<'_>| status.is_member() && !status.has_told_all();
         let mut earlier = results.values().chain([&record]).filter(|file| Some(file.created_at) < state.restored_at);
@@ -216,6 +226,11 @@ fn suspended(view: &dyn StateReader, restored_at: Option<Timestamp>, at: Timesta
             let (kind, label) =
                 (if s3.is_some() { "key pair" } else { "link" }, label.map(|label| format!(" '{label}'")));
             items.push(format!("{id}: {kind}{}, made at {created_at}", label.unwrap_or_default()));
+        }
+    }
+    for key in unexpired_keys(view, at)? {
+        if is_older(&key, restored_at) {
+            items.push(format!("{}: admission key, made at {}", key.id, key.created_at));
         }
     }
     items.truncate(LISTED_MAX);

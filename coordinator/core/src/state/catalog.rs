@@ -32,6 +32,7 @@ catalog! {
     accounts::case_numbers { CasesByNumber }
     accounts::records { Users, UsersByName, Sessions, SessionsOfUser, SessionsByExpiry, Teams, TeamsOfUser, Cases,
         CasesOfTeam, DeletedCases, MaterialsByCase, Revoked, UsersByOwner, UsersByEmail, Invitations, CaseReaders }
+    admission::records { NodeCredentials, SeenKeyPairs, AdmissionKeys }
     alerts::activity { Activity }
     alerts::records { ActiveAlerts, DiskHistory, CurrentSecret }
     annotations::records { Annotations, AnnotationHistory, AnnotationsById, AnnotationTotals, AnnotationsToDelete }

@@ -7,7 +7,7 @@ use crate::{
 };
 use futures_util::{StreamExt as _, stream};
 use microtome_proto::{Problem, Timestamp, internal::HealthReport};
-use microtome_server::{Auth, Tls, health};
+use microtome_server::{Auth, Tls, health, tls::Peer};
 use std::time::{Duration, Instant};
 
 /// Longer than a server waits for its disk or for log entries.
@@ -36,12 +36,15 @@ impl AlertMonitor {
         }
         let (started, group) = (Instant::now(), &self.control.group);
         let applied = *group.applied().borrow();
-        let fetch = |url: Option<String>| async move {
-            let request = group.peers().poll(&format!("{}/internal/v1/health?applied={applied}", url?));
+        let fetch = |peer, url: Option<String>| async move {
+            let request = group.peers().poll(peer, &format!("{}/internal/v1/health?applied={applied}", url?));
             let report = fetch_json(request.timeout(HEALTH_TIMEOUT)).await.ok()?;
             Some(LastHealth { at: Timestamp::now(), is_current: true, report })
         };
-        let ask = |(server, url): (String, Option<String>)| async move { (server, fetch(url).await) };
+        let ask = |(server, url): (String, Option<String>)| async move {
+            let peer = if server.starts_with("coordinator ") { Peer::Coordinator } else { Peer::Server };
+            (server, fetch(peer, url).await)
+        };
         let servers = self.servers().map_err(|error| unreadable(&error))?;
         let responses: Vec<_> = stream::iter(servers).map(ask).buffer_unordered(CONCURRENT_CALLS).collect().await;
         let mut state = self.state.lock();

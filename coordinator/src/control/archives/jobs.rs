@@ -12,7 +12,6 @@ use crate::{
         },
         command::Command,
         materials::records::{ArchiveStage, MaterialRecord, Materials},
-        recovery::commands::RecoveryCommand,
     },
 };
 use microtome_proto::{
@@ -22,7 +21,7 @@ use microtome_proto::{
 use parking_lot::Mutex;
 use reqwest::Method;
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     sync::{Arc, Weak},
 };
 use tokio::sync::OwnedMutexGuard;
@@ -33,12 +32,14 @@ pub(super) struct ArchiveKeeper<'a> {
     pub(super) control: &'a Control,
     pub(super) policies: &'a [ArchivePolicy],
     pub(super) stop: &'a CancellationToken,
+    /// Archives that have been read to the end, and have unsigned descriptions.
+    pub(super) waits_for_recovery: Mutex<BTreeSet<String>>,
     locks: Mutex<BTreeMap<MaterialId, Weak<tokio::sync::Mutex<()>>>>,
 }
 
 impl<'a> ArchiveKeeper<'a> {
     pub(super) fn new(control: &'a Control, policies: &'a [ArchivePolicy], stop: &'a CancellationToken) -> Self {
-        Self { control, policies, stop, locks: Mutex::default() }
+        Self { control, policies, stop, waits_for_recovery: Mutex::default(), locks: Mutex::default() }
     }
 
     /// Keeps a scrub from writing an older description over a task's, or repairing what a task deletes.
@@ -80,7 +81,7 @@ impl<'a> ArchiveKeeper<'a> {
             !record.is_deleted() && (!is_write || matches!(record.archive_stage(), ArchiveStage::Copying { .. }))
         };
         let Some(record) = control.stored::<Materials>(id)?.filter(is_wanted) else { return Ok(None) };
-        let (node, description) = (self.node_for(id, &record)?, record.versioned_description());
+        let (node, description) = (self.node_for(id, &record)?, control.signed_description(id, &record));
         let manifest = VersionedManifest {
             material: id.clone(),
             size: record.size,
@@ -115,11 +116,7 @@ impl<'a> ArchiveKeeper<'a> {
         let VersionedManifest { material, blake3, .. } = &job.manifest;
         if let ArchiveJobState::Newer(description) = state {
             let descriptions = vec![(material.clone(), blake3.clone(), *description)];
-            self.control
-                .group
-                .propose(Command::Recovery(RecoveryCommand::MergeDescriptions { descriptions }))
-                .await?
-                .into_result()?;
+            self.control.take_over_descriptions(&super::recovery::source_name(archive), descriptions, None).await?;
         }
         if job.kind != ArchiveJobKind::Describe {
             self.set_damage(material, None).await?;

@@ -23,6 +23,11 @@ use microtome_proto::{
 
 const CONCURRENT_READS: usize = 16;
 
+/// Names an archive among the sources of descriptions.
+pub(super) fn source_name(archive: &str) -> String {
+    format!("the archive {archive}")
+}
+
 impl Control {
     /// Lists a page of the copies that the state lacks, or whose descriptions are newer.
     pub(crate) async fn recoverable_in_archive(
@@ -94,10 +99,7 @@ impl Control {
                 manifests.push(manifest);
             }
         }
-        if !descriptions.is_empty() {
-            let merge = Command::Recovery(RecoveryCommand::MergeDescriptions { descriptions });
-            self.group.propose_by(by.clone(), merge).await?.into_result()?;
-        }
+        self.take_over_descriptions(&source_name(archive), descriptions, by.clone()).await?;
         if !manifests.is_empty() {
             let adopt = Command::Recovery(RecoveryCommand::AdoptArchived { archive: archive.to_owned(), manifests });
             if let Outcome::Adopted { materials } = self.group.propose_by(by, adopt).await?.into_result()? {
@@ -116,6 +118,12 @@ impl ArchiveKeeper<'_> {
     pub(super) async fn compare_after_restore(&self, archive: &str) -> Result<(), Problem> {
         let (control, health) = (self.control, self.health(archive)?);
         let Some(restored_at) = control.stored::<Meta>(&())?.and_then(|meta| meta.restored_at) else { return Ok(()) };
+        // They are only in memory, so the next leader has to find them again.
+        let has_unsigned = || control.observe(|observed| observed.unsigned.has_any_from(&source_name(archive)));
+        if self.waits_for_recovery.lock().contains(archive) && has_unsigned() {
+            return Ok(());
+        }
+        self.waits_for_recovery.lock().remove(archive);
         if health.compared_after == Some(restored_at) {
             let Some(id) = &health.unknown else { return Ok(()) };
             if control.stored::<Materials>(id)?.is_none() && self.has_manifest(archive, id).await? {
@@ -143,6 +151,10 @@ impl ArchiveKeeper<'_> {
             }
             page.after = next;
             if page.after.is_none() {
+                if has_unsigned() {
+                    self.waits_for_recovery.lock().insert(archive.to_owned());
+                    return Ok(());
+                }
                 return self
                     .propose(ArchiveCommand::Compared { archive: archive.to_owned(), restored_at, unknown })
                     .await;

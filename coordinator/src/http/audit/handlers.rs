@@ -2,14 +2,18 @@
 
 use crate::{
     core::{
+        access::Subject,
+        admission::records::SeenKeyPairs,
         audit::{records::AuditChain, views::AuditPager},
         command::{Actor, Command},
         compat::since,
-        state::reader::TableReader as _,
+        materials::records::Materials,
+        state::reader::{StateError, StateReader, TableReader as _},
     },
     http::{App, Shared, validate},
 };
 use axum::{
+    Extension,
     body::Body,
     extract::State,
     http::{StatusCode, header},
@@ -17,7 +21,7 @@ use axum::{
 };
 use futures_util::{StreamExt as _, stream};
 use microtome_proto::{
-    MaterialId, Problem, Timestamp,
+    MaterialId, NodeId, Problem, Timestamp,
     audit::{AuditFormat, AuditHead, AuditSearch, ChainedEntry, ExportWriter},
     internal::{ACCESSES_PER_REPORT_MAX, AccessKind, DetailedAccess, DetailedAccessReport, MaterialAccess, SlidePart},
     page::{Page, PageQuery},
@@ -82,12 +86,26 @@ pub(super) async fn export(
 /// `POST /internal/v1/accesses`.
 pub(crate) async fn record_accesses(
     State(app): Shared,
-    Json(DetailedAccessReport { accesses }): Json<DetailedAccessReport>,
+    Extension(subject): Extension<Subject>,
+    Json(DetailedAccessReport { mut accesses }): Json<DetailedAccessReport>,
 ) -> Result<StatusCode, Problem> {
     if accesses.len() > ACCESSES_PER_REPORT_MAX {
         return Err(validate::bad_request(format!("a report is limited to {ACCESSES_PER_REPORT_MAX} accesses")));
     }
+    if let Some(node) = subject.node() {
+        for DetailedAccess { access, .. } in &mut accesses {
+            // It is marked and not dropped, because the replica may have moved since.
+            if !app.read_state(|view| could_serve(view, node, access))? {
+                access.address = format!("unconfirmed, from {node}: {}", access.address);
+            }
+        }
+    }
     app.record_accesses(accesses).await.map(|()| StatusCode::NO_CONTENT)
+}
+
+fn could_serve(view: &dyn StateReader, node: &NodeId, access: &MaterialAccess) -> Result<bool, StateError> {
+    Ok(view.get_record::<Materials>(&access.material)?.is_none_or(|record| record.replica(node).is_some())
+        || view.get_record::<SeenKeyPairs>(node)?.unwrap_or_default().iter().any(|share| share.as_str() == access.by))
 }
 
 impl App {

@@ -21,8 +21,11 @@ use crate::{
 };
 use axum::extract::State;
 use microtome_proto::{
-    Code, Generation, NodeId, Problem, Timestamp,
-    internal::{ChangeMark, HeartbeatResponse, MarkedHeartbeat, MarkedHeartbeatResponse, RevokedTokens},
+    Code, Extended, Generation, NodeId, Problem, Timestamp,
+    internal::{
+        ChangeMark, HeartbeatResponse, MarkedHeartbeat, MarkedHeartbeatResponse, RevokedTokens,
+        node_credentials::HeartbeatAdditions,
+    },
     limits::ORDERS_MAX,
 };
 use microtome_server::extract::{Json, Path};
@@ -35,7 +38,7 @@ pub(in crate::http) async fn heartbeat(
     State(app): Shared,
     Path(id): Path<NodeId>,
     Json(MarkedHeartbeat { heartbeat: beat, last_change, compares_descriptions }): Json<MarkedHeartbeat>,
-) -> Result<axum::Json<MarkedHeartbeatResponse>, Problem> {
+) -> Result<axum::Json<Extended<MarkedHeartbeatResponse, HeartbeatAdditions>>, Problem> {
     app.group.linearize_by_lease().await?;
     if app.group.peers().cluster().is_none() {
         app.control.await_registration();
@@ -92,7 +95,9 @@ pub(in crate::http) async fn heartbeat(
         applied: *app.group.applied().borrow(),
         outdated_descriptions,
     };
-    Ok(axum::Json(MarkedHeartbeatResponse { response, last_change, awaits_review, bandwidth }))
+    let added =
+        HeartbeatAdditions { keys_digest: app.keys_digest(), has_earlier_nodes: app.auth.signs_for_earlier_servers() };
+    Ok(axum::Json(Extended::new(MarkedHeartbeatResponse { response, last_change, awaits_review, bandwidth }, added)))
 }
 
 impl App {

@@ -1,9 +1,11 @@
 //! The API between servers, below `/internal/v1`.
 
+pub(super) mod admission;
 pub(super) mod heartbeats;
 pub(super) mod inventories;
 pub(super) mod join;
 pub(super) mod material_lookups;
+pub(super) mod node_credentials;
 pub(super) mod raft;
 pub(super) mod registration;
 pub(super) mod registration_checks;

@@ -2,70 +2,127 @@
 
 use crate::{
     control::{cluster, unreadable},
-    core::{command::Command, nodes::commands::NodeRegistration, outcome::Outcome},
+    core::{
+        admission::{
+            commands::AdmissionCommand,
+            records::{CredentialRecord, NodeCredentials},
+        },
+        command::Command,
+        nodes::{
+            commands::NodeRegistration,
+            records::{Instances, NodeRecord, Nodes},
+        },
+    },
     http::{App, Shared, validate},
 };
 use axum::extract::State;
+use microtome_core::state::reader::TableReader as _;
 use microtome_proto::{
-    ClusterId, Code, Problem, Timestamp,
+    ClusterId, Code, NodeId, Problem, Timestamp,
     internal::{Register, Registered},
     limits::LABELS_MAX,
     protocol,
 };
 use microtome_server::extract::Json;
 
-/// `POST /internal/v1/nodes`.
+/// `POST /internal/v1/nodes`, for clusters without authentication and for nodes of earlier versions.
 pub(in crate::http) async fn register(
     State(app): Shared,
     Json(node): Json<Register>,
 ) -> Result<axum::Json<Registered>, Problem> {
-    check_registration(&node)?;
-    let own_protocol = app.group.peers().protocol;
-    if !protocol::work_together(node.protocol, own_protocol) {
-        let detail = format!("node {} speaks protocol {}, the coordinators {own_protocol}", node.name, node.protocol);
+    app.check_cluster_of(&node).await?;
+    if app.auth.is_on()
+        && let Some(other) = app.secret_holders()?.without.first()
+    {
+        let detail =
+            format!("node {} cannot exchange replicas with {other}, which has no secret: upgrade it", node.name);
         return Err(Problem::new(Code::VersionGap, detail));
     }
-    app.group.linearize().await?;
-    let own = app.cluster_id().inspect_err(|problem| {
-        if let (Code::NotReady, Some(other)) = (problem.code, &node.cluster) {
-            app.control.block_init(&node, other);
+    app.check_identity(&node, None).await?;
+    let forget = match app.known_node(&node.instance)? {
+        Some(KnownNode { id, credential: Some(_), .. }) => {
+            Some(AdmissionCommand::SetCredential { node: id, credential: None })
         }
-    })?;
-    if let Some(other) = node.cluster.as_ref().filter(|other| **other != own) {
-        let detail = format!("the data folder of node {} belongs to the cluster {other}, and this is {own}", node.name);
-        return Err(Problem::new(Code::WrongCluster, detail));
-    }
-    app.check_identity(&node).await?;
-    let warning = app.unmounted_disk_warning(&node)?;
-    let command = Command::RegisterNode(NodeRegistration {
-        instance: node.instance,
-        name: node.name,
-        url: node.url,
-        zone: node.zone,
-        labels: node.labels,
-        version: node.version,
-    });
-    let Outcome::Node { node: id } = app.group.propose(command).await?.into_result()? else {
-        return Err(Problem::new(Code::Internal, "a command returned an unexpected outcome"));
+        _ => None,
     };
-    let (now_ms, timing) = (app.control.now_ms(), *app.control.timing());
-    app.public_urls.invalidate();
-    app.control.observe(|observed| {
-        observed.registered(&id, now_ms, Timestamp::now(), &node.report, &timing);
-        observed.started(&id, node.start);
-    });
-    app.control.wake();
-    Ok(axum::Json(Registered {
-        node: id,
-        cluster: own,
-        heartbeat_ms: app.config.heartbeat_ms,
-        coordinators: app.group.urls(),
-        protocol: protocol::for_handshake(own_protocol),
-        warning,
-    }))
+    app.register(node, forget).await.map(axum::Json)
+}
+
+pub(super) struct KnownNode {
+    pub(super) id: NodeId,
+    pub(super) record: NodeRecord,
+    pub(super) credential: Option<CredentialRecord>,
 }
 
 impl App {
+    /// Rejects a node that is malformed, of an incompatible version or of another cluster.
+    pub(super) async fn check_cluster_of(&self, node: &Register) -> Result<(), Problem> {
+        check_registration(node)?;
+        let own_protocol = self.group.peers().protocol;
+        if !protocol::work_together(node.protocol, own_protocol) {
+            let detail =
+                format!("node {} speaks protocol {}, the coordinators {own_protocol}", node.name, node.protocol);
+            return Err(Problem::new(Code::VersionGap, detail));
+        }
+        self.group.linearize().await?;
+        let own = self.cluster_id().inspect_err(|problem| {
+            if let (Code::NotReady, Some(other)) = (problem.code, &node.cluster) {
+                self.control.block_init(node, other);
+            }
+        })?;
+        if let Some(other) = node.cluster.as_ref().filter(|other| **other != own) {
+            let detail =
+                format!("the data folder of node {} belongs to the cluster {other}, and this is {own}", node.name);
+            return Err(Problem::new(Code::WrongCluster, detail));
+        }
+        Ok(())
+    }
+
+    pub(super) fn known_node(&self, instance: &String) -> Result<Option<KnownNode>, Problem> {
+        self.read_state(|view| {
+            let Some(id) = view.get_record::<Instances>(instance)? else { return Ok(None) };
+            let credential = view.get_record::<NodeCredentials>(&id)?;
+            Ok(view.get_record::<Nodes>(&id)?.map(|record| KnownNode { id, record, credential }))
+        })
+    }
+
+    pub(super) async fn register(
+        &self,
+        node: Register,
+        admission: Option<AdmissionCommand>,
+    ) -> Result<Registered, Problem> {
+        let warning = self.unmounted_disk_warning(&node)?;
+        let mut commands = vec![Command::RegisterNode(NodeRegistration {
+            instance: node.instance.clone(),
+            name: node.name,
+            url: node.url,
+            zone: node.zone,
+            labels: node.labels,
+            version: node.version,
+        })];
+        commands.extend(admission.map(|command| Command::Admission(Box::new(command))));
+        self.propose_together(None, commands).await?;
+        let Some(KnownNode { id, .. }) = self.known_node(&node.instance)? else {
+            return Err(Problem::new(Code::Internal, "a command returned an unexpected outcome"));
+        };
+        self.note_earlier_servers();
+        let now_ms = self.control.now_ms();
+        self.public_urls.invalidate();
+        self.control.observe(|observed| {
+            observed.registered(&id, now_ms, Timestamp::now(), &node.report, self.control.timing());
+            observed.started(&id, node.start);
+        });
+        self.control.wake();
+        Ok(Registered {
+            node: id,
+            cluster: self.cluster_id()?,
+            heartbeat_ms: self.config.heartbeat_ms,
+            coordinators: self.group.urls(),
+            protocol: protocol::for_handshake(self.group.peers().protocol),
+            warning,
+        })
+    }
+
     fn cluster_id(&self) -> Result<ClusterId, Problem> {
         let found = self.group.read(cluster).map_err(|error| unreadable(&error))?;
         found.ok_or_else(|| Problem::new(Code::NotReady, self.uninitialised_reason()))

@@ -13,10 +13,14 @@ use crate::{
     http::App,
 };
 use microtome_proto::{
-    Code, NodeId, Problem,
-    internal::{NodeIdentity, Register},
+    Code, Extended, NodeId, Problem,
+    internal::{
+        NodeIdentity, Register,
+        node_credentials::{CredentialRequest, IdentityAdditions, key_hash},
+    },
     node::{Availability, Lifecycle},
 };
+use microtome_server::tls::Peer;
 use std::{error::Error, io, time::Duration};
 
 /// Probe timeout. The node abandons its registration after 5 s.
@@ -27,7 +31,7 @@ const RESPONSE_LEN_MAX: usize = 4 << 10;
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum ProbeResult {
     /// A node of this version.
-    Node(NodeIdentity),
+    Node(Extended<NodeIdentity, IdentityAdditions>),
     /// The connection was refused.
     Refused,
     /// The probe was inconclusive, for the given reason.
@@ -47,18 +51,26 @@ enum IdentityClaim {
 impl App {
     /// Rejects a node that is unreachable at its address or whose identity is in use. Nodes older than
     /// [`microtome_proto::protocol::RECOVERY`] cannot be probed.
-    pub(super) async fn check_identity(&self, node: &Register) -> Result<(), Problem> {
+    pub(super) async fn check_identity(
+        &self,
+        node: &Register,
+        keys: Option<&CredentialRequest>,
+    ) -> Result<(), Problem> {
+        let peer =
+            if keys.is_some_and(|keys| keys.certificate_key.is_some()) { Peer::Unverified } else { Peer::Server };
+        let has_key =
+            |found: &IdentityAdditions| keys.is_none_or(|keys| found.key_hash == Some(key_hash(&keys.node_key.0)));
         let Some(start) = &node.start else { return Ok(()) };
         let before = self.previous_address(node)?;
         let old_probe = async {
             match &before {
-                Some((_, url)) => Some(self.probe_identity(url).await),
+                Some((_, url)) => Some(self.probe_identity(peer, url).await),
                 None => None,
             }
         };
-        let (now, at_old_address) = tokio::join!(self.probe_identity(&node.url), old_probe);
+        let (now, at_old_address) = tokio::join!(self.probe_identity(peer, &node.url), old_probe);
         match &now {
-            ProbeResult::Node(probe) if probe.start == *start => {}
+            ProbeResult::Node(probe) if probe.start == *start && has_key(&probe.added) => {}
             ProbeResult::Node(probe) if probe.instance == node.instance => return Err(identity_taken(&node.url)),
             other => return Err(wrong_address(&node.url, other)),
         }
@@ -126,8 +138,9 @@ impl App {
     }
 
     /// Requests the identity at an address. Sends no token, since the server is not trusted yet.
-    async fn probe_identity(&self, url: &str) -> ProbeResult {
-        let request = self.group.peers().proxy_request(reqwest::Method::GET, &format!("{url}/internal/v1/identity"));
+    async fn probe_identity(&self, peer: Peer, url: &str) -> ProbeResult {
+        let request =
+            self.group.peers().plain_request(peer, reqwest::Method::GET, &format!("{url}/internal/v1/identity"));
         let fetch = async {
             let mut response = request.send().await?;
             let mut body = Vec::new();
@@ -165,7 +178,9 @@ pub(super) fn identity_taken(url: &str) -> Problem {
 
 fn wrong_address(url: &str, probe: &ProbeResult) -> Problem {
     let what = match probe {
-        ProbeResult::Node(NodeIdentity { node: Some(id), .. }) => format!("the node {id} responded"),
+        ProbeResult::Node(Extended { base: NodeIdentity { node: Some(id), .. }, .. }) => {
+            format!("the node {id} responded")
+        }
         ProbeResult::Node(_) => "another node responded".to_owned(),
         ProbeResult::Refused => "nothing listens there".to_owned(),
         ProbeResult::Unclear(what) => (*what).to_owned(),
@@ -214,7 +229,10 @@ mod tests {
     #[test]
     fn an_identity_is_taken_over_only_if_its_process_is_gone() {
         let node = |instance: &str, start: &str| {
-            ProbeResult::Node(NodeIdentity { instance: instance.to_owned(), start: start.to_owned(), node: None })
+            ProbeResult::Node(Extended::new(
+                NodeIdentity { instance: instance.to_owned(), start: start.to_owned(), node: None },
+                IdentityAdditions::default(),
+            ))
         };
         let unclear = ProbeResult::Unclear("nothing answered");
         for (probe, is_known, is_down, expected) in [

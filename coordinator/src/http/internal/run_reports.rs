@@ -3,6 +3,7 @@
 use super::truncate_reason;
 use crate::{
     core::{
+        access::Subject,
         command::Command,
         pipelines::{commands::PipelineCommand, parameter_schema},
         runs::{lost_rights::stop_reason, records::Runs},
@@ -10,7 +11,7 @@ use crate::{
     },
     http::{App, Shared, runs::handlers::check_sized, validate},
 };
-use axum::{extract::State, http::StatusCode};
+use axum::{Extension, extract::State, http::StatusCode};
 use microtome_proto::{
     NodeId, Problem, RunId, Timestamp,
     internal::RunReport,
@@ -23,9 +24,11 @@ use microtome_server::extract::{Json, Path};
 /// `POST /internal/v1/nodes/{id}/runs/{run}`.
 pub(in crate::http) async fn run(
     State(app): Shared,
+    Extension(subject): Extension<Subject>,
     Path((node, run)): Path<(NodeId, RunId)>,
     Json(report): Json<RunReport>,
 ) -> Result<StatusCode, Problem> {
+    app.require_own_run(&subject, &run)?;
     let has_ended = !matches!(report, RunReport::Started { .. } | RunReport::Finalizing { .. });
     let command = match report {
         RunReport::Started { attempt } => Command::RunStarted { run, attempt },

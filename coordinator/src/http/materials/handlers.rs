@@ -134,6 +134,7 @@ pub(crate) async fn create(
     Json(Extended { base: params, added, .. }): Json<Extended<CreateMaterial, CreateMaterialAdditions>>,
 ) -> Result<Response, Problem> {
     let mut params = app.with_stored_names(&caller, params)?;
+    app.require_result_or_series(&subject, &params)?;
     let (owner, terms) = match params.origin.clone() {
         Some(origin) => {
             caller.must_be_server()?;

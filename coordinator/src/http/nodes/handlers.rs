@@ -1,12 +1,12 @@
 //! `/v1/nodes`.
 
 use crate::{
-    core::{nodes, placement},
+    core::{admission::views::removal_warnings, nodes, placement},
     http::{Shared, access::RequestActor, response_url_rewriting::json_for, validate},
 };
 use axum::extract::State;
 use microtome_proto::{
-    Code, NodeId, Problem,
+    Code, NodeId, Problem, Timestamp,
     node::{Candidate, Node},
     node_operation::{Operation, OperationOptions},
     page::{Page, PageQuery},
@@ -57,6 +57,14 @@ pub(crate) async fn operate(
         }
         report.warnings.push(names);
     }
+    if operation == Operation::Remove && app.auth.is_on() {
+        report.warnings.extend(app.read_state(|view| removal_warnings(view, &id, app.secret_ids(), Timestamp::now()))?);
+        if !app.config.archives.is_empty() {
+            report
+                .warnings
+                .push("it has the archives' keys and credentials. If it is in other hands, change them".to_owned());
+        }
+    }
     if options.dry_run {
         return Ok(axum::Json(report));
     }
@@ -66,6 +74,11 @@ pub(crate) async fn operate(
     if report.result.changes {
         app.group.propose_by(by, nodes::operations::command(&id, operation, options)).await?.into_result()?;
         tracing::info!(node = %id, name = report.result.name, %operation, force = options.force, "node operation applied");
+    }
+    if operation == Operation::Remove {
+        app.control.observe(|observed| observed.unsigned.forget(id.as_str()));
+        // The other nodes must stop honouring its tickets, however rare their heartbeats are.
+        app.control.notify_nodes(app.control.nodes_up()?.iter().map(|(node, _)| node));
     }
     if operation == Operation::Drain {
         // Runs in the background because it waits for nodes.

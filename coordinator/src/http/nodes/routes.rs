@@ -20,7 +20,7 @@ pub(crate) fn api_tag() -> ApiTag {
     let force = SchemaRef::Inline(json!({ "type": "boolean", "default": false }));
     ApiTag {
         name: "Nodes",
-        text: "Storage nodes and their administration. All operations are idempotent.",
+        text: "Storage nodes and their administration. All operations on a node are idempotent.",
         operations: vec![
             Operation::get("/v1/nodes", "listNodes", "Lists nodes with their reports, a page at a time")
                 .handler(Requires::Cluster(Action::See), handlers::list)
@@ -63,6 +63,9 @@ pub(crate) fn api_tag() -> ApiTag {
             node_operation("/v1/nodes/{id}/remove", "removeNode", "Permanently removes a node from the cluster")
                 .text("Rejected if data would be lost, unless `force` is set.")
                 .with([Parameter::query("force", "Removes the node even if data is lost.", force)]),
+            super::admission_keys::list_route(),
+            super::admission_keys::create_route(),
+            super::admission_keys::end_route(),
         ],
     }
 }

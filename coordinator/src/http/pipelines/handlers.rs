@@ -36,7 +36,7 @@ use microtome_proto::{
     pipeline::{InstallPipeline, Pipeline, installed_id},
     proxy, tus,
 };
-use microtome_server::{auth::Caller, extract::Path};
+use microtome_server::{auth::Caller, extract::Path, tls::Peer};
 use std::{sync::Arc, time::Duration};
 use tracing::Instrument as _;
 
@@ -234,7 +234,8 @@ where
     headers.insert(proxy::ADDRESSES, HeaderValue::from_static(proxy::INTERNAL));
     headers.extend(HeaderValue::try_from(metadata).map(|value| (HeaderName::from_static("upload-metadata"), value)));
     headers.extend(token.clone().map(|token| (header::AUTHORIZATION, token)));
-    let request = app.group.peers().proxy_request(Method::POST, &format!("{leader}/v1/uploads{query}"));
+    let request =
+        app.group.peers().plain_request(Peer::Coordinator, Method::POST, &format!("{leader}/v1/uploads{query}"));
     let no_leader = |error: reqwest::Error| Problem::new(Code::NoLeader, error.without_url().to_string());
     let created = request.headers(headers).timeout(CREATE_TIMEOUT).send().await.map_err(no_leader)?;
     if !created.status().is_success() {

@@ -4,15 +4,16 @@
 use crate::{
     control::{account_maintenance::sync_revoked, unknown_replicas::RecoveryAction},
     core::{
+        access::{Action, Subject},
         cluster::records::has_grants,
         command::Command,
-        materials::records::{MaterialRecord, Materials},
+        materials::records::Materials,
         recovery::{commands::RecoveryCommand, descriptions, review::restore_state},
         state::reader::{StateError, TableReader as _},
     },
     http::{App, Shared, access::RequestActor, validate},
 };
-use axum::extract::State;
+use axum::{Extension, extract::State};
 use microtome_proto::{
     Code, MaterialId, NodeId, Problem, Timestamp,
     node::NodeReport,
@@ -60,6 +61,7 @@ pub(crate) async fn recover(
 pub(crate) async fn descriptions(
     State(app): Shared,
     Path(node): Path<NodeId>,
+    Extension(subject): Extension<Subject>,
     Json(exchange): Json<DescriptionExchange>,
 ) -> Result<axum::Json<Vec<(MaterialId, VersionedDescription)>>, Problem> {
     let materials = &exchange.materials;
@@ -70,21 +72,28 @@ pub(crate) async fn descriptions(
         )));
     }
     app.group.linearize_by_lease().await?;
-    for command in app.read_state(|view| descriptions::compare(view, &node, &exchange))? {
+    let own: Vec<_> = materials.iter().filter(|id| app.require_on(&subject, Action::Read, id).is_ok()).collect();
+    let stored = exchange.stored.iter().filter(|(id, ..)| own.contains(&id)).cloned().collect();
+    app.control.take_over_descriptions(node.as_str(), stored, None).await?;
+    if let Some(command) = app.read_state(|view| descriptions::confirmation(view, &node, &exchange))? {
         app.group.propose(Command::Recovery(command)).await?.into_result()?;
     }
-    let present = app.read_state(|view| {
-        // Without versions, the release of a hold could not outvote the hold.
-        let describe = if has_grants(view)? {
-            MaterialRecord::versioned_description
-        } else {
-            |record: &MaterialRecord| record.description().into()
-        };
-        let found =
-            |id: &MaterialId| Ok(view.get_record::<Materials>(id)?.map(|record| (id.clone(), describe(&record))));
-        materials.iter().filter_map(|id| found(id).transpose()).collect()
-    });
-    present.map(axum::Json)
+    let mut present = Vec::new();
+    for id in own {
+        // What waits for an administrator must not be overwritten.
+        if !app.control.observe(|observed| observed.unsigned.has(id, node.as_str()))
+            && let Some(record) = app.read_state(|view| view.get_record::<Materials>(id))?
+        {
+            // Without versions, the release of a hold could not outvote the hold.
+            let description = if app.read_state(|view| has_grants(view))? {
+                app.control.signed_description(id, &record)
+            } else {
+                record.description().into()
+            };
+            present.push((id.clone(), description));
+        }
+    }
+    Ok(axum::Json(present))
 }
 
 pub(crate) async fn state(State(app): Shared) -> Result<axum::Json<RestoreState>, Problem> {
@@ -150,7 +159,8 @@ impl App {
     pub(in crate::http) fn require_known_holds(&self, id: &MaterialId) -> Result<(), Problem> {
         if self.read_local(|snapshot| snapshot.may_lack_hold(id, Timestamp::now()))? {
             let detail = format!("the cluster was restored, and a node or archive may know of a hold on {id}");
-            let way_out = "Wait until they have reported: see 'microtome cluster review'.".to_owned();
+            let way_out =
+                "See 'microtome cluster review' for who has yet to report, and what is to be recovered.".to_owned();
             return Err(Problem { way_out, ..Problem::new(Code::OnHold, detail) });
         }
         Ok(())

@@ -4,6 +4,7 @@ mod buckets;
 mod folder_markers;
 mod former_keys;
 mod multipart;
+mod node_proofs;
 mod objects;
 pub(super) mod proxy;
 mod slide_parts;
@@ -11,17 +12,22 @@ mod slide_parts;
 use super::{App, Shared};
 use crate::{
     core::{
-        access::{Action, Resource},
+        access::{Action, Resource, Subject},
         command::Actor,
         shares::views::ValidShare,
     },
     raft::RaftUnavailable,
 };
-use axum::extract::State;
+use axum::{Extension, extract::State};
 use futures_util::future::join_all;
 use microtome_proto::{
-    Code, Problem, Timestamp,
-    internal::{CombinedCalls, S3Call, S3Operation, S3Refusal},
+    Code, Extended, MaterialId, NodeId, Problem, Timestamp,
+    account::Confidential,
+    internal::{
+        CombinedCalls, S3Call, S3Operation, S3Refusal, S3Upload,
+        node_credentials::{S3Proof, WithTicket},
+    },
+    token::{Pass, Transfer},
 };
 use microtome_server::extract;
 use serde::Serialize;
@@ -50,6 +56,7 @@ impl From<RaftUnavailable> for S3Error {
     }
 }
 
+type ProvenCall = Extended<S3Call, S3Proof>;
 type S3Result<T> = Result<T, S3Error>;
 
 /// A key pair that is used in one space.
@@ -63,31 +70,37 @@ struct Bucket<'a> {
 /// `POST /internal/v1/s3`.
 pub(super) async fn execute(
     State(app): Shared,
-    extract::Json(call): extract::Json<S3Call>,
+    Extension(subject): Extension<Subject>,
+    extract::Json(call): extract::Json<ProvenCall>,
 ) -> Result<axum::Json<Result<Value, S3Refusal>>, Problem> {
-    result_of(&app, call).await.map(axum::Json)
+    result_of(&app, subject.node(), call).await.map(axum::Json)
 }
 
 /// `POST /internal/v1/s3/combined`.
 pub(super) async fn execute_combined(
     State(app): Shared,
-    extract::Json(CombinedCalls { calls }): extract::Json<CombinedCalls<S3Call>>,
+    Extension(subject): Extension<Subject>,
+    extract::Json(CombinedCalls { calls }): extract::Json<CombinedCalls<ProvenCall>>,
 ) -> axum::Json<Vec<Result<Result<Value, S3Refusal>, Problem>>> {
-    axum::Json(join_all(calls.into_iter().map(|call| result_of(&app, call))).await)
+    axum::Json(join_all(calls.into_iter().map(|call| result_of(&app, subject.node(), call))).await)
 }
 
-async fn result_of(app: &App, call: S3Call) -> Result<Result<Value, S3Refusal>, Problem> {
-    match Box::pin(dispatch(app, call)).await {
+async fn result_of(app: &App, node: Option<&NodeId>, call: ProvenCall) -> Result<Result<Value, S3Refusal>, Problem> {
+    match Box::pin(dispatch(app, node, call)).await {
         Ok(value) => Ok(Ok(value)),
         Err(S3Error::Refusal(refusal)) => Ok(Err(refusal)),
         Err(S3Error::Problem(problem)) => Err(problem),
     }
 }
 
-async fn dispatch(app: &App, S3Call { share, address, bucket, operation }: S3Call) -> S3Result<Value> {
+async fn dispatch(app: &App, node: Option<&NodeId>, call: ProvenCall) -> S3Result<Value> {
+    let S3Call { share, address, bucket, operation } = call.base;
     app.group.linearize_by_lease().await?;
     let share = app.read_state(|view| ValidShare::find(view, &share, None, Timestamp::now()))?;
     let share = share.ok_or(S3Refusal::InvalidAccessKeyId)?;
+    if let Some(node) = node {
+        Box::pin(node_proofs::check(app, node, &share, &operation, call.added)).await?;
+    }
     if operation == S3Operation::SecretKey {
         return json(share.record.s3_secret_key());
     }
@@ -95,6 +108,17 @@ async fn dispatch(app: &App, S3Call { share, address, bucket, operation }: S3Cal
     let by = Some(Actor { name: share.id.to_string(), address });
     let open = || Bucket::open(app, &share, &bucket, by.clone());
     let writable = || open().and_then(Bucket::writable);
+    let ticket = |material: &MaterialId, transfer| {
+        let Some(node) = node else { return Ok::<_, Problem>(None) };
+        Ok(Some(Confidential(app.auth.sign_pass(Pass::Ticket {
+            node: node.clone(),
+            material: material.clone(),
+            transfer,
+        })?)))
+    };
+    let with_ticket = |upload: S3Upload| {
+        json(Extended::new(&upload, WithTicket { ticket: ticket(&upload.material, Transfer::Send)? }))
+    };
     match operation {
         S3Operation::SecretKey | S3Operation::HeadBucket => json(open().map(drop)?),
         S3Operation::ListBuckets => json(buckets::list(app, share).await?),
@@ -106,14 +130,20 @@ async fn dispatch(app: &App, S3Call { share, address, bucket, operation }: S3Cal
         S3Operation::List { prefix, delimiter, after, limit } => {
             json(open()?.list(&prefix, delimiter, &after, limit).await?)
         }
-        S3Operation::Find { key, restore } => json(open()?.read(&key, restore).await?),
+        S3Operation::Find { key, restore } => {
+            let mut object = open()?.read(&key, restore).await?;
+            if restore {
+                object.added.ticket = ticket(&object.shared.material, Transfer::FetchShared(object.shared.hide))?;
+            }
+            json(object)
+        }
         S3Operation::Delete { key } => json(writable()?.delete(&key).await?),
         S3Operation::MarkFolder { key } => json(writable()?.mark_folder(&key, true, None).await?),
         S3Operation::CreateUpload { file, condition, size: 0, .. } if file.key.ends_with('/') => {
             json(writable()?.mark_folder(&file.key, true, condition).await?)
         }
         S3Operation::CreateUpload { file, condition, size, checksums } => {
-            json(writable()?.create_upload(file, condition, size, checksums).await?)
+            with_ticket(writable()?.create_upload(file, condition, size, checksums).await?)
         }
         S3Operation::RecordChecksums { material, checksums } => {
             json(writable()?.record_checksums(material, checksums).await?)
@@ -121,7 +151,7 @@ async fn dispatch(app: &App, S3Call { share, address, bucket, operation }: S3Cal
         S3Operation::Wait { material } => json(writable()?.wait(&material).await?),
         S3Operation::BeginMultipart { file } => json(writable()?.begin_multipart(file).await?),
         S3Operation::ListMultiparts => json(open()?.list_multiparts().await?),
-        S3Operation::CreatePart { upload, size } => json(writable()?.create_part(upload, size).await?),
+        S3Operation::CreatePart { upload, size } => with_ticket(writable()?.create_part(upload, size).await?),
         S3Operation::RecordPart { upload, part } => json(writable()?.record_part(upload, part).await?),
         S3Operation::ListParts { upload } => json(open()?.parts(&upload)?),
         S3Operation::Concatenate { upload, parts, condition } => {

@@ -92,7 +92,7 @@ impl Bucket<'_> {
                 .into()),
                 Some(departed) => Ok(Extended::new(
                     self.object(key.to_owned(), &departed)?,
-                    S3ObjectAdditions { offset: 0, has_left: true },
+                    S3ObjectAdditions { ticket: Default::default(), offset: 0, has_left: true },
                 )),
                 None => Ok(self.find_part(key).await?.ok_or(S3Refusal::NoSuchKey)?),
             };

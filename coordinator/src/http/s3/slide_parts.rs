@@ -34,7 +34,7 @@ impl Bucket<'_> {
         let Some(bytes) = files.get(&path) else { return Ok(None) };
         Ok(Some(Extended::new(
             self.part(key.to_owned(), &slide, bytes)?,
-            S3ObjectAdditions { offset: bytes.start, has_left: false },
+            S3ObjectAdditions { ticket: Default::default(), offset: bytes.start, has_left: false },
         )))
     }
 

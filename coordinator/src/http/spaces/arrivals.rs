@@ -73,6 +73,7 @@ async fn list(
         return Err(validate::bad_request(format!("prefix has more than {FILE_KEY_LEN_MAX} bytes")));
     }
     let space = app.stored_space(&caller, &space)?;
+    app.require(&subject, Action::See, Resource::Folder(&space, query.prefix.as_deref().unwrap_or_default()))?;
     let page = app.scan(move |snapshot| Ok(snapshot.arrivals(&subject, &space, &query))).await?;
     page.map(axum::Json).map_err(list_problem)
 }

@@ -35,12 +35,14 @@ const TRIES_MAX: usize = 4;
 /// `GET /v1/spaces/{space}/files`.
 pub(crate) async fn list(
     State(app): Shared,
+    Extension(subject): Extension<Subject>,
     Extension(caller): Extension<Caller>,
     Path(space): Path<String>,
     Query(query): Query<FilesQuery>,
 ) -> Result<axum::Json<SpaceFiles>, Problem> {
     app.group.linearize().await?;
     let space = app.stored_space(&caller, &space)?;
+    app.require(&subject, Action::Read, Resource::Folder(&space, query.prefix.as_deref().unwrap_or_default()))?;
     app.files(&space, &query).map(axum::Json)
 }
 

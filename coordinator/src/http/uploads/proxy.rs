@@ -141,7 +141,7 @@ impl App {
     async fn locate_via_leader(&self, id: &MaterialId) -> Result<Located, Problem> {
         let crate::raft::Leader::Other(_, url) = self.group.leader() else { return self.located(id).await };
         let peers = self.group.peers();
-        let request = peers.call(Method::GET, &format!("{url}/internal/v1/materials/{id}"));
+        let request = peers.call_coordinator(Method::GET, &format!("{url}/internal/v1/materials/{id}"));
         let no_leader = |error: reqwest::Error| Problem::new(Code::NoLeader, error.without_url().to_string());
         let response = request.timeout(RESPONSE_TIMEOUT).send().await.map_err(no_leader)?;
         if response.status().is_success() {

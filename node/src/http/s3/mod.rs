@@ -68,7 +68,9 @@ pub(super) async fn serve(State(frontend): State<Frontend>, request: Request, ne
     let request_body = xml::RequestBody::of(request.method(), request.headers());
     let request = if request.method() == Method::POST { checksums::SharedVerifier::attach(request) } else { request };
     // Hashing must not run on a connection thread, and an upload is cleaned up even if its client disconnects.
-    let served = tokio::spawn(async move { Box::pin(service.call(request.map(s3s::Body::http_body_unsync))).await });
+    let (head, body) = request.into_parts();
+    let request = Request::from_parts(head.clone(), s3s::Body::http_body_unsync(body));
+    let served = tokio::spawn(session::REQUEST.scope(head, async move { Box::pin(service.call(request)).await }));
     let Ok(Ok(response)) = served.await else { return StatusCode::INTERNAL_SERVER_ERROR.into_response() };
     let mut response = xml::correct(response, request_body).map(Body::new);
     let headers = response.headers_mut();

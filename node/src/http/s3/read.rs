@@ -10,6 +10,7 @@ use axum::{
     http::{HeaderName, header},
 };
 use futures_util::stream;
+use microtome_client::Client;
 use microtome_proto::{
     Code, Extended, Problem,
     internal::{AccessKind, S3Object, S3ObjectAdditions, S3Operation, SharedMaterial},
@@ -34,7 +35,7 @@ impl Session {
         let conditions = (input.if_match, input.if_none_match, input.if_modified_since, input.if_unmodified_since);
         let Extended { base: object, added, .. } = self.find(input.key, true, conditions).await?;
         let (range, content_range) = select(&object, input.range, input.part_number)?;
-        let body = s3s::Body::http_body_unsync(self.body(&object.shared, added.offset, range.clone()).await?);
+        let body = s3s::Body::http_body_unsync(self.body(&object.shared, added, range.clone()).await?);
         // Clients would compare the checksum of the whole object with a part.
         let checksum = object.checksum.filter(|_| input.checksum_mode.is_some() && content_range.is_none());
         let (metadata, missing_meta) = header_metadata(object.file.metadata);
@@ -102,13 +103,20 @@ impl Session {
     }
 
     /// Streams a range of an object, for as long as the key pair works.
-    pub(super) async fn body(&self, shared: &SharedMaterial, offset: u64, range: Range<u64>) -> S3Result<Body> {
-        let range = offset + range.start..offset + range.end;
+    pub(super) async fn body(
+        &self,
+        shared: &SharedMaterial,
+        added: S3ObjectAdditions,
+        range: Range<u64>,
+    ) -> S3Result<Body> {
+        let range = added.offset + range.start..added.offset + range.end;
         if range.is_empty() {
             return Ok(Body::empty());
         }
         let body = match self.local_body(shared, range.clone()).await {
-            Err(problem) if problem.code == Code::Unavailable => self.remote_body(shared, range, problem).await,
+            Err(problem) if problem.code == Code::Unavailable => {
+                self.remote_body(&self.node.store.client_with(added.ticket), shared, range, problem).await
+            }
             body => body,
         };
         let body = body.map_err(|problem| error(redact(problem, shared)))?;
@@ -135,11 +143,17 @@ impl Session {
     }
 
     /// Returns `failure` if no other node has the object.
-    async fn remote_body(&self, shared: &SharedMaterial, range: Range<u64>, failure: Problem) -> Result<Body, Problem> {
+    async fn remote_body(
+        &self,
+        client: &Client,
+        shared: &SharedMaterial,
+        range: Range<u64>,
+        failure: Problem,
+    ) -> Result<Body, Problem> {
         let store = &self.node.store;
         let located = Result::clone(&*store.locator.locate(&shared.material).await)?;
         for node in located.holders.iter().chain(&located.receiving).filter(|url| **url != store.url) {
-            match store.client.shared_data(node, (&shared.material, shared.hide), range.clone()).await {
+            match client.shared_data(node, (&shared.material, shared.hide), range.clone()).await {
                 Ok(response) if response.offset() == Some(range.start) => {
                     let chunks = stream::try_unfold(response, |mut response| async {
                         response.chunk().await.map(|chunk| chunk.map(|chunk| (chunk, response)))

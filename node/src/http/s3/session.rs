@@ -3,8 +3,12 @@
 use crate::node::Node;
 use axum::http::{Extensions, HeaderName, HeaderValue, StatusCode};
 use microtome_proto::{
-    Code, Problem, ShareId, Timestamp,
-    internal::{S3Call, S3Operation, S3Refusal, S3Upload},
+    Code, Extended, Problem, ShareId, Timestamp,
+    account::Confidential,
+    internal::{
+        S3Call, S3Operation, S3Refusal, S3Upload,
+        node_credentials::{S3Proof, SignedRequest, WithTicket, key_hash},
+    },
 };
 use microtome_server::ClientIp;
 use moka::future::Cache;
@@ -43,6 +47,7 @@ const UNSUPPORTED_HEADERS: [(&str, &[&str]); 13] = [
 pub(super) struct Session {
     pub(super) node: Arc<Node>,
     share: ShareId,
+    proof: S3Proof,
     pub(super) client: Extensions,
     pub(super) bucket: String,
 }
@@ -66,21 +71,29 @@ impl Session {
         }
         let share = request.credentials.as_ref().and_then(|credentials| credentials.access_key.parse().ok());
         let share = share.ok_or_else(|| refusal(S3Refusal::InvalidAccessKeyId))?;
-        Ok(Self { node: Arc::clone(node), share, client: request.extensions.clone(), bucket: bucket.to_owned() })
+        let secret_hash =
+            request.credentials.as_ref().map(|credentials| Confidential(key_hash(credentials.secret_key.expose())));
+        Ok(Self {
+            node: Arc::clone(node),
+            share,
+            proof: S3Proof { request: None, secret_hash },
+            client: request.extensions.clone(),
+            bucket: bucket.to_owned(),
+        })
     }
 
     pub(super) async fn call<T: DeserializeOwned>(&self, operation: S3Operation) -> S3Result<T> {
         let call = self.call_for(operation);
-        self.node.store.client.with_deadline(CALL_TIMEOUT).s3(&call).await.map_err(error)?.map_err(refusal)
+        self.node.store.client.with_deadline(CALL_TIMEOUT).proven_s3(&call).await.map_err(error)?.map_err(refusal)
     }
 
     /// Like [`Self::call`], in one request with other new uploads.
-    pub(super) async fn create_upload(&self, operation: S3Operation) -> S3Result<S3Upload> {
+    pub(super) async fn create_upload(&self, operation: S3Operation) -> S3Result<Extended<S3Upload, WithTicket>> {
         let (call, client) = (self.call_for(operation), &self.node.store.client.with_deadline(CALL_TIMEOUT));
-        let alone = async { client.s3(&call).await.map_err(Problem::from) };
-        let combined = |calls: Vec<S3Call>| async move {
+        let alone = async { client.proven_s3(&call).await.map_err(Problem::from) };
+        let combined = |calls: Vec<_>| async move {
             let count = calls.len();
-            match client.s3_combined(calls).await.map_err(Problem::from) {
+            match client.proven_s3_combined(calls).await.map_err(Problem::from) {
                 Err(problem) if problem.code == Code::TooLarge => None,
                 results => Some(results.unwrap_or_else(|problem| vec![Err(problem); count])),
             }
@@ -88,12 +101,34 @@ impl Session {
         self.node.s3_upload_combiner.call(call.clone(), alone, combined).await.map_err(error)?.map_err(refusal)
     }
 
-    fn call_for(&self, operation: S3Operation) -> S3Call {
+    fn call_for(&self, operation: S3Operation) -> Extended<S3Call, S3Proof> {
         let address = self.client.get().map(|ClientIp(ip)| ip.to_string()).unwrap_or_default();
-        S3Call { share: self.share.clone(), address, bucket: self.bucket.clone(), operation }
+        Extended::new(
+            S3Call { share: self.share.clone(), address, bucket: self.bucket.clone(), operation },
+            self.proof.clone(),
+        )
     }
 }
 
+tokio::task_local! {
+    /// The request that is being served. `s3s` names only the access key when it asks for a secret.
+    pub(super) static REQUEST: http::request::Parts;
+}
+
+fn signed_head(request: &http::request::Parts) -> SignedRequest {
+    let text = |value: &HeaderValue| Confidential(String::from_utf8_lossy(value.as_bytes()).into_owned());
+    let mut headers: Vec<_> = request.headers.iter().map(|(name, value)| (name.to_string(), text(value))).collect();
+    // HTTP/2 has the host in the URI.
+    if let Some(host) = request.uri.authority()
+        && !request.headers.contains_key("host")
+    {
+        headers.push(("host".to_owned(), Confidential(host.to_string())));
+    }
+    SignedRequest { method: request.method.to_string(), uri: Confidential(request.uri.to_string()), headers }
+}
+
+/// The leader gives a secret only for a fresh request that is signed with it.
+///
 /// A key pair's secret never changes, and the leader checks for each operation that the pair still works.
 pub(super) struct SecretKeys {
     node: Arc<Node>,
@@ -113,8 +148,15 @@ impl S3Auth for SecretKeys {
         if let Some(secret) = self.cache.get(&share).await {
             return Ok(secret);
         }
-        let session = Session { node: Arc::clone(&self.node), share, client: Extensions::new(), bucket: String::new() };
-        let secret = SecretKey::from(session.call::<String>(S3Operation::SecretKey).await?);
+        let proof = S3Proof { request: REQUEST.try_with(signed_head).ok(), secret_hash: None };
+        let session =
+            Session { node: Arc::clone(&self.node), share, proof, client: Extensions::new(), bucket: String::new() };
+        let secret = match session.call::<String>(S3Operation::SecretKey).await {
+            Err(refused) if *refused.code() == S3ErrorCode::AccessDenied => {
+                return Err(s3_error!(SignatureDoesNotMatch));
+            }
+            secret => SecretKey::from(secret?),
+        };
         self.cache.insert(session.share, secret.clone()).await;
         Ok(secret)
     }

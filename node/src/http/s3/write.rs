@@ -10,7 +10,8 @@ use bytes::Bytes;
 use futures_util::{StreamExt as _, stream};
 use microtome_proto::{
     Extended, MaterialId,
-    internal::{S3Checksums, S3Condition, S3File, S3Object, S3Operation, S3Upload},
+    account::Confidential,
+    internal::{S3Checksums, S3Condition, S3File, S3Object, S3Operation, S3Upload, node_credentials::WithTicket},
     limits::SMALL_UPLOAD_MAX,
     media_type,
 };
@@ -110,8 +111,8 @@ impl Session {
             return self.store_small(create, content).await;
         }
         let (sender, mut receiver) = mpsc::channel(QUEUE_LEN);
-        let S3Upload { material, url } = self.call(create).await?;
-        let client = &self.node.store.client;
+        let Extended { base: S3Upload { material, url }, added: WithTicket { ticket }, .. } = self.call(create).await?;
+        let client = self.node.store.client_with(ticket);
         let chunks = stream::poll_fn(move |context| receiver.poll_recv(context)).map(Ok::<_, io::Error>);
         let forward = async {
             let sender = sender;
@@ -130,7 +131,7 @@ impl Session {
             // The node may have stored it, and only its response is lost.
             (Ok(_), Err(failure)) => Err(error(failure)),
             (Err(refused), stored) => {
-                if let Err(error) = client.delete_material(&material).await {
+                if let Err(error) = client.terminate_upload(&url).await {
                     tracing::debug!(%error, %material, "cannot abort an interrupted upload; it will expire");
                 }
                 let by_node = stored.err().filter(|failure| {
@@ -147,16 +148,23 @@ impl Session {
         if let S3Operation::CreateUpload { checksums, .. } = &mut create {
             *checksums = Some(verified.clone());
         }
-        let S3Upload { material, url } = self.create_upload(create).await?;
+        let Extended { base: S3Upload { material, url }, added: WithTicket { ticket }, .. } =
+            self.create_upload(create).await?;
         // An empty upload is complete as soon as it is created.
-        if body.is_empty() || !self.upload(&material, &url, body).await? {
+        if body.is_empty() || !self.upload(&material, &url, ticket, body).await? {
             self.wait(&material).await?;
         }
         Ok((material, verified))
     }
 
     /// Uploads without a request if the leader has chosen this node. Returns whether the replica is recorded.
-    async fn upload(&self, material: &MaterialId, url: &str, body: Vec<u8>) -> S3Result<bool> {
+    async fn upload(
+        &self,
+        material: &MaterialId,
+        url: &str,
+        ticket: Option<Confidential>,
+        body: Vec<u8>,
+    ) -> S3Result<bool> {
         let node = &self.node;
         match node
             .transfers
@@ -172,7 +180,9 @@ impl Session {
                     .map_err(error)?
                     .is_recorded)
             }
-            None => node.store.client.upload_once(url, body.len() as u64, body.into()).await.map_err(error),
+            None => {
+                node.store.client_with(ticket).upload_once(url, body.len() as u64, body.into()).await.map_err(error)
+            }
         }
     }
 
@@ -207,7 +217,7 @@ impl Session {
             return Err(s3_error!(InvalidRange, "the source has only {} bytes", object.size));
         }
         let (range, _) = select(&object, range, None)?;
-        let body = s3s::Body::http_body_unsync(session.body(&object.shared, added.offset, range.clone()).await?);
+        let body = s3s::Body::http_body_unsync(session.body(&object.shared, added, range.clone()).await?);
         Ok((object, Content { body, size: range.end - range.start, verifier: Verifier::default(), is_copy: true }))
     }
 }

@@ -39,6 +39,7 @@ impl Blob {
         let mut terms =
             self.described.read().as_ref().map(|described| described.description.terms.clone()).unwrap_or_default();
         terms.metadata.remove(LINEAGE_ENTRY);
+        terms.metadata.remove(microtome_proto::recovery::SIGNATURE_ENTRY);
         terms
     }
 

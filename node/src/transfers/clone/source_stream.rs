@@ -7,7 +7,7 @@ use futures_util::{
     stream::{self, BoxStream},
 };
 use microtome_client::{ByteStream, ClientError};
-use microtome_proto::{MaterialId, internal::ARCHIVE_SOURCE_PREFIX};
+use microtome_proto::{MaterialId, internal::ARCHIVE_SOURCE_PREFIX, token::Transfer};
 use std::{ops::Range, time::Duration};
 
 /// Timeout for the start of a node's response.
@@ -29,7 +29,15 @@ pub(super) enum SourceError {
 pub(super) async fn leaves(transfers: &Transfers, source: &str, id: &MaterialId) -> Result<SourceStream, SourceError> {
     Ok(match source.strip_prefix(ARCHIVE_SOURCE_PREFIX) {
         Some(name) => transfers.archives.leaves(name, id).await?.err_into().boxed(),
-        None => chunks(transfers.store.client.with_deadline(RESPONSE_TIMEOUT).leaves(source, id).await?),
+        None => chunks(
+            transfers
+                .store
+                .client_for(Transfer::Fetch, id)
+                .await?
+                .with_deadline(RESPONSE_TIMEOUT)
+                .leaves(source, id)
+                .await?,
+        ),
     })
 }
 
@@ -42,7 +50,13 @@ pub(super) async fn data(
     if let Some(name) = source.strip_prefix(ARCHIVE_SOURCE_PREFIX) {
         return Ok(stream::iter([Ok(transfers.archives.data(name, id, range).await?)]).boxed());
     }
-    let response = transfers.store.client.with_deadline(RESPONSE_TIMEOUT).data(source, id, range.clone()).await?;
+    let response = transfers
+        .store
+        .client_for(Transfer::Fetch, id)
+        .await?
+        .with_deadline(RESPONSE_TIMEOUT)
+        .data(source, id, range.clone())
+        .await?;
     if response.offset() == Some(range.start) { Ok(chunks(response)) } else { Err(SourceError::WrongRange) }
 }
 

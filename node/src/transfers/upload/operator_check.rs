@@ -13,7 +13,7 @@ use crate::{
     storage::{blobs::FILE, disk},
     transfers::{
         Transfers,
-        upload_check::{self, CheckSubject, CheckUnavailable, CheckVerdict, UploadChecker},
+        upload_check::{self, CheckSubject, CheckUnavailable, CheckVerdict},
     },
 };
 use microtome_proto::{
@@ -29,8 +29,6 @@ use std::{
 const WAIT_MAX: Duration = Duration::from_secs(20);
 /// Polling interval for due retries.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
-/// Seconds by which the download URL's token outlives the check timeout.
-const TOKEN_MARGIN_S: u64 = 60;
 
 /// Retries inconclusive checks until the node stops.
 pub(super) async fn retry_loop(transfers: &Arc<Transfers>) {
@@ -92,7 +90,7 @@ impl Upload {
         // Aborting the upload revokes this lease, which cancels the check.
         let lease = self.leases.acquire(Arc::default(), true);
         let secret = format!("{:032x}", rand::random::<u128>());
-        let subject = self.subject(transfers, checks, blake3, &secret);
+        let subject = self.subject(transfers, blake3, &secret);
         self.check_state.running.send_replace(Some(secret));
         let running = RunningCheck(&self.check_state);
         let outcome = tokio::select! {
@@ -148,13 +146,10 @@ impl Upload {
         upload_check::problem(&reason)
     }
 
-    fn subject(&self, transfers: &Transfers, checks: &UploadChecker, blake3: &str, secret: &str) -> CheckSubject {
+    fn subject(&self, transfers: &Transfers, blake3: &str, secret: &str) -> CheckSubject {
         let spec = self.spec();
         let id = &spec.replica.material;
-        let mut url = format!("{}/v1/materials/{id}/file?check={secret}", transfers.store.url);
-        if let Some(token) = transfers.auth.token_for_check(id, checks.total_timeout().as_secs() + TOKEN_MARGIN_S) {
-            url = format!("{url}&token={token}");
-        }
+        let url = format!("{}/checks/{id}?check={secret}", transfers.store.url);
         CheckSubject {
             id: id.clone(),
             name: spec.replica.name.clone(),

@@ -94,11 +94,6 @@ impl UploadChecker {
         Self { config, permits, rejections: RecentRejections::default() }
     }
 
-    /// Maximum duration of a check, excluding time in the queue.
-    pub(crate) fn total_timeout(&self) -> Duration {
-        self.config.timeout * 2
-    }
-
     pub(crate) fn rejections(&self) -> &RecentRejections {
         &self.rejections
     }

@@ -20,7 +20,7 @@ population = 2
 /// Sections and keys that a new server does not inherit.
 const PER_MACHINE: [(&str, &[&str]); 2] = [
     ("auth", &["secret", "first_password_file"]),
-    ("node", &["public_url", "name", "zone", "labels", "require_mount", "coordinators"]),
+    ("node", &["public_url", "name", "zone", "labels", "require_mount", "coordinators", "admission_key_file"]),
 ];
 
 pub(super) struct Configuration(DocumentMut);
@@ -50,6 +50,33 @@ impl Configuration {
 
     pub(super) fn set_secret_file(&mut self, path: &Path) {
         self.set("auth", "secret_file", value(&*path.to_string_lossy()));
+    }
+
+    pub(super) fn set_admission_key_file(&mut self, path: &Path) {
+        self.set("node", "admission_key_file", value(&*path.to_string_lossy()));
+    }
+
+    /// Removes all that can sign, and returns the files that were named.
+    pub(super) fn remove_secrets(&mut self) -> Vec<std::path::PathBuf> {
+        let Some(auth) = self.0.get_mut("auth").and_then(Item::as_table_like_mut) else { return Vec::new() };
+        auth.remove("secret");
+        auth.remove("previous_secret");
+        let files = ["secret_file", "previous_secret_file", "signing_key_file"].map(|key| auth.remove(key));
+        files.iter().filter_map(|file| Some(file.as_ref()?.as_str()?.into())).collect()
+    }
+
+    /// Whether the file itself has a secret, where a node would read it.
+    pub(super) fn contains_secret(&self) -> bool {
+        self.0.get("auth").is_some_and(|auth| auth.get("secret").or(auth.get("previous_secret")).is_some())
+    }
+
+    /// Whether a section that nodes read names this file.
+    pub(super) fn node_needs(&self, file: &Path) -> bool {
+        let mut own = self.0.clone();
+        own.retain(|section, _| ["node", "archives", "traces"].contains(&section));
+        let text = own.to_string();
+        let mut settings = text.lines().filter(|line| !line.trim_start().starts_with('#'));
+        settings.any(|line| line.split(['"', '\'']).any(|quoted| Path::new(quoted) == file))
     }
 
     pub(super) fn set_initialised(&mut self) {

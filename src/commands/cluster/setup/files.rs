@@ -11,7 +11,9 @@ use std::{
 /// The certificate authorities for browsers and clients.
 pub(super) const AUTHORITIES: &str = "cluster-ca.pem";
 /// The units pass the files in this folder as credentials.
-const SECRETS: &str = "secrets";
+pub(super) const SECRETS: &str = "secrets";
+/// The node reads it while it runs, so it is no credential of the unit.
+pub(super) const ADMISSION_KEY: &str = "admission-key";
 const SECRET: &str = "cluster";
 
 /// Fails early if the configuration cannot be written, before any question is asked.

@@ -3,9 +3,12 @@
 use super::answers::read_line;
 use anyhow::Context as _;
 use microtome_client::transfer::failure::{FailureKind, ItemsFailed, Refused, WrongUsage};
-use microtome_coordinator::join::{AUTHORITIES_PATH, JOIN_PATH, JoinGrant, JoinRequest, JoinToken};
+use microtome_coordinator::{
+    Tls,
+    join::{AUTHORITIES_PATH, JOIN_PATH, JoinGrant, JoinRequest, JoinToken, Wants},
+};
 use microtome_proto::{Code, Problem};
-use reqwest::{Certificate, ClientBuilder, RequestBuilder, StatusCode, Url, redirect::Policy};
+use reqwest::{ClientBuilder, RequestBuilder, StatusCode, Url, redirect::Policy};
 use std::{fmt, str::FromStr, time::Duration};
 use tokio::time::{Instant, sleep};
 
@@ -14,9 +17,10 @@ const RETRY_DELAY: Duration = Duration::from_millis(250);
 /// Longest response, in bytes. It exceeds the limits of a CA file and of a configuration file.
 const RESPONSE_LEN_MAX: usize = 8 << 20;
 const NEW_TOKEN_HINT: &str =
-    "print a new join command with 'sudo microtome cluster setup --invite' on a server of the cluster";
+    "print a new join command with 'sudo microtome cluster setup --invite' on a server with a coordinator";
 
 /// The value of `--join`.
+#[derive(Clone)]
 pub(super) struct Invitation {
     /// `HOST:PORT` of a coordinator.
     pub(super) server: String,
@@ -34,8 +38,8 @@ impl Invitation {
         format!("sudo microtome cluster setup --join {quote}{self}{quote}")
     }
 
-    /// Verifies the coordinator, and exchanges the token for the secret and the configuration.
-    pub(super) async fn redeem(&self) -> anyhow::Result<JoinGrant> {
+    /// Returns the certificate authorities of the cluster that issued the token.
+    pub(super) async fn authorities(&self) -> anyhow::Result<String> {
         let server = &self.server;
         let plain = client().tls_certs_only([]).build()?;
         let pem = self.receive(plain.get(format!("http://{server}{AUTHORITIES_PATH}"))).await?;
@@ -47,10 +51,16 @@ impl Invitation {
             ))
             .into());
         }
-        let authorities = Certificate::from_pem_bundle(pem.as_bytes())?;
-        let verified = if authorities.is_empty() { client() } else { client().tls_certs_only(authorities) };
+        Ok(pem.into_owned())
+    }
+
+    /// Verifies the coordinator, and exchanges the token for the configuration and what is wanted.
+    pub(super) async fn redeem(&self, wants: Wants) -> anyhow::Result<JoinGrant> {
+        let server = &self.server;
+        let pem = self.authorities().await?;
+        let verified = if pem.is_empty() { client() } else { client().tls_backend_preconfigured(Tls::joining(&pem)?) };
         let request = verified.build()?.post(format!("https://{server}{JOIN_PATH}"));
-        let grant = self.receive(request.json(&JoinRequest { token: self.token.to_string() })).await?;
+        let grant = self.receive(request.json(&JoinRequest { token: self.token.to_string(), wants })).await?;
         serde_json::from_slice(&grant).with_context(|| format!("{server} sent an invalid response"))
     }
 

@@ -7,6 +7,7 @@ mod answers;
 mod configuration;
 mod files;
 mod join;
+mod node_admission;
 mod readiness_checks;
 mod systemd;
 
@@ -22,7 +23,7 @@ use microtome_client::transfer::failure::{Refused, WrongUsage};
 use microtome_coordinator::{
     Config as CoordinatorConfig,
     backup::is_unused,
-    join::{JoinToken, authorities},
+    join::{JoinToken, Wants, authorities},
 };
 use microtome_node::Config as NodeConfig;
 use microtome_proto::{
@@ -52,6 +53,9 @@ pub(crate) struct SetupArgs {
     /// Only print a new join command, on a server that is set up
     #[arg(long, conflicts_with_all = ["first", "join", "address", "data_dir"])]
     invite: bool,
+    /// Take the cluster's secret from this machine's node, which an earlier version has set up, and give it its own user
+    #[arg(long, conflicts_with_all = ["first", "join", "invite"])]
+    take_secret: bool,
     /// Name or IP address at which users and other servers reach this machine [default: its host name]
     #[arg(long, value_name = "HOST")]
     address: Option<String>,
@@ -93,7 +97,7 @@ impl Machine {
     }
 
     fn secret(&self) -> anyhow::Result<&Secret> {
-        self.node.auth.secret.as_ref().context("the configuration has no secret: set 'secret_file' under [auth]")
+        self.node.auth.secret.as_ref().context("the configuration has no secret: run this on a server with a coordinator, or set 'secret_file' under [auth]")
     }
 
     /// URL of this machine's coordinator, or else of another one.
@@ -106,8 +110,14 @@ impl Machine {
         authorities(&self.node.tls, &self.node.auth).map_err(anyhow::Error::msg)
     }
 
-    fn invite(&self) -> anyhow::Result<Invitation> {
-        let token = JoinToken::issue(self.secret()?, &self.authorities()?, now_s());
+    async fn invite(&self) -> anyhow::Result<Invitation> {
+        let unlisted = JoinToken::issue(self.secret()?, &self.authorities()?, now_s());
+        let token = readiness_checks::listed_join_token(self).await.unwrap_or_else(|error| {
+            note(&format!(
+                "the cluster has not recorded this join token, so it cannot be ended before its first use: {error}"
+            ));
+            unlisted
+        });
         let url = self.coordinator_url();
         Ok(Invitation { server: url.split_once("://").map_or(url, |(_, server)| server).to_owned(), token })
     }
@@ -116,7 +126,7 @@ impl Machine {
 pub(crate) async fn run(terminal: Terminal, options: SetupArgs) -> anyhow::Result<()> {
     let path = std::path::absolute(&options.config)?;
     if options.invite {
-        let invitation = Machine::load(&path)?.invite()?;
+        let invitation = Machine::load(&path)?.invite().await?;
         return if terminal.json {
             terminal.document(&invitation_json(&invitation))
         } else {
@@ -126,10 +136,12 @@ pub(crate) async fn run(terminal: Terminal, options: SetupArgs) -> anyhow::Resul
     files::check_writable(&path)?;
     let services = Services::find(&path);
     let invitation = options.join.as_deref().map(Invitation::from_argument).transpose()?;
-    let is_written = if path.exists() {
-        reconfigure(&options, &path, invitation).await?
+    let is_written = if options.take_secret {
+        node_admission::take_secret(&path, services.as_ref()).await?
+    } else if path.exists() {
+        reconfigure(&options, &path, invitation.as_ref()).await?
     } else {
-        configure(&options, &path, invitation, services.as_ref()).await.map(|()| true)?
+        configure(&options, &path, invitation.clone(), services.as_ref()).await.map(|()| true)?
     };
     let layers = ConfigLayers::load(Some(&path))?;
     let machine = Machine::of(&layers)?;
@@ -141,15 +153,16 @@ pub(crate) async fn run(terminal: Terminal, options: SetupArgs) -> anyhow::Resul
         None => return print_manual_start(terminal, &path, &machine, is_written),
     };
     let logs = if services.is_some() { "\"journalctl --unit 'microtome-*'\"" } else { "the servers' logs" };
-    let (coordinators, is_added) = readiness_checks::complete(&machine).await.inspect_err(|_| {
-        note(&format!("setup is not complete: see {logs}, then run 'microtome cluster setup' again"));
-    })?;
+    let (coordinators, is_added) =
+        readiness_checks::complete(&path, &machine, invitation.as_ref()).await.inspect_err(|_| {
+            note(&format!("setup is not complete: see {logs}, then run 'microtome cluster setup' again"));
+        })?;
     if machine.coordinator.is_some() && !layers.is_initialised() {
         let mut configuration = Configuration::read(&path)?;
         configuration.set_initialised();
         write(&path, &configuration)?;
     }
-    print_summary(terminal, &path, &machine, coordinators, is_written || is_started || is_added)
+    print_summary(terminal, &path, &machine, coordinators, is_written || is_started || is_added).await
 }
 
 /// Writes the configuration of a new server.
@@ -161,16 +174,21 @@ async fn configure(
 ) -> anyhow::Result<()> {
     let answers = answers::collect(options, invitation)?;
     services.map(|services| services.check_data_folder(&answers.data_dir)).transpose()?;
+    let mut admits_by_key = true;
     let (secret, mut configuration, coordinators, id) = match &answers.invitation {
-        None => (files::existing_or_new_secret(path)?, Configuration::first()?, BTreeMap::new(), Some(1)),
+        None => (Some(files::existing_or_new_secret(path)?), Configuration::first()?, BTreeMap::new(), Some(1)),
         Some(invitation) => {
-            let grant = invitation.redeem().await?;
+            let grant = invitation.redeem(Wants::Nothing).await?;
             // A machine at the address of a lost coordinator is meant to replace it.
             let replaces = grant.coordinators.values().any(|url| *url == answers.address.url(options.port));
             let is_needed = replaces || grant.coordinators.len() < COORDINATORS_WANTED;
             let is_coordinator = options.coordinator.unwrap_or(is_needed);
             let id = is_coordinator.then(|| new_id(&grant.coordinators)).transpose()?;
-            (grant.secret, Configuration::inherit(&grant.configuration, &grant.cluster_name)?, grant.coordinators, id)
+            let secret =
+                if is_coordinator { invitation.redeem(Wants::Secret).await?.secret } else { grant.secret.clone() };
+            // Coordinators of earlier versions always give the secret, and admit no node without it.
+            admits_by_key = grant.secret.is_none();
+            (secret, Configuration::inherit(&grant.configuration, &grant.cluster_name)?, grant.coordinators, id)
         }
     };
     let (host, folder) = (&answers.address, answers.data_dir.join("coordinator"));
@@ -180,19 +198,32 @@ async fn configure(
     configuration.set_node(host, options.node_port, &answers.data_dir.join("node"));
     configuration.set_coordinators(&coordinators, id.map(|id| (id, host, options.port, folder.as_path())))?;
     readiness_checks::check_ports(host, id.map(|_| options.port).into_iter().chain([options.node_port]))?;
-    let secret_file = files::write_secret(path, &secret)?;
-    configuration.set_secret_file(&secret_file);
-    let written = write(path, &configuration);
-    if written.is_err() && answers.invitation.is_some() {
-        // Otherwise a later 'setup --first' would create a cluster with the other one's secret.
-        fs::remove_file(&secret_file).with_context(|| format!("cannot remove {}", secret_file.display()))?;
+    if admits_by_key {
+        configuration.set_admission_key_file(&path.with_file_name(files::ADMISSION_KEY));
     }
-    written
+    let secret_file = secret.map(|secret| files::write_secret(path, &secret)).transpose()?;
+    match &secret_file {
+        Some(file) => configuration.set_secret_file(file),
+        None => drop(configuration.remove_secrets()),
+    }
+    let written = write(path, &configuration);
+    if written.is_err()
+        && answers.invitation.is_some()
+        && let Some(file) = secret_file
+    {
+        // Otherwise a later 'setup --first' would create a cluster with the other one's secret.
+        fs::remove_file(&file).with_context(|| format!("cannot remove {}", file.display()))?;
+    }
+    written?;
+    if admits_by_key {
+        node_admission::supply_key(path, &Machine::load(path)?, answers.invitation.as_ref()).await?;
+    }
+    Ok(())
 }
 
 /// Handles a machine that is already configured. With an invitation, it gets a new coordinator if it has lost its own
 /// or is asked to run one. Returns whether the configuration has changed.
-async fn reconfigure(options: &SetupArgs, path: &Path, invitation: Option<Invitation>) -> anyhow::Result<bool> {
+async fn reconfigure(options: &SetupArgs, path: &Path, invitation: Option<&Invitation>) -> anyhow::Result<bool> {
     let machine = Machine::load(path)?;
     let (host, data_dir) = (answers::Host::of_node(&machine.node)?, machine.node.data_dir.parent());
     let differs = options.address.as_ref().is_some_and(|address| address.parse().ok().as_ref() != Some(&host))
@@ -202,7 +233,7 @@ async fn reconfigure(options: &SetupArgs, path: &Path, invitation: Option<Invita
         return Err(Refused(format!("this server is set up with another address or data folder: edit {path}")).into());
     }
     let Some(invitation) = invitation else { return Ok(false) };
-    if !invitation.token.is_signed_with(machine.secret()?) {
+    if machine.secret().is_ok_and(|secret| !invitation.token.is_signed_with(secret)) {
         let path = path.display();
         return Err(Refused(format!("this server belongs to another cluster, which is configured in {path}")).into());
     }
@@ -212,10 +243,16 @@ async fn reconfigure(options: &SetupArgs, path: &Path, invitation: Option<Invita
         _ => return Ok(false),
     };
     check_empty(&folder)?;
-    let coordinators = invitation.redeem().await?.coordinators;
+    let grant = invitation.redeem(if machine.secret().is_ok() { Wants::Nothing } else { Wants::Secret }).await?;
+    let coordinators = grant.coordinators;
     let own = (new_id(&coordinators)?, &host, port.unwrap_or(options.port), folder.as_path());
     let mut configuration = Configuration::read(path)?;
     configuration.set_coordinators(&coordinators, Some(own))?;
+    if let Some(secret) = grant.secret
+        && machine.secret().is_err()
+    {
+        configuration.set_secret_file(&files::write_secret(path, &secret)?);
+    }
     write(path, &configuration).map(|()| true)
 }
 
@@ -267,19 +304,21 @@ fn print_manual_start(terminal: Terminal, path: &Path, machine: &Machine, change
         "no systemd service reads {path}. Start these servers, then run 'microtome cluster setup' again to finish:"
     ));
     if machine.coordinator.is_some() {
+        note("start the node as a user who cannot read the folder 'secrets', or it holds the secret too");
         terminal.line(&format!("microtome coordinators serve --config {path}"))?;
     }
     terminal.line(&format!("microtome nodes serve --config {path}"))
 }
 
-fn print_summary(
+async fn print_summary(
     terminal: Terminal,
     path: &Path,
     machine: &Machine,
     coordinators: usize,
     changed: bool,
 ) -> anyhow::Result<()> {
-    let (url, invitation) = (to_https(machine.coordinator_url()), machine.invite()?);
+    let url = to_https(machine.coordinator_url());
+    let invitation = if machine.secret().is_ok() { Some(machine.invite().await?) } else { None };
     let password_file = machine.coordinator.as_ref().map(|own| own.data_dir.join(readiness_checks::FIRST_PASSWORD));
     let password_file = password_file.filter(|file| file.exists());
     let ca_file = Some(path.with_file_name(files::AUTHORITIES)).filter(|file| file.exists());
@@ -287,9 +326,11 @@ fn print_summary(
         let mut summary = serde_json::json!({
             "changed": changed, "running": true, "config": path, "url": url, "ca_file": ca_file,
             "coordinator": machine.coordinator.as_ref().map(|own| own.id), "coordinators": coordinators,
-            "password_file": password_file,
+            "password_file": password_file, "join": null, "join_expires_at": null,
         });
-        for (key, value) in invitation_json(&invitation).as_object().into_iter().flatten() {
+        for (key, value) in
+            invitation.as_ref().map(invitation_json).unwrap_or_default().as_object().into_iter().flatten()
+        {
             summary[key] = value.clone();
         }
         return terminal.document(&summary);
@@ -307,6 +348,7 @@ fn print_summary(
         let advice = "The cluster survives the loss of a server once it has three coordinators";
         terminal.lines(["", &format!("{advice}; it has {coordinators}.")])?;
     }
+    let Some(invitation) = invitation else { return Ok(()) };
     let advice =
         format!("To add a server, run this on it before {}. Treat it like a password:", time(expiry(&invitation)));
     terminal.lines(["", &advice, "", &format!("  {}", invitation.command())])

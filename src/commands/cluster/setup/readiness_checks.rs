@@ -1,18 +1,20 @@
 //! Waits until this machine's servers are part of the cluster.
 
-use super::{Machine, answers::Host};
+use super::{Machine, answers::Host, join::Invitation, node_admission::supply_key};
 use anyhow::Context as _;
 use microtome_client::{Client, TlsConfig, fetch_all_pages, transfer::failure::Refused};
-use microtome_coordinator::Tls;
+use microtome_coordinator::{Peer, Tls, join::JoinToken};
 use microtome_proto::{
     Code,
+    admission::{Admits, CreateAdmissionKey},
     cluster::{AddCoordinator, Coordinator},
+    internal::node_credentials::{IdentityAdditions, Standing},
     node::{Availability, Lifecycle},
     node_operation::OperationOptions,
     page::PageQuery,
     token::{Claims, Role, now_s},
 };
-use std::{net::TcpListener, sync::Arc, time::Duration};
+use std::{net::TcpListener, path::Path, sync::Arc, time::Duration};
 use tokio::time::{Instant, sleep};
 
 /// The file in a coordinator's data folder with the password of `admin`.
@@ -52,9 +54,17 @@ pub(super) fn local_url(listen: &str) -> String {
 
 /// Adds the coordinator to the cluster, and waits for the node and the first user. Returns the number of coordinators,
 /// and whether this one was added.
-pub(super) async fn complete(machine: &Machine) -> anyhow::Result<(usize, bool)> {
+pub(super) async fn complete(
+    config: &Path,
+    machine: &Machine,
+    invitation: Option<&Invitation>,
+) -> anyhow::Result<(usize, bool)> {
     until("the servers have not started", async || is_responding(machine).await).await?;
-    let client = client(machine)?;
+    if !machine.node.auth.is_on() {
+        admit_node(config, machine, invitation).await?;
+        return Ok((machine.node.coordinators.len(), false));
+    }
+    let client = client(machine, Role::Administrator)?;
     let mut coordinators = client.cluster().await?.coordinators;
     let before = coordinators.len();
     if let Some(own) = &machine.coordinator {
@@ -63,6 +73,9 @@ pub(super) async fn complete(machine: &Machine) -> anyhow::Result<(usize, bool)>
         if coordinators.iter().any(|other| other.id != own.id) {
             coordinators = add_coordinator(&client, &new).await?;
         }
+    }
+    if machine.node.folder.admission_key_file.is_some() {
+        admit_node(config, machine, invitation).await?;
     }
     let url = machine.node.url.clone().unwrap_or_else(|| format!("http://{}", machine.node.listen));
     until(&format!("the node at {url} has not joined; check that other servers reach that address"), async || {
@@ -76,6 +89,49 @@ pub(super) async fn complete(machine: &Machine) -> anyhow::Result<(usize, bool)>
     Ok((coordinators.len(), coordinators.len() > before))
 }
 
+/// Waits until the node has registered. It gets a new key if the cluster refuses it, as after a restore.
+async fn admit_node(config: &Path, machine: &Machine, invitation: Option<&Invitation>) -> anyhow::Result<()> {
+    let client = reqwest::Client::builder().no_proxy().tls_certs_only([]).timeout(RESPONSE_TIMEOUT).build()?;
+    let url = format!("{}/internal/v1/identity", local_url(&machine.node.listen));
+    let supplied = tokio::sync::OnceCell::new();
+    until("the node has not joined; check that it and the coordinators reach each other", async || {
+        let identity: IdentityAdditions = client.get(&url).send().await?.json().await?;
+        if identity.standing == Standing::Refused {
+            supplied.get_or_try_init(|| supply_key(config, machine, invitation)).await?;
+        }
+        Ok(identity.standing == Standing::Registered)
+    })
+    .await
+}
+
+/// Nodes of earlier versions serve only those that have the secret.
+pub(super) async fn require_upgraded_nodes(machine: &Machine) -> anyhow::Result<()> {
+    let client = client(machine, Role::Administrator)?.with_deadline(RESPONSE_TIMEOUT);
+    for node in fetch_all_pages(async |query| client.nodes(&query).await).await? {
+        if node.lifecycle != Lifecycle::Removed
+            && node.report.is_some_and(|report| report.protocol < microtome_proto::protocol::ARRIVALS)
+        {
+            return Err(Refused(format!(
+                "the node {} is of an earlier version: upgrade or remove it first",
+                node.name
+            ))
+            .into());
+        }
+    }
+    Ok(())
+}
+
+/// Has the cluster create a join token, so that it can be listed and ended.
+pub(super) async fn listed_join_token(machine: &Machine) -> anyhow::Result<JoinToken> {
+    let mut request = CreateAdmissionKey::default();
+    request.admits = Admits::Servers;
+    request.label = Some("cluster setup".to_owned());
+    let client = client(machine, Role::Server)?.with_deadline(RESPONSE_TIMEOUT).with_refused_max(Duration::ZERO);
+    let token: JoinToken = client.create_admission_key(&request).await?.key.context("it has sent none")?.0.parse()?;
+    anyhow::ensure!(token.matches_authorities(&machine.authorities()?), "the leader has other certificate authorities");
+    Ok(token)
+}
+
 /// On a busy machine, a coordinator that has just started can miss the leader's first request.
 async fn add_coordinator(client: &Client, new: &AddCoordinator) -> anyhow::Result<Vec<Coordinator>> {
     for _ in 1..ADD_ATTEMPTS {
@@ -87,13 +143,13 @@ async fn add_coordinator(client: &Client, new: &AddCoordinator) -> anyhow::Resul
     Ok(client.add_coordinator(new, OperationOptions::default()).await?)
 }
 
-/// Returns an administrator's client that calls the coordinators as a server does.
-fn client(machine: &Machine) -> anyhow::Result<Client> {
+/// Returns a client that calls the coordinators as a server does.
+fn client(machine: &Machine, role: Role) -> anyhow::Result<Client> {
     let node = &machine.node;
     let tls = Tls::open(&node.tls, &node.auth, [])?;
     let signer = node.auth.signer()?.context("the configuration has no secret")?;
-    let token = signer.sign(&Claims::new("setup", Role::Administrator, now_s(), TOKEN_LIFETIME_S))?;
-    let tls = TlsConfig::of_server(tls.client_config()?, tls.encrypts());
+    let token = signer.sign(&Claims::new("setup", role, now_s(), TOKEN_LIFETIME_S))?;
+    let tls = TlsConfig::of_server(tls.client_config(Peer::Coordinator)?, tls.encrypts());
     let client = Client::encrypted(node.coordinators.clone(), Arc::new(move || Some(token.clone())), tls);
     Ok(client.with_deadline(STEP_TIMEOUT))
 }

@@ -8,6 +8,7 @@ use crate::{
         records::StoredPasswordHash,
         registration_and_removal_commands::ProviderUser,
     },
+    admission::commands::AdmissionCommand,
     command::Command,
     intake::{
         commands::{Filing, IntakeCommand},
@@ -173,6 +174,10 @@ impl Model {
                 scheduling: [Scheduling::Active, Scheduling::Cordoned, Scheduling::Draining][pick(c, 3)],
             },
             39 if c % 64 == 0 => Command::RemoveNode { node, force: c % 128 == 0 },
+            39 if c % 8 == 1 => Command::Admission(Box::new(AdmissionCommand::SetCredential {
+                node,
+                credential: Some(Default::default()),
+            })),
             40 => Command::MoveReplica { material, from: node, node: self.nodes[pick(c, self.nodes.len())].clone() },
             41 if c % 5 == 0 => Command::MaintainNode { node, for_ms: (c % 2 == 0).then_some(5_000) },
             41 if c % 7 == 0 => Command::SetBandwidth {

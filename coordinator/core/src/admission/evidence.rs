@@ -1,0 +1,75 @@
+//! Evidence about who could take over the cluster.
+
+use super::views::SecretHolders;
+use crate::{
+    alerts::check::Check,
+    nodes::status::NodeStatuses,
+    state::reader::{StateError, StateReader},
+};
+use microtome_proto::{Timestamp, evidence::Evidence, internal::node_credentials::UNPROTECTED_LABEL};
+use std::collections::BTreeSet;
+
+const NAMED_MAX: usize = 20;
+
+/// How the leader runs.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Protection {
+    /// Empty without authentication.
+    pub secret_ids: BTreeSet<String>,
+    /// Whether it runs without authentication on a data folder that has had it.
+    pub is_lifted: bool,
+}
+
+pub(crate) fn evidence(
+    view: &dyn StateReader,
+    statuses: &NodeStatuses<'_>,
+    protection: &Protection,
+    at: Timestamp,
+) -> Result<Option<Evidence>, StateError> {
+    if protection.is_lifted
+        || statuses.iter().any(|(_, node)| node.is_member() && node.record.labels.contains_key(UNPROTECTED_LABEL))
+    {
+        return Ok(Some(Check::new("authentication", "", at).failed(
+            "Authentication is turned off: everybody who reaches a server may read and delete everything",
+            "Start the servers with the secret, and without --without-authentication.",
+        )));
+    }
+    if protection.secret_ids.is_empty() {
+        return Ok(None);
+    }
+    let holders = SecretHolders::read(view, &protection.secret_ids)?;
+    let check = Check::new("node_secrets", "", at);
+    if let Some(earlier) = holders.earlier.iter().find(|id| statuses.is(id, |node| node.is_up()))
+        && let Some(lacking) = holders.lacking.first()
+    {
+        let summary = format!(
+            "{} has no secret, so it cannot copy from {}, which is of an earlier version",
+            statuses.name_and_id(lacking),
+            statuses.name_and_id(earlier)
+        );
+        return Ok(Some(check.failed(summary, "Upgrade the remaining nodes.")));
+    }
+    let (nodes, summary, remedy) = if !holders.earlier.is_empty() {
+        (
+            holders.earlier,
+            "Nodes without a credential of their own, for which all nodes need the secret",
+            "Upgrade or remove them",
+        )
+    } else if !holders.holding.is_empty() {
+        (holders.holding, "Nodes that still hold the cluster's secret", "Take it from them, and change it")
+    } else {
+        (holders.former, "Nodes that have had the cluster's present secret", "Change it")
+    };
+
+    if nodes.is_empty() {
+        return Ok(Some(check.good("Each node has its own credential, and none has the cluster's secret")));
+    }
+    let mut names: Vec<_> = nodes.iter().take(NAMED_MAX).map(|id| statuses.name_and_id(id)).collect();
+    if nodes.len() > NAMED_MAX {
+        names.push(format!("and {} more", nodes.len() - NAMED_MAX));
+    }
+    Ok(Some(check.not_set_up(
+        format!("{summary}: {}", names.join(", ")),
+        &format!("{remedy}: see events/secret.md in the manual."),
+    )))
+}

@@ -1,0 +1,196 @@
+//! `POST /internal/v1/admissions`: registers a node that shows its own key, the secret or an admission key.
+
+use super::registration::KnownNode;
+use crate::{
+    core::{
+        admission::{
+            commands::AdmissionCommand,
+            records::CredentialRecord,
+            views::{SecretHolders, has_earlier_servers},
+        },
+        compat::since,
+    },
+    http::{App, Shared, validate},
+};
+use axum::extract::State;
+use microtome_proto::{
+    Code, Problem,
+    admission::{AdmissionKey, Admits},
+    internal::node_credentials::{AdmissionRequest, Admitted, key_hash},
+    node::Availability,
+};
+use microtome_server::extract::Json;
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
+use tokio_util::sync::CancellationToken;
+
+/// Followers hear of no registration, so they have to look.
+const EARLIER_SERVERS_INTERVAL: Duration = Duration::from_millis(500);
+
+pub(in crate::http) async fn admit(
+    State(app): Shared,
+    Json(request): Json<AdmissionRequest>,
+) -> Result<axum::Json<Admitted>, Problem> {
+    app.auth.must_be_on()?;
+    app.group.linearize().await?;
+    let node = &request.registration;
+    let known = app.known_node(&node.instance)?;
+    let before = known.as_ref().and_then(|known| known.credential.clone());
+    let is_known = before.as_ref().is_some_and(|known| known.key_hash == key_hash(&request.keys.node_key.0));
+    let has_secret = match &request.server_token {
+        Some(token) => app.auth.require_server_token(&token.0).await.is_ok(),
+        None => false,
+    };
+    let key = if is_known || has_secret { Ok(None) } else { app.key_of(&request, known.as_ref()).map(Some) };
+    if key.is_ok() || request.last_pass.as_ref().is_some_and(|pass| app.auth.has_signed_pass(&pass.0)) {
+        app.check_cluster_of(node).await?;
+    }
+    let key = key?;
+    app.require_node_credentials().await?;
+    if let Some(known) = &known {
+        app.require_member(&known.id)?;
+    }
+    if node.start.is_none() {
+        return Err(validate::bad_request("'start' is missing"));
+    }
+    app.check_identity(node, Some(&request.keys)).await?;
+
+    let mut credential = app.credential_record(&request, known.as_ref(), has_secret);
+    let refused: Vec<_> = request.dicom_spaces.difference(&credential.dicom_spaces).cloned().collect();
+    let command = match known {
+        Some(_) if is_known && before.as_ref() == Some(&credential) => None,
+        Some(known) if is_known => {
+            Some(AdmissionCommand::SetCredential { node: known.id, credential: Some(credential) })
+        }
+        _ => {
+            credential.admission_key = key.as_ref().map(|key| key.id.clone());
+            Some(AdmissionCommand::Admit { instance: node.instance.clone(), credential, key })
+        }
+    };
+    let mut registered = app.register(request.registration, command).await?;
+    if !refused.is_empty() {
+        registered.warning = Some(format!(
+            "this node may not store DICOM in {}: add its [[dicom.senders]] to the coordinators' configuration too, and \
+             restart them and then this node",
+            refused.join(", ")
+        ));
+    }
+    let credential = app.issue_credential(&registered.node, &request.keys)?;
+    Ok(axum::Json(Admitted { registered, credential, has_earlier_nodes: app.auth.signs_for_earlier_servers() }))
+}
+
+impl App {
+    /// Returns the admission key of a node that has no other way in.
+    fn key_of(&self, request: &AdmissionRequest, known: Option<&KnownNode>) -> Result<AdmissionKey, Problem> {
+        let refused = |detail: &str| Problem::new(Code::Unauthorized, detail);
+        let text = request.admission_key.as_ref().ok_or_else(|| {
+            refused("the cluster does not know this node, which has neither a valid secret nor an admission key")
+        })?;
+        let key = self.verify_admission_key(&text.0)?;
+        if key.admits == Admits::Servers {
+            return Err(refused("a join token also gives the secret, so it does not belong on a node"));
+        }
+        match known {
+            // Anybody can learn a node's identity, but only the node answers at its address.
+            Some(known) if known.record.url != request.registration.url => Err(Problem::new(
+                Code::Forbidden,
+                format!(
+                    "{} can be admitted again only at {}: start this node there, or with --new-identity",
+                    known.id, known.record.url
+                ),
+            )),
+            Some(_) => Ok(key),
+            None => self.require_upgraded_nodes().map(|()| key),
+        }
+    }
+
+    fn credential_record(
+        &self,
+        request: &AdmissionRequest,
+        known: Option<&KnownNode>,
+        has_secret: bool,
+    ) -> CredentialRecord {
+        let mut credential = match known {
+            Some(KnownNode { credential: Some(before), .. }) => before.clone(),
+            // It has registered as earlier versions do, which takes the secret.
+            Some(_) => CredentialRecord { secret_ids: self.secret_ids().clone(), ..CredentialRecord::default() },
+            None => CredentialRecord::default(),
+        };
+        credential.key_hash = key_hash(&request.keys.node_key.0);
+        credential.holds_secret = has_secret;
+        credential.reported_secret_ids.extend(request.former_ids.intersection(self.secret_ids()).cloned());
+        if has_secret {
+            credential.secret_ids.extend(request.secret_ids.iter().cloned());
+            credential.hosts.clone_from(&request.hosts);
+        }
+        let is_granted = |space: &&String| {
+            has_secret || credential.dicom_spaces.contains(*space) || self.config.dicom_spaces.contains(*space)
+        };
+        credential.dicom_spaces = request.dicom_spaces.iter().filter(is_granted).cloned().collect();
+        credential
+    }
+
+    /// Fails with `conflict` during an upgrade, upon which a node with the secret registers as earlier versions do.
+    pub(in crate::http) async fn require_node_credentials(&self) -> Result<(), Problem> {
+        if self.group.protocol() < since::NODE_CREDENTIALS {
+            // A new cluster begins with the first protocol.
+            Box::pin(self.group.raise_protocol()).await;
+        }
+        if self.group.protocol() < since::NODE_CREDENTIALS {
+            return Err(Problem::new(
+                Code::Conflict,
+                "nodes get credentials of their own once all coordinators are upgraded",
+            ));
+        }
+        Ok(())
+    }
+
+    pub(super) fn require_upgraded_nodes(&self) -> Result<(), Problem> {
+        let now_ms = self.control.now_ms();
+        for node in self.secret_holders()?.earlier {
+            if self.control.observe(|observed| observed.availability(&node, now_ms, self.control.timing()))
+                != Availability::Down
+            {
+                return Err(Problem::new(
+                    Code::Conflict,
+                    format!(
+                        "{node} is of an earlier version, and serves only nodes that have the secret: upgrade it first"
+                    ),
+                ));
+            }
+        }
+        Ok(())
+    }
+
+    pub(in crate::http) const fn secret_ids(&self) -> &BTreeSet<String> {
+        &self.config.alerts.protection.secret_ids
+    }
+
+    pub(super) fn secret_holders(&self) -> Result<SecretHolders, Problem> {
+        self.read_state(|view| SecretHolders::read(view, self.secret_ids()))
+    }
+
+    pub(crate) fn note_earlier_servers(&self) {
+        // An older finding must not overwrite a newer one.
+        static TURN: parking_lot::Mutex<()> = parking_lot::Mutex::new(());
+        let _turn = TURN.lock();
+        if self.auth.is_on()
+            && let Ok(exist) = self.read_state(|view| has_earlier_servers(view, self.secret_ids()))
+        {
+            self.auth.set_earlier_servers(exist);
+        }
+    }
+
+    pub(crate) async fn follow_earlier_servers(self: Arc<Self>, stop: CancellationToken) {
+        let mut applied = self.group.applied();
+        let follow = async {
+            loop {
+                tokio::time::sleep(EARLIER_SERVERS_INTERVAL).await;
+                self.note_earlier_servers();
+                if applied.changed().await.is_err() {
+                    return;
+                }
+            }
+        };
+        stop.run_until_cancelled(follow).await;
+    }
+}
