@@ -9,15 +9,19 @@ x-server: &server
   tmpfs: [/tmp]
   cap_drop: [ALL]
   security_opt: [no-new-privileges]
-  secrets: [cluster, first-password]
+  secrets: [admission-key]
   environment:
-    MICROTOME_AUTH_SECRET_FILE: /run/secrets/cluster
-    MICROTOME_AUTH_FIRST_PASSWORD_FILE: /run/secrets/first-password
+    MICROTOME_NODE_ADMISSION_KEY_FILE: /run/secrets/admission-key
     MICROTOME_COORDINATORS: 1=http://coordinator:7400
 
 services:
   coordinator:
     <<: *server
+    secrets: [cluster, first-password]
+    environment:
+      MICROTOME_AUTH_SECRET_FILE: /run/secrets/cluster
+      MICROTOME_AUTH_FIRST_PASSWORD_FILE: /run/secrets/first-password
+      MICROTOME_COORDINATORS: 1=http://coordinator:7400
     command: coordinator --public-url http://${ADDRESS:-localhost}:7400
     ports: ["7400:7400"]
     volumes: [coordinator:/var/lib/microtome]
@@ -42,3 +46,5 @@ secrets:
     file: secrets/cluster
   first-password:
     file: secrets/first-password
+  admission-key:
+    file: secrets/admission-key

@@ -82,7 +82,8 @@ spec:
             - {name: tmp, mountPath: /tmp}
       volumes:
         - {name: configuration, configMap: {name: microtome}}
-        - {name: secrets, secret: {secretName: microtome, defaultMode: 0440}}
+        - name: secrets
+          secret: {secretName: microtome, defaultMode: 0440, items: [{key: admission-key, path: admission-key}]}
         - {name: tmp, emptyDir: {}}
   volumeClaimTemplates:
     - metadata:

@@ -87,10 +87,20 @@ fn the_services_are_confined_and_pipelines_run_in_their_sandbox() {
     let node = server.run("systemctl show --value --property MainPID microtome-node");
     let status = server.run(&format!("cat /proc/{}/status", node.trim()));
     assert!(status.contains("NoNewPrivs:\t1") && status.contains("CapBnd:\t0000000000000000"), "{status}");
-    let as_node =
-        format!("nsenter --mount --target {} setpriv --reuid microtome --regid microtome --clear-groups", node.trim());
+    let as_node = format!(
+        "nsenter --mount --target {} setpriv --reuid microtome-node --regid microtome --clear-groups",
+        node.trim()
+    );
     assert!(server.fail(&format!("{as_node} cat /etc/microtome/secrets/cluster")).contains("Permission denied"));
-    server.run(&format!("install -d -o microtome /mnt/archive; {as_node} touch /mnt/archive/file"));
+    assert_eq!(server.run(&format!("stat -c %U /proc/{}", node.trim())), "microtome-node\n");
+    assert!(server.fail(&format!("{as_node} ls /var/lib/microtome/coordinator")).contains("Permission denied"));
+    assert_eq!(
+        server.run(&format!(
+            "{as_node} grep -rls $(cat /etc/microtome/secrets/cluster) /run/credentials /etc /var/lib/microtome || true"
+        )),
+        ""
+    );
+    server.run(&format!("install -d -o microtome-node /mnt/archive; {as_node} touch /mnt/archive/file"));
 
     let program =
         "id -un; hostname; cat /inputs/upload | wc -c; ls /etc/microtome /run/credentials 2>&1 | grep -c 'No such'";
@@ -159,4 +169,26 @@ fn a_user_without_privileges_follows_the_tutorial() {
     let printed = server.run(r#"useradd --create-home reader; su --login reader --command "set -e; $(cat steps)""#);
     assert!(printed.contains("the same file"), "{printed}");
     assert!(printed.lines().any(|line| line.contains("node-") && line.contains("down")), "{printed}");
+}
+
+#[test]
+#[ignore = "needs 'cargo xtask debian'"]
+fn a_node_that_shared_its_user_gives_up_the_secret_and_keeps_the_key_of_its_archive() {
+    let site = TestServers::with_cluster(1, 1);
+    let server = &site.servers[0];
+    write_slide(server);
+    // As version 0.7.0 has set it up.
+    server.run(r#"systemctl stop microtome-node; cd /etc/microtome
+        sed -i /^admission_key_file/d cluster.toml; rm admission-key systemd-node.conf
+        echo password > secrets/archive
+        printf '%s\n' '[archives.cold]' 'location = "s3://cold"' 'endpoint = "http://127.0.0.1:9000"' 'access_key_id = "a"' \
+            'secret_key_file = "/etc/microtome/secrets/archive"' >> cluster.toml
+        microtome cluster setup; cd; microtome put slide.svs"#);
+    let says = |text: &str| until(text, || server.run("microtome status || true").contains(text));
+    says("still hold the cluster's secret");
+    server.run("sudo microtome cluster setup --take-secret");
+    says("have had the cluster's present secret");
+    assert_eq!(server.run("ls /run/credentials/microtome-node.service"), "secrets_archive\n");
+    assert_eq!(server.run("find /var/lib/microtome/node ! -user microtome-node"), "");
+    wait_for_tile(server);
 }

@@ -30,6 +30,8 @@ pub(super) fn build(program: &Path, prefix: &Path) -> Outcome {
         symlink("/etc/microtome/systemd.conf", drop_ins.join("20-setup.conf")).map_err(failed(&drop_ins))?;
     }
     install(&packaging("systemd/cgroups.conf"), &units.join("microtome-node.service.d/15-cgroups.conf"))?;
+    symlink("/etc/microtome/systemd-node.conf", units.join("microtome-node.service.d/25-setup-node.conf"))
+        .map_err(failed(&units))?;
     install(&packaging("apparmor/microtome"), &prefix.join("share/microtome/apparmor-profile"))?;
     install(&packaging("systemd/containers.conf"), &prefix.join("share/microtome/containers.conf"))?;
     for kind in ["sysusers", "tmpfiles"] {
