@@ -2,7 +2,7 @@
 
 use super::{has_python, python};
 use std::process::Command;
-use test_requirements::has_program;
+use test_requirements::{has_program, skip};
 
 const PACKAGES: [&str; 18] = [
     "awscrt==0.38.3",
@@ -138,4 +138,24 @@ fn features_equal_those_of_real_models() {
 #[test]
 fn intake_is_sure_or_asks() {
     pytest("test_sure_intake.py", &[]);
+}
+
+#[test]
+fn a_stolen_node_is_only_a_node() {
+    pytest("test_stolen_node.py", &[]);
+}
+
+#[test]
+fn nodes_are_admitted_without_the_secret() {
+    pytest("test_admission.py", &[]);
+}
+
+/// `cargo xtask release-check upgrades` runs it with each released program.
+#[test]
+#[ignore = "needs an earlier version"]
+fn credentials_outlast_an_upgrade() {
+    if std::env::var_os("MICROTOME_BEFORE").is_none() {
+        return skip("an earlier version in MICROTOME_BEFORE");
+    }
+    pytest("test_upgrade.py", &[]);
 }

@@ -34,10 +34,11 @@ class Cluster:
         self.folder, self.url, self.processes = folder, f"http://127.0.0.1:{free_port()}", {}
         self.ports = [(free_port(), free_port()) for _ in range(nodes)]
         self.has_dicom = "dicom" in settings
-        own = f'[cluster]\nheartbeat_ms = 200\npopulation = {nodes}\n[[coordinators]]\nid = 1\nurl = "{self.url}"\n[auth]\nsecret = "{os.urandom(20).hex()}"\n'
+        own = f'[cluster]\nheartbeat_ms = 200\npopulation = {nodes}\n[[coordinators]]\nid = 1\nurl = "{self.url}"\n[auth]\n'
         (folder / "cluster.toml").write_text(own + settings)
         self.environment = os.environ | environment | {
             "MICROTOME_CONFIG": str(folder / "cluster.toml"), "MICROTOME_SERVER": self.url, "MICROTOME_NODE_RESERVE": "16 MiB", "HOME": str(folder),
+            "MICROTOME_AUTH_SECRET": os.urandom(20).hex(),
         }
         self.token = self.environment["MICROTOME_TOKEN"] = self.run("cluster", "token")
 
@@ -45,6 +46,7 @@ class Cluster:
         with contextlib.ExitStack() as on_failure:
             on_failure.push(self)
             self.start("coordinator", "coordinators", "serve", "--id", "1")
+            eventually(lambda: requests.get(f"{self.url}/readyz").ok)
             for node in range(len(self.ports)):
                 self.start_node(node)
             on_failure.pop_all()
@@ -58,7 +60,16 @@ class Cluster:
     def start(self, name, *words, **environment):
         with open(self.folder / f"{name}.log", "a") as log:
             command = [os.environ["MICROTOME"], *words, *self.folder_flags(name)]
-            self.processes[name] = subprocess.Popen(command, env=self.environment | environment, stdout=log, stderr=log)
+            environment = (self.node_environment(name) if words[0] == "nodes" else self.environment) | environment
+            self.processes[name] = subprocess.Popen(command, env=environment, stdout=log, stderr=log)
+
+    def node_environment(self, name):
+        """A node gets an admission key in place of the secret."""
+        key = self.folder / f"{name}.key"
+        if not key.exists():
+            key.write_text(self.run("nodes", "keys", "add"))
+        kept = self.environment.keys() - {"MICROTOME_AUTH_SECRET", "MICROTOME_TOKEN"}
+        return {variable: self.environment[variable] for variable in kept} | {"MICROTOME_NODE_ADMISSION_KEY_FILE": str(key)}
 
     def folder_flags(self, name):
         return ["--data-dir", self.folder / str(name)]

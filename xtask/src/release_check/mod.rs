@@ -47,7 +47,11 @@ fn upgrades() -> Outcome {
         let before = released::program(commit, Profile::Debug)?;
         step(
             &format!("upgrade from {commit}"),
-            tests().args(["--test=main_job", "upgrade::", "--", "--ignored"]).env("MICROTOME_BEFORE", before),
+            tests().args(["--test=main_job", "upgrade::", "--", "--ignored"]).env("MICROTOME_BEFORE", &before),
+        )?;
+        step(
+            &format!("credentials of {commit}"),
+            scenarios().args(["outlast_an_upgrade", "--", "--ignored"]).env("MICROTOME_BEFORE", before),
         )
     };
     let python = || python_client::check_against(&released::program(released::COMMITS[0], Profile::Debug)?);
@@ -105,7 +109,16 @@ fn has_target(name: &str) -> bool {
 }
 
 fn slow_tests() -> Outcome {
-    step("slow tests", scenarios().args(["--", "--ignored", "cluster::analysis", "cluster::other_programs"]))
+    step(
+        "slow tests",
+        scenarios().args([
+            "--",
+            "--ignored",
+            "cluster::analysis",
+            "cluster::other_programs",
+            "--skip=outlast_an_upgrade",
+        ]),
+    )
 }
 
 fn wasm() -> Outcome {
