@@ -107,6 +107,21 @@ def test_the_secret_is_taken_from_a_node_and_changed(rack):
     rack.wait_for(absent, "refused")
     rack.give_key(absent)
     rack.wait_for(absent)
+    assert rack.json("nodes", "keys", "ls") == []
+
+
+def test_a_key_that_a_node_did_not_need_is_spent_or_named(rack):
+    holder = rack.add_node(**{SECRET: rack.environment[SECRET]})
+    rack.wait_for(holder)
+    assert rack.json("nodes", "keys", "ls") == []
+    reusable = rack.json("nodes", "keys", "add", "--reusable")
+    rack.give_key(0, reusable["key"])
+    for _ in range(2):
+        rack.kill(0)
+        rack.start_node(0)
+        rack.wait_for(0)
+    assert rack.request("/v1/audit").text.count(f"with {reusable['id']}") == 1
+    assert f"nodes keys rm {reusable['id']}" in rack.run("nodes", "rm", "node-0")
 
 
 @pytest.mark.parametrize("has_backup", [True, False])

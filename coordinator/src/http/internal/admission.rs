@@ -40,7 +40,11 @@ pub(in crate::http) async fn admit(
         Some(token) => app.auth.require_server_token(&token.0).await.is_ok(),
         None => false,
     };
-    let key = if is_known || has_secret { Ok(None) } else { app.key_of(&request, known.as_ref()).map(Some) };
+    let key = if is_known || has_secret {
+        Ok(app.spare_key(&request, before.as_ref()))
+    } else {
+        app.key_of(&request, known.as_ref()).map(Some)
+    };
     if key.is_ok() || request.last_pass.as_ref().is_some_and(|pass| app.auth.has_signed_pass(&pass.0)) {
         app.check_cluster_of(node).await?;
     }
@@ -56,9 +60,10 @@ pub(in crate::http) async fn admit(
 
     let mut credential = app.credential_record(&request, known.as_ref(), has_secret);
     let refused: Vec<_> = request.dicom_spaces.difference(&credential.dicom_spaces).cloned().collect();
+    let is_renewal = is_known && key.is_none();
     let command = match known {
-        Some(_) if is_known && before.as_ref() == Some(&credential) => None,
-        Some(known) if is_known => {
+        Some(_) if is_renewal && before.as_ref() == Some(&credential) => None,
+        Some(known) if is_renewal => {
             Some(AdmissionCommand::SetCredential { node: known.id, credential: Some(credential) })
         }
         _ => {
@@ -101,6 +106,13 @@ impl App {
             Some(_) => Ok(key),
             None => self.require_upgraded_nodes().map(|()| key),
         }
+    }
+
+    /// Returns a new key that a node has without needing it. Left unused, it would let the node return after its removal.
+    fn spare_key(&self, request: &AdmissionRequest, before: Option<&CredentialRecord>) -> Option<AdmissionKey> {
+        let key = self.verify_admission_key(&request.admission_key.as_ref()?.0).ok()?;
+        let is_recorded = before.is_some_and(|credential| credential.admission_key.as_ref() == Some(&key.id));
+        if is_recorded || key.admits == Admits::Servers { None } else { Some(key) }
     }
 
     fn credential_record(
