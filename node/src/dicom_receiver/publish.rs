@@ -10,10 +10,11 @@ use crate::{
     replicas::store::ReplicaStore,
     spawn_helpers::blocking,
 };
-use anyhow::{Context as _, ensure};
+use anyhow::{Context as _, anyhow, ensure};
 use futures_util::{StreamExt as _, stream::FuturesUnordered};
-use microtome_client::Source;
+use microtome_client::{ClientError, Source};
 use microtome_proto::{
+    Code,
     arrival::ArrivedFile,
     material::{CreateMaterial, CreateMaterialAdditions, Material, MaterialState},
     media_type,
@@ -73,6 +74,7 @@ fn next_due(inbox: &Inbox, busy: &HashSet<PathBuf>) -> Option<(PathBuf, WaitingS
 async fn attempt(inbox: &Arc<Inbox>, folder: PathBuf, series: WaitingSeries) -> PathBuf {
     let waited = series.changed_at.elapsed();
     if let Err(error) = Box::pin(publish(inbox, &folder, &series.destination, waited)).await {
+        let error = name_missing_sender(error);
         let Destination { series: uid, sender, .. } = &series.destination;
         tracing::warn!(series = uid, sender, error = format!("{error:#}"), "cannot store a DICOM series; will retry");
         if let Some(current) =
@@ -83,6 +85,17 @@ async fn attempt(inbox: &Arc<Inbox>, folder: PathBuf, series: WaitingSeries) -> 
         }
     }
     folder
+}
+
+/// The coordinator's own advice is meant for users.
+fn name_missing_sender(error: anyhow::Error) -> anyhow::Error {
+    match error.downcast_ref() {
+        Some(ClientError::Problem(problem)) if problem.code == Code::Forbidden => anyhow!(
+            "{}. If the coordinators lack its [[dicom.senders]] entry, add it, and restart them and then this node",
+            problem.detail
+        ),
+        _ => error,
+    }
 }
 
 /// Returns the names of the waiting instances in the order of their arrival. Blocks.

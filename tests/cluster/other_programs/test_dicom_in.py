@@ -113,6 +113,20 @@ def replay(cluster, sent):
     return b""
 
 
+def test_a_node_is_not_removed_while_a_series_waits_on_it(tmp_path, series):
+    with Cluster(tmp_path, SETTINGS) as own:
+        with open(tmp_path / "cluster.toml", "a") as settings:
+            settings.write(SENDER("NEW", "127.0.0.1", "").replace("scans", "other"))
+        own.kill(0)
+        own.start_node(0)
+        assert send(own, series[0], title="NEW") == [0]
+        refusal = own.request("/v1/nodes/n-1/remove", "POST")
+        assert refusal.status_code == 409
+        assert "DICOM series that are not stored as slides yet: 1" in refusal.text
+        eventually(lambda: "coordinators lack its [[dicom.senders]]" in own.request("/v1/alerts").text)
+        assert "DICOM series" in own.run("nodes", "rm", "n-1", "--force")
+
+
 def test_storescu_sends_a_slide_over_tls(cluster, series, tmp_path):
     (tmp_path / "ca.pem").write_text(cluster.run("cluster", "ca"))
     peer = ["+tla", "+cf", tmp_path / "ca.pem", "-aet", "SECURE", "-aec", "MICROTOME", "127.0.0.1", str(cluster.ports[0][1])]

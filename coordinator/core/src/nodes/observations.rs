@@ -137,6 +137,8 @@ impl NodeObservation {
 pub struct Observations {
     /// Nodes whose data folder failed its last check.
     pub faulty_disks: BTreeSet<NodeId>,
+    /// Acknowledged DICOM series that are no materials yet, by each node's last report.
+    pub waiting_series: BTreeMap<NodeId, usize>,
     pub unsigned: crate::recovery::unsigned::UnsignedDescriptions,
     nodes: BTreeMap<NodeId, NodeObservation>,
     /// Start id of each node's most recently admitted process. A process on a copied data folder has the same identity

@@ -55,13 +55,19 @@ pub fn preview(
     };
     let (departure, warnings) =
         mode.filter(|_| is_member).map(|mode| preview_removal(snapshot, node, mode)).transpose()?.unzip();
-    let unaccounted = if mode.is_some() && is_member { unaccounted_files(snapshot, node)? } else { None };
+    let mut hidden_losses = Vec::new();
+    if mode.is_some() && is_member {
+        hidden_losses.extend(unaccounted_files(snapshot, node)?.map(unaccounted_problem));
+    }
+    if operation == Operation::Remove && is_member {
+        hidden_losses.extend(waiting_series_problem(snapshot, node));
+    }
     let rejection = match &departure {
         _ if !is_member && operation != Operation::Remove => Some(removed_problem(node)),
         Some(departure) if operation == Operation::Remove && departure.loses() && !options.force => {
             Some(data_loss_problem(node, &record.name, departure))
         }
-_ if operation == Operation::Remove && !options.force => unaccounted.clone().map(|detail| Problem { way_out: "Run 'microtome cluster recover' while all nodes are up, then drain the node. To remove it now and lose such files, add --force (?force=true).".to_owned(), ..Problem::new(Code::Conflict, detail) }),
+        _ if operation == Operation::Remove && !options.force => hidden_losses.first().cloned(),
         _ => None,
     };
     let result = NodeOperationResult {
@@ -75,10 +81,9 @@ _ if operation == Operation::Remove && !options.force => unaccounted.clone().map
         departure,
         refusal: rejection.as_ref().map(|rejection| rejection.detail.clone()),
     };
-    Ok(Some((
-        NodeOperationReport { result, warnings: warnings.into_iter().flatten().chain(unaccounted).collect() },
-        rejection,
-    )))
+    let mut warnings = warnings.unwrap_or_default();
+    warnings.extend(hidden_losses.into_iter().map(|loss| loss.detail));
+    Ok(Some((NodeOperationReport { result, warnings }, rejection)))
 }
 
 /// Says why a node may have last copies that its preview cannot show, if so.
@@ -98,6 +103,23 @@ fn unaccounted_files(snapshot: &ClusterSnapshot<'_>, node: &NodeId) -> Result<Op
             "the cluster was restored and {silent} has not reported since, so {name} may have the only copies of files"
         )
     }))
+}
+
+fn unaccounted_problem(detail: String) -> Problem {
+    let way_out = "Run 'microtome cluster recover' while all nodes are up, then drain the node. To remove it now and \
+                   lose such files, add --force (?force=true).";
+    Problem { way_out: way_out.to_owned(), ..Problem::new(Code::Conflict, detail) }
+}
+
+fn waiting_series_problem(snapshot: &ClusterSnapshot<'_>, node: &NodeId) -> Option<Problem> {
+    let count = *snapshot.observations.waiting_series.get(node)?;
+    if count == 0 {
+        return None;
+    }
+    let detail = format!("{node} has the only copies of DICOM series that are not stored as slides yet: {count}");
+    let way_out = "Point its senders at another node and wait: 'microtome status' names series that are stuck. To \
+                   remove it now and lose them, add --force (?force=true).";
+    Some(Problem { way_out: way_out.to_owned(), ..Problem::new(Code::Conflict, detail) })
 }
 
 fn removed_problem(node: &NodeId) -> Problem {

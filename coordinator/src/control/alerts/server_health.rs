@@ -6,7 +6,7 @@ use crate::{
     core::{alerts::conditions::LastHealth, state::reader::StateError},
 };
 use futures_util::{StreamExt as _, stream};
-use microtome_proto::{Problem, Timestamp, internal::HealthReport};
+use microtome_proto::{NodeId, Problem, Timestamp, internal::HealthReport};
 use microtome_server::{Auth, Tls, health, tls::Peer};
 use std::time::{Duration, Instant};
 
@@ -28,7 +28,7 @@ impl AlertMonitor {
     }
 
     /// Fetches reports that are newer than this call. Concurrent callers share a round of requests.
-    pub(super) async fn collect_health(&self) -> Result<(), Problem> {
+    pub(crate) async fn collect_health(&self) -> Result<(), Problem> {
         let called = Instant::now();
         let mut last_round = self.last_round.lock().await;
         if *last_round > called {
@@ -55,7 +55,7 @@ impl AlertMonitor {
         state.health = responses.into_iter().filter_map(or_previous).collect();
         let recent = state.health.iter().filter(|(_, last)| last.is_recent(Timestamp::now()));
         let faulty_disks = recent.clone().filter(|(_, last)| has_faulty_disk(&last.report));
-        let faulty_disks = faulty_disks.filter_map(|(server, _)| server.strip_prefix("node ")?.parse().ok()).collect();
+        let faulty_disks = faulty_disks.filter_map(|(server, _)| node_of(server)).collect();
         let restore_errors = recent.flat_map(|(server, last)| {
             last.report
                 .dependencies
@@ -64,10 +64,16 @@ impl AlertMonitor {
                 .map(move |(id, error)| (id.clone(), format!("{server}: {error}")))
         });
         let restore_errors = restore_errors.collect();
+        let waiting_series = state
+            .health
+            .iter()
+            .filter_map(|(server, last)| Some((node_of(server)?, last.report.dicom.as_ref()?.waiting)))
+            .collect();
         drop(state);
         self.control.observe(|observed| {
             observed.archive_transfers.restore_errors = restore_errors;
             observed.faulty_disks = faulty_disks;
+            observed.waiting_series = waiting_series;
         });
         *last_round = started;
         Ok(())
@@ -85,6 +91,10 @@ impl AlertMonitor {
             Ok(coordinators.chain(nodes).collect())
         })
     }
+}
+
+fn node_of(server: &str) -> Option<NodeId> {
+    server.strip_prefix("node ")?.parse().ok()
 }
 
 /// A disk that is merely full is left to the account of room, which every heartbeat renews.

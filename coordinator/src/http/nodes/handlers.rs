@@ -46,6 +46,10 @@ pub(crate) async fn operate(
         let known = Operation::ALL.map(Operation::as_str).join(", ");
         Problem::new(Code::NotFound, format!("unknown node operation: use one of {known}"))
     })?;
+    if operation == Operation::Remove && !options.force {
+        // Only these reports tell of DICOM series that wait on the node.
+        app.alerts.collect_health().await?;
+    }
     let node = id.clone();
     let preview = app.scan(move |snapshot| nodes::operations::preview(&snapshot, &node, operation, options)).await?;
     let (mut report, mut rejection) = preview.ok_or_else(|| no_node(&id))?;
