@@ -73,7 +73,7 @@ pub enum InvalidJoinToken {
     #[error("the key or join token is incomplete or mistyped")]
     Malformed,
     /// The signature is wrong.
-    #[error("the key or join token was not issued by this cluster")]
+    #[error("the key or join token was not issued by this cluster, or is older than its secret")]
     Foreign,
     /// Its time has passed.
     #[error("the key or join token has expired")]

@@ -105,7 +105,7 @@ pub(crate) fn run(terminal: Terminal, options: RestoreArgs) -> anyhow::Result<()
     }
     let RestoreTarget { path, id, .. } = &folder;
     note(&format!(
-        "{} {done}. Start coordinator {id} with this folder and the cluster's secret. Nodes that it knows will rejoin, \
+        "{} {done}. Start coordinator {id} with this folder and the cluster's secret. Nodes whose credentials it has will rejoin, \
          and the others need the secret or a key from 'microtome nodes keys add'. Then \
          run 'microtome cluster recover' to recover files missing from the cluster state, 'microtome cluster review' \
          to see what is suspended, and 'microtome coordinators add' to add more coordinators",

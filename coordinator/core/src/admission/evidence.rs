@@ -53,7 +53,7 @@ pub(crate) fn evidence(
         (
             holders.earlier,
             "Nodes without a credential of their own, for which all nodes need the secret",
-            "Upgrade or remove them",
+            "Upgrade or remove them, or after a restore give them new admission keys",
         )
     } else if !holders.holding.is_empty() {
         (holders.holding, "Nodes that still hold the cluster's secret", "Take it from them, and change it")
