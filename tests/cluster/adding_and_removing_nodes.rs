@@ -215,10 +215,14 @@ async fn rebalancing_evens_out_real_disks() {
     let (out, err) = (String::from_utf8_lossy(&rebalanced.stdout), String::from_utf8_lossy(&rebalanced.stderr));
     assert!(rebalanced.status.success() && out.contains("nothing to move"), "{out}{err}");
     assert!(nodes_replicas(&cluster, "node-3").await.abs_diff(replicas) <= 1, "{preview}");
-    let utilisations: Vec<f64> = on_disks.iter().map(|spec| utilisation(spec.data_dir.as_ref().unwrap())).collect();
-    let mean = utilisations.iter().sum::<f64>() / utilisations.len() as f64;
-    // Within two per cent of the mean, plus a margin for logs and metadata.
-    assert!(utilisations.iter().all(|utilisation| (utilisation - mean).abs() < 0.03), "{utilisations:?}");
+    // Nodes free the room of deleted replicas in the background.
+    eventually("the disks are evenly used", || async {
+        let utilisations: Vec<f64> = on_disks.iter().map(|spec| utilisation(spec.data_dir.as_ref().unwrap())).collect();
+        let mean = utilisations.iter().sum::<f64>() / utilisations.len() as f64;
+        // Within two per cent of the mean, plus a margin for logs and metadata.
+        if utilisations.iter().all(|utilisation| (utilisation - mean).abs() < 0.03) { Some(()) } else { None }
+    })
+    .await;
     for (id, bytes) in &files {
         let material = cluster.wait_until_replicated(id).await;
         assert_eq!(material.replicas.len(), 1);
