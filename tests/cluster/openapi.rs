@@ -75,9 +75,9 @@ async fn every_route_is_described() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     let routes: BTreeSet<_> = SOURCES.iter().flat_map(|folder| routes(&root.join(folder))).collect();
     assert!(routes.len() > 20, "{routes:?}");
-    // OpenStack specifies the Swift API, and DICOM STOW-RS.
+    // OpenStack specifies the Swift API, and DICOM STOW-RS. An upload check is handed its URL whole.
     for route in routes.iter().filter(|route| {
-        !["/internal/", "/swift/", "/dicomweb/"].iter().any(|start| route.starts_with(start))
+        !["/internal/", "/swift/", "/dicomweb/", "/checks/"].iter().any(|start| route.starts_with(start))
             && !PAGES.contains(&route.as_str())
     }) {
         assert!(paths.iter().any(|path| matches_route(path, route)), "{route} is served and not described");

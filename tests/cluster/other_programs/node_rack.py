@@ -23,9 +23,6 @@ class Rack(Cluster):
         self.launch(node, **environment)
         return node
 
-    def give_key(self, node, key=None):
-        (self.folder / f"{node}.key").write_text(key or self.run("nodes", "keys", "add"))
-
     def launch(self, node, *flags, **environment):
         listen = self.node_url(node).removeprefix("http://")
         self.start(node, "nodes", "serve", "--name", f"node-{node}", "--listen", listen, *flags, **environment)
@@ -40,15 +37,6 @@ class Rack(Cluster):
         self.kill("coordinator")
         self.start("coordinator", "coordinators", "serve", *flags)
         eventually(lambda: requests.get(f"{self.url}/readyz").ok)
-
-    def renew_token(self):
-        """One from the second of a restore may be suspended."""
-
-        def works():
-            self.token = self.environment["MICROTOME_TOKEN"] = self.run("cluster", "token")
-            return self.request("/v1/nodes").ok
-
-        eventually(works)
 
     def restore(self, *source):
         self.processes["coordinator"].kill()

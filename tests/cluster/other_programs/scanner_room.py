@@ -108,6 +108,7 @@ class ScannerRoom(Department):
         shutil.rmtree(self.folder / "0")
         for node in self.get("nodes")["items"]:
             self.run("nodes", "rm", node["id"], "--force")
+        self.give_key(0)
         self.start_node(0)
         # The new node takes uploads once it has reported its inventory.
         self.run("put", "cluster.toml")

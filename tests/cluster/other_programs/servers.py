@@ -67,9 +67,21 @@ class Cluster:
         """A node gets an admission key in place of the secret."""
         key = self.folder / f"{name}.key"
         if not key.exists():
-            key.write_text(self.run("nodes", "keys", "add"))
+            self.give_key(name)
         kept = self.environment.keys() - {"MICROTOME_AUTH_SECRET", "MICROTOME_TOKEN"}
         return {variable: self.environment[variable] for variable in kept} | {"MICROTOME_NODE_ADMISSION_KEY_FILE": str(key)}
+
+    def give_key(self, node, key=None):
+        (self.folder / f"{node}.key").write_text(key or self.run("nodes", "keys", "add"))
+
+    def renew_token(self):
+        """One from the second of a restore may be suspended."""
+
+        def works():
+            self.token = self.environment["MICROTOME_TOKEN"] = self.run("cluster", "token")
+            return self.request("/v1/nodes").ok
+
+        eventually(works)
 
     def folder_flags(self, name):
         return ["--data-dir", self.folder / str(name)]

@@ -190,6 +190,7 @@ def test_the_folder_of_another_node_is_taken_only_on_request(folder):
         node.reload("a1")
         node.expect("1", "failed", "--new-identity")
         node.kill(0)
+        node.give_key(0)
         node.start(0, "nodes", "serve", "--new-identity", "--listen", f"127.0.0.1:{node.ports[0][0]}")
         node.expect("1", "good")
         assert eventually(lambda: node.request(f"/v1/materials/{material}/file")).content == node.stored[material]

@@ -19,11 +19,11 @@ def restore(room, *source):
     shutil.rmtree(room.folder / "coordinator")
     room.run("cluster", "restore", *source, "--id", 1, "--data-dir", "coordinator")
     room.start("coordinator", "coordinators", "serve", "--id", "1")
+    room.renew_token()
+    room.give_key(0)
 
 
 def recovered(room):
-    # A restore suspends the tokens that are not newer than it.
-    room.token = room.environment["MICROTOME_TOKEN"] = room.run("cluster", "token")
     room.run("cluster", "recover", check=False)
     return room.request("/v1/materials").json().get("items")
 

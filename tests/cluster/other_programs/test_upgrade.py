@@ -26,7 +26,7 @@ class EarlierRack(Rack):
             self.request("/v1/login", "POST", json=login).json()["access_token"],
             self.request(f"/v1/materials/{material}/tokens", "POST", json={"expires_in_s": 900}).json()["token"],
         ]
-        self.has_shares = self.request("/v1/cluster").json()["protocol"] > 6
+        self.has_shares = self.protocol() > 6
         if self.has_shares:
             self.link = self.json("share", "lab")["url"]
             self.pair = self.json("s3-key", "lab", "--write")
@@ -49,7 +49,7 @@ class EarlierRack(Rack):
             eventually(lambda material=material: self.show(material)["population_live"] == len(nodes))
         for server in [self.url, *nodes]:
             for token in self.tokens:
-                assert requests.get(server + self.path, headers={"Authorization": f"Bearer {token}"}).text == "before"
+                assert self.download(server, token).text == "before"
             if self.has_shares:
                 assert requests.get(re.sub("http://[^/]*", server, self.link) + "a.bin").text == "before"
                 keys = {"aws_access_key_id": self.pair["id"], "aws_secret_access_key": self.pair["secret_key"]}
@@ -57,9 +57,20 @@ class EarlierRack(Rack):
                 s3.put_object(Bucket="lab", Key="b.bin", Body=os.urandom(10))
                 assert s3.get_object(Bucket="lab", Key="a.bin")["Body"].read() == b"before"
 
+    def protocol(self):
+        return self.request("/v1/cluster").json()["protocol"]
+
+    def download(self, server, token):
+        if self.protocol() > 6:
+            return requests.get(server + self.path, headers={"Authorization": f"Bearer {token}"})
+        # Its redirects add no token, and clients send no such header to another port.
+        return requests.get(server + self.path, params={"token": token})
+
     def store_on(self, node, population):
         (self.folder / "new.bin").write_bytes(os.urandom(1000))
-        return self.json("put", "new.bin", "--node", node, "--population", population)["id"]
+        # Protocol 6 lets nobody choose the node.
+        choice = ["--node", node] if self.protocol() > 6 else []
+        return self.json("put", "new.bin", *choice, "--population", population)["id"]
 
 
 @pytest.mark.parametrize("order", [["coordinator", 0, 1], [0, "coordinator", 1]])
