@@ -178,11 +178,11 @@ impl Identity {
         self.stored.read().cluster.clone()
     }
 
-    /// Stores the node id and cluster id from a registration. Blocks.
+    /// Stores the node id, cluster id and coordinators from a registration. Blocks.
     pub(crate) fn store_registration(&self, response: &Registered) -> io::Result<()> {
         self.is_contested.store(false, Ordering::Relaxed);
         let (node, cluster) = (Some(response.node.clone()), Some(response.cluster.clone()));
-        self.change(|stored| IdentityFile { node, cluster, ..stored })
+        self.change(|stored| IdentityFile { node, cluster, coordinators: sorted(&response.coordinators), ..stored })
     }
 
     /// The last known list of coordinators.
@@ -288,7 +288,6 @@ mod tests {
             warning: None,
         };
         first.store_registration(&response).unwrap();
-        first.store_coordinators(&response.coordinators).unwrap();
         let second = Identity::open(&path).unwrap();
         assert_eq!(second.instance(), first.instance());
         assert_eq!(second.instance().len(), 32);
