@@ -34,7 +34,7 @@ def server(program: str, role: str, folder: Path, *flags: str) -> Iterator[str]:
             while not answers(f"http://{address}/readyz"):
                 if process.poll() is not None:
                     sys.exit(f"the {role} of {program} has ended")
-                time.sleep(0.005)
+                time.sleep(0.001)
             yield f"http://{address}"
         finally:
             process.kill()
@@ -91,7 +91,7 @@ def compare(workload: Callable[[str, Path], Rounds]) -> None:
     # The rank of the true median has a standard deviation of half the root of the count.
     outside = max(0, int(len(ratios) / 2 - len(ratios) ** 0.5))
     print(
-        f"{workload.__name__}: {statistics.median(now):.2f} s, before {statistics.median(before):.2f} s;",
+        f"{workload.__name__}: {statistics.median(now):.3f} s, before {statistics.median(before):.3f} s;",
         f"median ratio {statistics.median(ratios):.3f},",
         f"95 % interval {ratios[outside]:.3f} to {ratios[-1 - outside]:.3f}",
         flush=True,
