@@ -2,6 +2,8 @@
 
 import io
 import itertools
+import time
+from concurrent.futures import ThreadPoolExecutor
 
 import numpy as np
 import pytest
@@ -85,6 +87,25 @@ def test_a_case_has_one_patient_and_a_late_label_is_compared(room):
     }
     send(room, instance(np.array(label("S26-00021").crop((0, 0, 512, 512))), tile=512, kind="LABEL", **same))
     eventually(lambda: room.get(f"materials/{first['id']}/intake").get("doubt") == "its label gives S26-00021")
+
+
+def test_an_earlier_id_can_be_read_at_the_moment_of_a_completion(room):
+    series = levels("S26-00029_A1")
+    send(room, series[0])
+    first = room.filed("S26-00029_A1")["id"]
+
+    def read_until_completed():
+        deadline = time.monotonic() + 120
+        while room.get(f"materials/{first}")["id"] == first:
+            assert time.monotonic() < deadline
+            for _ in range(10):
+                room.get(f"materials/{first}/intake")
+
+    with ThreadPoolExecutor(8) as pool:
+        readers = [pool.submit(read_until_completed) for _ in range(8)]
+        send(room, series[1])
+        for reader in readers:
+            reader.result()
 
 
 def test_a_patient_is_told_by_sign_and_issuer_also_in_the_trash(room):

@@ -5,6 +5,7 @@ use crate::{
     http::{App, Shared},
 };
 use axum::{
+    body::Body,
     extract::{OriginalUri, Request, State},
     http::{Method, Uri},
     middleware::Next,
@@ -19,15 +20,30 @@ const GUEST_VISIT_S: u64 = 3_600;
 const ROUTES: [&str; 7] = ["/v1/materials/", "/view/", "/tiles/", "/regions/", "/dzi/", "/iiif/2/", "/iiif/3/"];
 
 /// Middleware that puts the present id into the path. It runs before the router, so the file's own rights apply.
-pub(in crate::http) async fn follow(State(app): Shared, mut request: Request, next: Next) -> Response {
-    if let Some(found) = present_uri(&app, request.method(), request.uri()) {
+pub(in crate::http) async fn follow(State(app): Shared, request: Request, next: Next) -> Response {
+    if !request.method().is_safe() || !request.uri().path().starts_with("/v1/materials/") {
+        return follow_once(&app, request, next).await;
+    }
+    let (head, body) = request.into_parts();
+    let target = || present_uri(&app, &head.method, &head.uri)?.ok();
+    let before = target();
+    let response = follow_once(&app, Request::from_parts(head.clone(), body), next.clone()).await;
+    // A slide that was completed during the request has left its predecessor in the trash.
+    if response.status().is_client_error() && target() != before {
+        return follow_once(&app, Request::from_parts(head, Body::empty()), next).await;
+    }
+    response
+}
+
+async fn follow_once(app: &App, mut request: Request, next: Next) -> Response {
+    if let Some(found) = present_uri(app, request.method(), request.uri()) {
         let uri = match found {
             Ok(uri) => uri,
             Err(problem) => return problem.into_response(),
         };
         if uri.path().starts_with("/view/") {
             // The fragment has a position, in the coordinates of the predecessor.
-            let page = with_guest_token(&app, request.uri(), &uri).await.unwrap_or_else(|| uri.to_string());
+            let page = with_guest_token(app, request.uri(), &uri).await.unwrap_or_else(|| uri.to_string());
             return Redirect::temporary(&format!("{page}#")).into_response();
         }
         request.extensions_mut().insert(OriginalUri(uri.clone()));
