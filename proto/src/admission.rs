@@ -1,6 +1,10 @@
 //! Keys with which servers join a cluster: `/v1/admission-keys`.
 
-use crate::{NodeId, Timestamp, account::Confidential};
+use crate::{
+    NodeId, Timestamp,
+    account::Confidential,
+    limits::{NAME_LEN_MAX, NAME_PATTERN},
+};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -43,6 +47,7 @@ pub struct CreateAdmissionKey {
     pub admits: Admits,
     /// Its purpose or holder.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = NAME_LEN_MAX), regex(pattern = NAME_PATTERN))]
     pub label: Option<String>,
     /// Its lifetime in seconds. Defaults to an hour.
     #[serde(skip_serializing_if = "Option::is_none")]
