@@ -18,8 +18,9 @@ PASSWORD = "a long password"
 
 
 def expired(token):
-    """Returns the same token as if it had been issued a day earlier."""
-    header, payload, _ = token.split(".")
+    """Returns the same token as if it had been signed with the secret a day earlier."""
+    header = base64.urlsafe_b64encode(b'{"alg":"HS256"}').decode()
+    payload = token.split(".")[1]
     claims = json.loads(base64.urlsafe_b64decode(payload + "=="))
     claims.update({name: claims[name] - 86400 for name in ("iat", "nbf", "exp") if name in claims})
     signed = header.encode() + b"." + base64.urlsafe_b64encode(json.dumps(claims).encode()).rstrip(b"=")
