@@ -81,7 +81,8 @@ impl<'a> ArchiveKeeper<'a> {
             !record.is_deleted() && (!is_write || matches!(record.archive_stage(), ArchiveStage::Copying { .. }))
         };
         let Some(record) = control.stored::<Materials>(id)?.filter(is_wanted) else { return Ok(None) };
-        let (node, description) = (self.node_for(id, &record)?, control.signed_description(id, &record));
+        let node = self.node_for(id, &record)?;
+        let description = control.signed_description(id, &record);
         let manifest = VersionedManifest {
             material: id.clone(),
             size: record.size,
