@@ -39,6 +39,8 @@ pub mod note;
 pub mod page;
 pub mod pipeline;
 pub mod placement;
+#[doc(hidden)]
+pub mod portable_case;
 pub mod problem;
 pub mod protocol;
 pub mod provenance;

@@ -41,6 +41,7 @@ pub fn apply(view: &dyn StateReader, proposal: &Proposal) -> Result<(Vec<StateCh
     let mut txn = StateTransaction::new(view);
     match dispatch(&mut txn, proposal, &proposal.command) {
         Ok(outcome) => {
+            recovery::described_cases::track(&mut txn, proposal.at)?;
             audit::apply::record(&mut txn, proposal, &outcome)?;
             Ok((txn.into_changes(), outcome))
         }

@@ -23,7 +23,7 @@ use super::{
     retention, runs,
     state::reader::{StateError, StateReader, TableReader as _},
 };
-use crate::placement::room::Room;
+use crate::{placement::room::Room, recovery::described_cases};
 use microtome_proto::{MaterialId, Timestamp};
 use std::{collections::BTreeSet, mem};
 
@@ -93,6 +93,7 @@ fn plan_all(ctx: &PlanContext<'_>, cache: &mut PlannerCache) -> Result<Vec<Comma
     commands.extend(runs::plan::plan(ctx, &mut room)?);
     commands.extend(retention::plan::plan(ctx)?);
     commands.extend(annotations::cleanup::plan(ctx.view)?);
+    commands.extend(described_cases::plan(ctx));
     commands.extend(maintenance_expiry::plan(ctx));
     Ok(commands)
 }

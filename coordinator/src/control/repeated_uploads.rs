@@ -127,7 +127,7 @@ impl Control {
         let request = LostMaterial {
             material: to.clone(),
             blake3: lost.blake3.clone().unwrap_or_default(),
-            description: self.signed_description(to, lost),
+            description: self.signed_description(to, lost)?,
         };
         let replica = fetch_json(self.ask_about_replica(Method::POST, &url, from, "twins").json(&request)).await?;
         self.invalidate_inventory(node).await;

@@ -56,7 +56,8 @@ impl Control {
     ) -> ReserveResult {
         let record = self.record(material).map_err(ReserveError::Rejected)?;
         let (concat, belonging) = (record.concat_header(), record.upload_context());
-        let description = Some(record.description());
+        let description = self.group.read(|view| record.first_description(view));
+        let description = Some(description.map_err(|error| ReserveError::Rejected(super::unreadable(&error)))?);
         let reserve = Reserve {
             concat,
             material: material.clone(),

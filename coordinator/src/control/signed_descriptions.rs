@@ -32,8 +32,14 @@ impl Control {
         if self.group.protocol() < since::NODE_CREDENTIALS { &[] } else { &self.description_keys }
     }
 
-    pub(crate) fn signed_description(&self, id: &MaterialId, record: &MaterialRecord) -> VersionedDescription {
-        let mut found = (id.clone(), record.blake3.clone().unwrap_or_default(), record.versioned_description());
+    pub(crate) fn signed_description(
+        &self,
+        id: &MaterialId,
+        record: &MaterialRecord,
+    ) -> Result<VersionedDescription, Problem> {
+        let description =
+            self.group.read(|view| record.stored_description(view)).map_err(|error| super::unreadable(&error))?;
+        let mut found = (id.clone(), record.blake3.clone().unwrap_or_default(), description);
         // A plain description is never newer than another.
         if let Some(key) = self.description_keys().first()
             && !found.2.is_plain()
@@ -41,7 +47,7 @@ impl Control {
             let signature = signature(key, &found).to_string();
             found.2.terms.metadata.insert(SIGNATURE_ENTRY.to_owned(), signature);
         }
-        found.2
+        Ok(found.2)
     }
 
     fn is_believed(&self, found: &FoundDescription) -> bool {

@@ -91,6 +91,11 @@ fn identities_last() {
 }
 
 #[test]
+fn cases_return_from_the_nodes() {
+    pytest("test_lost_cases.py", &[]);
+}
+
+#[test]
 fn folders_are_read_in_one_way() {
     pytest("test_folders.py", &[]);
 }

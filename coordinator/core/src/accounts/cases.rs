@@ -41,6 +41,7 @@ pub(crate) fn create(txn: &mut StateTransaction<'_>, at: Timestamp, params: &New
     check_lifetime(params.idle_expires_in_s)?;
     let case = CaseId::from_counter(next_counter(txn, |meta| &mut meta.case_last)?);
     let record = CaseRecord {
+        version: Default::default(),
         identity: params.identity.clone(),
         team: params.team.clone(),
         name: params.name.clone(),

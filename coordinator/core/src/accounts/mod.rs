@@ -6,6 +6,7 @@ pub mod cases;
 pub mod commands;
 pub mod invitations;
 pub mod owners;
+pub mod portable;
 pub mod preconditions;
 pub mod provider_login;
 pub mod records;

@@ -157,6 +157,9 @@ pub struct SessionRecord {
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TeamRecord {
+    /// Set if it has come from another cluster. Any other team's follows from its id.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub identity: Option<LastingId>,
     pub name: String,
     /// Each name that it has had, in lower case, and since when. Empty until it is renamed.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
@@ -210,6 +213,9 @@ pub struct CaseRecord {
     /// Whether their arrival has been announced.
     #[serde(default, skip_serializing_if = "is_default")]
     pub is_complete: bool,
+    /// When its portable form last changed, in milliseconds. In a recovery the highest wins.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub version: u64,
     /// The `Idempotency-Key` that it was created with.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub request: Option<String>,
@@ -259,8 +265,8 @@ table!(
 table!(
     /// All teams, oldest first.
     Teams, b'T', TeamId => TeamRecord, |id| key_encoding::numbered(id.as_str()), |bytes| key_encoding::exact(key_encoding::take_id(bytes)),
-    deleted_with: Team,
-    events: READ_ON_DEMAND, search: NOT_SEARCHED, recovery: ONLY_IN_BACKUPS, second_site: SET_UP_THERE,
+    deleted_with: Team, events: READ_ON_DEMAND, search: NOT_SEARCHED,
+    recovery: Partly("only with one of its cases, and without its members"), second_site: SET_UP_THERE,
 );
 table!(
     /// Index: the teams of a user.
@@ -272,7 +278,8 @@ table!(
     /// All cases, oldest first.
     Cases, b'C', CaseId => CaseRecord, |id| key_encoding::numbered(id.as_str()), |bytes| key_encoding::exact(key_encoding::take_id(bytes)),
     deleted_with: Case,
-    events: Yes, search: Yes, recovery: ONLY_IN_BACKUPS, second_site: Partly("only its name, description and state"),
+    events: Yes, search: Yes, recovery: Partly("only if it has a file"),
+    second_site: Partly("only its name, description and state"),
 );
 table!(
     /// Index: the cases of a team, deleted ones left out.

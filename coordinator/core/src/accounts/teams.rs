@@ -40,6 +40,7 @@ pub(crate) fn create(
     check_text("name", name)?;
     let team = TeamId::from_counter(next_counter(txn, |meta| &mut meta.team_last)?);
     let record = TeamRecord {
+        identity: None,
         name: name.to_owned(),
         names: BTreeMap::new(),
         members: BTreeMap::new(),

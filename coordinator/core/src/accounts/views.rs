@@ -163,13 +163,14 @@ impl ClusterSnapshot<'_> {
     }
 
     fn present_team(&self, id: TeamId, record: TeamRecord) -> Result<FullTeam, StateError> {
+        let identity = record.identity(self.view, &id)?;
         let mut members = Vec::with_capacity(record.members.len());
         for (user, role) in record.members {
             let name = self.view.get_record::<Users>(&user)?.map(|record| record.name).unwrap_or_default();
             members.push(TeamMember { user, name, role });
         }
         let mut added = TeamAdditions::default();
-        added.identity = Some(LastingId::of(&format!("{}/{id}", self.cluster_id()?), record.created_at));
+        added.identity = Some(identity);
         Ok(FullTeam::new(Team { id, name: record.name, members, created_at: record.created_at }, added))
     }
 

@@ -250,7 +250,9 @@ fn of_recovery(command: &RecoveryCommand) -> Coverage<'static> {
             Entry(AuditEvent::new("end_review", "").with(if *revoke { "revoked earlier credentials" } else { "" }))
         }
         RecoveryCommand::MergeDescriptions { .. } => Exempt("writes an entry for each material that changes"),
-        RecoveryCommand::DescriptionsStored { .. } => Exempt("changes no material"),
+        RecoveryCommand::DescriptionsStored { .. } | RecoveryCommand::DescribeCases { .. } => {
+            Exempt("changes no material")
+        }
         RecoveryCommand::RaiseCounters { .. } => {
             Exempt("skips numbers after a restore, which the log's own numbers show")
         }

@@ -6,7 +6,7 @@ use super::{
 };
 use crate::{
     accounts::case_numbers, apply_error::ApplyResult, compat::since, listing::records::ScopesBuilt, outcome::Outcome,
-    state::transaction::StateTransaction,
+    recovery::described_cases::queue_cases, state::transaction::StateTransaction,
 };
 use microtome_proto::{ClusterId, cluster::Bandwidth, protocol::GRANTS};
 
@@ -28,6 +28,9 @@ pub(crate) fn raise_protocol(txn: &mut StateTransaction<'_>, protocol: u32) -> A
             meta.scopes_built = ScopesBuilt::Runs(None);
         }
         let changes_number_keys = meta.protocol() < since::SURE_INTAKE && protocol >= GRANTS;
+        if meta.protocol() < since::DESCRIBED_CASES && protocol >= since::DESCRIBED_CASES {
+            queue_cases(txn, None)?;
+        }
         meta.raised_to = protocol;
         txn.put::<Meta>(&(), &meta)?;
         if changes_number_keys {

@@ -8,6 +8,7 @@ use crate::{
     intake::commands::IntakeCommand,
     materials::spec::MaterialSpec,
     pipelines::commands::{NewBatch, PipelineCommand, ScheduledAction},
+    recovery::commands::RecoveryCommand,
     retention::commands::RetentionCommand,
     runs::records::RunOptions,
     s3::commands::S3Command,
@@ -37,7 +38,9 @@ impl Command {
             Self::S3(S3Command::MarkFolder { existed: Some(_), .. }) | Self::Arrival(_) | Self::Admission(_) => {
                 ARRIVALS
             }
-            Self::Intake(IntakeCommand::Announce { .. }) => ARRIVALS,
+            Self::Intake(IntakeCommand::Announce { .. }) | Self::Recovery(RecoveryCommand::DescribeCases { .. }) => {
+                ARRIVALS
+            }
             Self::Share(ShareCommand::Create { record, .. })
                 if record.consultation.as_ref().is_some_and(|terms| terms.question.is_some()) =>
             {

@@ -50,3 +50,5 @@ pub const CONDITIONAL_MARKERS: u32 = ARRIVALS;
 
 /// Also signed descriptions, and the rank of replicas that nobody ordered.
 pub const NODE_CREDENTIALS: u32 = ARRIVALS;
+
+pub(crate) const DESCRIBED_CASES: u32 = ARRIVALS;

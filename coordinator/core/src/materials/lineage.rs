@@ -6,6 +6,7 @@ use microtome_proto::{
     LastingId, MaterialId, ShareId, Timestamp,
     arrival::Arrival,
     material::{MaterialAdditions, StorageOptions},
+    portable_case::CASE_ENTRY,
     recovery::LINEAGE_ENTRY,
 };
 use serde::{Deserialize, Serialize};
@@ -89,6 +90,7 @@ impl Lineage {
 
     pub(crate) fn take_from_description(terms: &mut StorageOptions) -> Option<Box<Self>> {
         terms.metadata.remove(microtome_proto::recovery::SIGNATURE_ENTRY);
+        terms.metadata.remove(CASE_ENTRY);
         serde_json::from_str(&terms.metadata.remove(LINEAGE_ENTRY)?).ok()
     }
 }

@@ -70,7 +70,14 @@ pub(crate) fn record_contents(
             // No other index depends on the content.
             txn.put::<Materials>(id, &record)?;
             intake::apply::update_pending(txn, id, None, Some(&record).filter(|_| is_new))?;
-            if let Some(case) = slide_in(&record).filter(|_| is_new) {
+            // A recovered slide has arrived before its case was closed.
+            let is_recovered = record.intake.is_some()
+                && Some(record.created_at) < meta(txn)?.restored_at
+                && protocol >= since::DESCRIBED_CASES;
+            if is_new
+                && !is_recovered
+                && let Some(case) = slide_in(&record)
+            {
                 cases::reopen(txn, case)?;
             }
             if !is_awaited(&record) {

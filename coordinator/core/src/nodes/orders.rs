@@ -176,7 +176,7 @@ fn clone_order(
         sources.push(format!("{ARCHIVE_SOURCE_PREFIX}{archive}"));
     }
     let (concat, owner) = (record.concat_header(), record.spec.owner.clone());
-    let description = Some(record.description());
+    let description = Some(record.first_description(view)?);
     let MaterialRecord { size, spec: MaterialSpec { name, media_type, .. }, blake3: Some(blake3), .. } = record else {
         return Ok(None);
     };
@@ -198,7 +198,7 @@ fn concat_order(
         return Ok(None);
     }
     let (parts, concat, belonging) = (ids.to_vec(), record.concat_header(), record.upload_context());
-    let description = Some(record.description());
+    let description = Some(record.first_description(view)?);
     let MaterialRecord { size, spec: MaterialSpec { name, media_type, owner, .. }, expected_blake3: blake3, .. } =
         record;
     let wanted = Reserve {

@@ -25,6 +25,7 @@ use crate::{
     nodes,
     outcome::Outcome,
     pipelines::records::Pipelines,
+    recovery::described_cases::DescribedCase,
     replicas::records::ReplicaRecord,
     runs::records::Runs,
     spaces::records::FilesByKey,
@@ -68,6 +69,7 @@ pub(crate) fn apply(txn: &mut StateTransaction<'_>, at: Timestamp, command: &Rec
             Ok(Outcome::Done)
         }
         RecoveryCommand::DescriptionsStored { node, versions } => descriptions::confirm(txn, node, versions),
+        RecoveryCommand::DescribeCases { records } => super::described_cases::renew(txn, at, *records),
         RecoveryCommand::EndReview { revoke } => review::end(txn, *revoke),
         RecoveryCommand::Delete { materials } => delete(txn, at, materials),
     }
@@ -197,7 +199,7 @@ fn adopt(
         deleted_at: None,
         replicas,
     };
-    let (mut record, mut notes) = resolve_references(txn, record)?;
+    let (mut record, mut notes) = resolve_references(txn, record, DescribedCase::of(&found.description))?;
     notes.extend(postpone_deletion(at, &mut record));
     notes.extend(take_key(txn, at, id, &mut record)?);
     if let (Some(pipeline), None) = (description.package_of, &record.package_of) {
@@ -212,15 +214,16 @@ fn adopt(
 
 /// Removes references to objects that the state lacks, and returns a note for each adjustment.
 fn resolve_references(
-    txn: &StateTransaction<'_>,
+    txn: &mut StateTransaction<'_>,
     mut record: MaterialRecord,
+    case: Option<DescribedCase>,
 ) -> Result<(MaterialRecord, Vec<String>), ApplyError> {
     let mut notes = Vec::new();
     let created_at = record.created_at;
     record.spec.terms.condition = None;
     // Sequence numbers are given anew.
     record.spec.lineage.alias_sequence = None;
-    notes.extend(resolve_case(txn, &mut record)?);
+    notes.extend(resolve_case(txn, &mut record, case)?);
     if let Some(owner) = record.spec.owner.take() {
         if is_original_owner(txn, &owner, created_at)? {
             record.spec.owner = Some(owner);
@@ -239,12 +242,20 @@ fn resolve_references(
     Ok((record, notes))
 }
 
-/// Takes a file out of a case that the state lacks, and returns a note about it.
+/// Recovers a file's case, and returns a note about it. If its description has none, the file leaves a case that the state lacks.
 pub(super) fn resolve_case(
-    txn: &StateTransaction<'_>,
+    txn: &mut StateTransaction<'_>,
     record: &mut MaterialRecord,
+    described: Option<DescribedCase>,
 ) -> Result<Option<String>, StateError> {
     let Some(case) = record.spec.terms.case.clone() else { return Ok(None) };
+    let mut notes = Vec::new();
+    if let Some(described) = described
+        && let Some(recovered) = super::lost_cases::recover(txn, &case, described, &mut notes)?
+    {
+        record.spec.terms.case = Some(recovered);
+        return Ok(if notes.is_empty() { None } else { Some(notes.join("; ")) });
+    }
     let moved_at = record.part_versions.get(&DescriptionPart::Place).map(|ms| Timestamp::default().plus_millis(*ms));
     // A case that is newer than the file's arrival is a different case with a reused id.
     if txn

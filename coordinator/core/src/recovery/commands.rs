@@ -25,6 +25,8 @@ pub enum RecoveryCommand {
     MergeDescriptions { descriptions: Vec<(MaterialId, String, VersionedDescription)> },
     /// Records that a node has stored these versions of descriptions.
     DescriptionsStored { node: NodeId, versions: Vec<(MaterialId, u64)> },
+    /// Renews the descriptions of this many files whose cases have changed.
+    DescribeCases { records: usize },
     /// Ends the review of a restore.
     EndReview { revoke: bool },
     /// Writes tombstones for unknown materials, so that nodes delete their replicas.

@@ -5,6 +5,7 @@ use super::{
     review,
 };
 use crate::{
+    accounts::records::Cases,
     apply_error::{ApplyError, ApplyResult},
     cluster::records::has_grants,
     materials::{
@@ -14,7 +15,7 @@ use crate::{
         write_record::{release_key, store_material_alone},
     },
     outcome::Outcome,
-    recovery::commands::RecoveryCommand,
+    recovery::{commands::RecoveryCommand, described_cases::DescribedCase},
     state::{
         key_encoding,
         reader::{StateError, StateReader, TableReader as _},
@@ -56,7 +57,7 @@ pub(crate) fn track(
         return Ok(());
     }
     if let Some(old) = changed_from.as_ref().filter(|old| old.version >= new.version) {
-        let version = at.as_millis().unsigned_abs().max(old.version.saturating_add(1));
+        let version = next_version(at, old.version);
         after.description_version = version;
         after.part_versions.extend(old.differences(&new).into_iter().map(|part| (part, version)));
     }
@@ -69,6 +70,11 @@ pub(crate) fn track(
         txn.put::<OutdatedDescriptions>(&(node, id.clone()), &())?;
     }
     Ok(())
+}
+
+/// The time in milliseconds, or more if the version would not grow.
+pub(super) fn next_version(at: Timestamp, last: u64) -> u64 {
+    at.as_millis().unsigned_abs().max(last.saturating_add(1))
 }
 
 /// Returns some of the materials whose description a node should fetch.
@@ -89,8 +95,9 @@ pub fn confirmation(
     for id in &exchange.materials {
         let Some(record) = view.get_record::<Materials>(id)? else { continue };
         let stored = exchange.stored.iter().find(|(stored, ..)| stored == id);
+        let present = record.stored_description(view)?.fingerprint();
         // An older node cannot confirm anything. Its inventory shows what is missing once it is upgraded.
-        if stored.is_none_or(|(.., stored)| stored.fingerprint() == record.versioned_description().fingerprint())
+        if stored.is_none_or(|(.., stored)| stored.fingerprint() == present)
             && view.get_record::<OutdatedDescriptions>(&(node.clone(), id.clone()))?.is_some()
         {
             versions.push((id.clone(), record.description_version));
@@ -107,7 +114,12 @@ pub fn changes(record: &MaterialRecord, found: &VersionedDescription) -> Vec<Str
     let before = record.versioned_description();
     let mut after = before.clone();
     after.merge(found);
-    before.differences(&after).into_iter().map(|part| describe_change(part, &before, &after)).collect()
+    let mut changes: Vec<_> =
+        before.differences(&after).into_iter().map(|part| describe_change(part, &before, &after)).collect();
+    if let Some(DescribedCase { case, team_name, .. }) = DescribedCase::of(found) {
+        changes.push(format!("its case is {} of the team '{team_name}'", case.name));
+    }
+    changes
 }
 
 pub(super) fn confirm(txn: &mut StateTransaction<'_>, node: &NodeId, versions: &[(MaterialId, u64)]) -> ApplyResult {
@@ -159,8 +171,10 @@ pub(crate) fn merge(
         after.left_key_at =
             if after.trashed_until.is_some() == trashed_until.is_some() { left_key_at } else { held.left_key_at };
     }
-    if after.spec.terms.case != before.spec.terms.case {
-        notes.extend(resolve_case(txn, &mut after)?);
+    let described = if found.terms.case == after.spec.terms.case { DescribedCase::of(found) } else { None };
+    let brings_case = described.is_some();
+    if brings_case || after.spec.terms.case != before.spec.terms.case {
+        notes.extend(resolve_case(txn, &mut after, described)?);
     }
     if changed.contains(&DescriptionPart::Place) || changed.contains(&DescriptionPart::Trash) {
         after.request = None;
@@ -172,7 +186,15 @@ pub(crate) fn merge(
             .iter()
             .map(|part| describe_change(*part, &before.versioned_description(), &after.versioned_description())),
     );
+    let mut case = None;
+    if brings_case && let Some(case_id) = &after.spec.terms.case {
+        case = txn.get_record::<Cases>(case_id)?.map(|record| (case_id.clone(), record));
+    }
     store_material_alone(txn, at, id, Some(&held), after)?;
+    // A slide that returns to a closed case does not open it.
+    if let Some((case_id, record)) = case {
+        txn.put::<Cases>(&case_id, &record)?;
+    }
     Ok(review::record_change(txn, at, id, &notes)?)
 }
 

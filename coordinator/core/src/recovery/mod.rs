@@ -5,7 +5,9 @@
 
 pub mod apply;
 pub mod commands;
+pub mod described_cases;
 pub mod descriptions;
+mod lost_cases;
 pub mod records;
 pub mod review;
 pub mod unsigned;

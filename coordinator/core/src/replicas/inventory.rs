@@ -171,7 +171,7 @@ impl PageReconciler<'_> {
             // Otherwise any node could put its own bytes in place of an upload to another one.
             let is_credible = before.blake3.is_some() || before.replica(self.node).is_some() || self.is_restored;
             if is_credible && let Some(after) = with_inventory_entry(&before, self.node, held, self.protocol) {
-                if held.description.as_ref() != Some(&after.versioned_description().fingerprint()) {
+                if held.description.as_ref() != Some(&after.stored_description(self.view)?.fingerprint()) {
                     self.response.outdated_descriptions.push(material.clone());
                 }
                 if before != after {

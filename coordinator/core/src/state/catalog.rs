@@ -51,6 +51,7 @@ catalog! {
     nodes::records { Nodes, Instances, NodeTotals }
     notifications { Notifications }
     pipelines::records { Pipelines, RemovedVersions }
+    recovery::described_cases { CasesToDescribe }
     recovery::descriptions { OutdatedDescriptions }
     recovery::records { ChangedSinceBackup }
     replicas::records { ReplicasByNode, IncomingReplicas, ReplicasToDelete, DamagedReplicas, NotFullyReplicated }

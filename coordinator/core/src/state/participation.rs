@@ -67,7 +67,8 @@ pub(crate) mod answers {
     pub(crate) const NOT_SHOWN: Answer = No("the API does not show it");
     pub(crate) const READ_ON_DEMAND: Answer = No("pages read it when they are opened");
     pub(crate) const NOT_SEARCHED: Answer = No("search finds files and cases by their own fields");
-    pub(crate) const ONLY_IN_BACKUPS: Answer = No("nodes hold descriptions of files alone, so it takes a backup");
+    pub(crate) const ONLY_IN_BACKUPS: Answer =
+        No("nodes hold descriptions of files and cases alone, so it takes a backup");
     pub(crate) const MADE_ANEW: Answer = No("a recovered cluster makes its own");
     pub(crate) const OF_THIS_CLUSTER: Answer = No("it is about this cluster's own machines or work");
     pub(crate) const SET_UP_THERE: Answer = No("the second site's administrator sets it up");

@@ -82,7 +82,7 @@ impl<'a> ArchiveKeeper<'a> {
         };
         let Some(record) = control.stored::<Materials>(id)?.filter(is_wanted) else { return Ok(None) };
         let node = self.node_for(id, &record)?;
-        let description = control.signed_description(id, &record);
+        let description = control.signed_description(id, &record)?;
         let manifest = VersionedManifest {
             material: id.clone(),
             size: record.size,

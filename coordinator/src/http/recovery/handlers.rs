@@ -86,7 +86,7 @@ pub(crate) async fn descriptions(
         {
             // Without versions, the release of a hold could not outvote the hold.
             let description = if app.read_state(|view| has_grants(view))? {
-                app.control.signed_description(id, &record)
+                app.control.signed_description(id, &record)?
             } else {
                 record.description().into()
             };

@@ -5,6 +5,7 @@ use microtome_proto::{
     Timestamp,
     internal::InventoryEntry,
     material::StorageOptions,
+    portable_case::CASE_ENTRY,
     recovery::{LINEAGE_ENTRY, MaterialDescription, UnknownCopy, VersionedDescription},
 };
 
@@ -39,6 +40,7 @@ impl Blob {
         let mut terms =
             self.described.read().as_ref().map(|described| described.description.terms.clone()).unwrap_or_default();
         terms.metadata.remove(LINEAGE_ENTRY);
+        terms.metadata.remove(CASE_ENTRY);
         terms.metadata.remove(microtome_proto::recovery::SIGNATURE_ENTRY);
         terms
     }

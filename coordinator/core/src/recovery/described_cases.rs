@@ -1,0 +1,167 @@
+//! Puts a file's case into its description, and has the descriptions written again when the case changes.
+
+use crate::{
+    accounts::records::{Cases, CasesOfTeam, MaterialsByCase, Teams},
+    apply_error::ApplyResult,
+    cluster::records::Meta,
+    command::Command,
+    compat::since,
+    materials::{
+        records::MaterialRecord,
+        write_record::{require_material, store_material_alone},
+    },
+    outcome::Outcome,
+    plan_context::PlanContext,
+    recovery::{commands::RecoveryCommand, descriptions::next_version},
+    state::{
+        key_encoding,
+        reader::{StateError, StateReader, TableReader as _},
+        tables::table,
+        transaction::StateTransaction,
+    },
+};
+use microtome_proto::{
+    CaseId, LastingId, TeamId, Timestamp,
+    material::StorageOptions,
+    portable_case::{CASE_ENTRY, PortableCase},
+    recovery::{MaterialDescription, VersionedDescription},
+};
+use serde::{Deserialize, Serialize};
+
+/// Files, and cases, whose descriptions one command renews.
+const STEP: usize = 256;
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct DescribedCase {
+    pub(super) case: PortableCase,
+    /// See [`CaseRecord::version`](crate::accounts::records::CaseRecord::version).
+    pub(super) version: u64,
+    pub(super) team_name: String,
+    pub(super) team_identity: LastingId,
+    pub(super) team_created_at: Timestamp,
+}
+
+table!(
+    /// Changed cases, each with the last of its files whose description has been renewed.
+    CasesToDescribe, 0x8d, CaseId => Option<u64>,
+    |id| key_encoding::numbered(id.as_str()), |bytes| key_encoding::exact(key_encoding::take_id(bytes)),
+    deleted_with: Nothing("it goes when its work is done"), events: NOT_SHOWN, search: NOT_SEARCHED,
+    recovery: MADE_ANEW, second_site: OF_THIS_CLUSTER,
+);
+
+impl DescribedCase {
+    pub(super) fn of(description: &MaterialDescription) -> Option<Self> {
+        serde_json::from_str(description.terms.metadata.get(CASE_ENTRY)?).ok()
+    }
+}
+
+impl MaterialRecord {
+    /// Returns what a node writes beside a new replica.
+    pub fn first_description(&self, view: &dyn StateReader) -> Result<MaterialDescription, StateError> {
+        let mut description = self.description();
+        add_case(view, &mut description.terms)?;
+        Ok(description)
+    }
+
+    /// Returns what should stand beside each replica and archived copy.
+    pub fn stored_description(&self, view: &dyn StateReader) -> Result<VersionedDescription, StateError> {
+        let mut description = self.versioned_description();
+        add_case(view, &mut description.terms)?;
+        Ok(description)
+    }
+}
+
+fn is_enabled(view: &dyn StateReader) -> Result<bool, StateError> {
+    Ok(view.get_record::<Meta>(&())?.unwrap_or_default().protocol() >= since::DESCRIBED_CASES)
+}
+
+fn add_case(view: &dyn StateReader, terms: &mut StorageOptions) -> Result<(), StateError> {
+    if let Some(id) = &terms.case
+        && let Some(case) = view.get_record::<Cases>(id)?
+        && let Some(team) = view.get_record::<Teams>(&case.team)?
+        && is_enabled(view)?
+    {
+        let described = DescribedCase {
+            case: case.portable(view, id)?,
+            version: case.version,
+            team_identity: team.identity(view, &case.team)?,
+            team_name: team.name,
+            team_created_at: team.created_at,
+        };
+        terms.metadata.insert(CASE_ENTRY.to_owned(), serde_json::json!(described).to_string());
+    }
+    Ok(())
+}
+
+/// Gives each case that a command has changed a new version, unless it brings its own, and queues it.
+pub(crate) fn track(txn: &mut StateTransaction<'_>, at: Timestamp) -> Result<(), StateError> {
+    for id in txn.changed_keys::<Cases>() {
+        if let Some(before) = txn.base().get_record::<Cases>(&id)?
+            && let Some(mut after) = txn.get_record::<Cases>(&id)?
+            && is_enabled(txn)?
+            && before.portable(txn, &id)? != after.portable(txn, &id)?
+        {
+            if after.version <= before.version {
+                after.version = next_version(at, before.version);
+                txn.put::<Cases>(&id, &after)?;
+            }
+            txn.put::<CasesToDescribe>(&id, &None)?;
+        }
+    }
+    for id in txn.changed_keys::<Teams>() {
+        if let Some(before) = txn.base().get_record::<Teams>(&id)?
+            && let Some(after) = txn.get_record::<Teams>(&id)?
+            && before.name != after.name
+            && is_enabled(txn)?
+        {
+            queue_cases(txn, Some(&id))?;
+        }
+    }
+    Ok(())
+}
+
+/// Queues the cases of one team, or of all.
+pub(crate) fn queue_cases(txn: &mut StateTransaction<'_>, team: Option<&TeamId>) -> Result<(), StateError> {
+    let prefix = team.map(|team| key_encoding::numbered(team.as_str())).unwrap_or_default();
+    for (_, case) in txn.scan_keys::<CasesOfTeam>(&prefix, None).collect::<Result<Vec<_>, _>>()? {
+        txn.put::<CasesToDescribe>(&case, &None)?;
+    }
+    Ok(())
+}
+
+pub(crate) fn plan(ctx: &PlanContext<'_>) -> Option<Command> {
+    // After a restore, a new version would outvote what a silent node has yet to tell.
+    let is_early = ctx.awaits_review && ctx.statuses.iter().any(|(_, node)| node.is_member() && !node.has_told_all());
+    if is_early || ctx.view.scan_keys::<CasesToDescribe>(&[], None).next().is_none() {
+        return None;
+    }
+    Some(Command::Recovery(RecoveryCommand::DescribeCases { records: STEP }))
+}
+
+/// Raises the versions of the next files, which makes nodes and archives fetch their descriptions.
+pub(super) fn renew(txn: &mut StateTransaction<'_>, at: Timestamp, mut records: usize) -> ApplyResult {
+    for (case, last) in txn.scan_records::<CasesToDescribe>(&[], None).take(records).collect::<Result<Vec<_>, _>>()? {
+        let prefix = key_encoding::numbered(case.as_str());
+        let after = last.map(|sequence| (case.clone(), sequence));
+        let files: Vec<_> =
+            txn.scan_records::<MaterialsByCase>(&prefix, after.as_ref()).take(records).collect::<Result<_, _>>()?;
+        for ((_, sequence), id) in files {
+            let before = require_material(txn, &id)?;
+            let description_version = next_version(at, before.description_version);
+            store_material_alone(
+                txn,
+                at,
+                &id,
+                Some(&before),
+                MaterialRecord { description_version, ..before.clone() },
+            )?;
+            records -= 1;
+            if records == 0 {
+                txn.put::<CasesToDescribe>(&case, &Some(sequence))?;
+                return Ok(Outcome::Done);
+            }
+        }
+        txn.remove::<CasesToDescribe>(&case);
+    }
+    Ok(Outcome::Done)
+}
