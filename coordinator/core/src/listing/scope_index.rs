@@ -36,7 +36,10 @@ pub(crate) fn index_material(
     after: Option<&MaterialRecord>,
 ) -> Result<(), StateError> {
     // Most writes only change replicas.
-    if before.map(scope_fields) == after.map(scope_fields) || !is_enabled(txn)? {
+    let has_other_entries = before.zip(after).is_some_and(|(before, after)| {
+        before.sequence != after.sequence || before.spec.terms.metadata != after.spec.terms.metadata
+    });
+    if (before.map(scope_fields) == after.map(scope_fields) && !has_other_entries) || !is_enabled(txn)? {
         return Ok(());
     }
     let [live_before, live_after] = [before, after].map(|record| record.filter(|record| !record.is_deleted()));
