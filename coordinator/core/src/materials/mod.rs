@@ -6,6 +6,7 @@ pub mod dedup;
 pub mod lineage;
 pub(crate) mod move_and_trash;
 pub mod pending_inspections;
+pub mod portable;
 pub mod records;
 pub mod spec;
 pub mod tombstones;

@@ -115,26 +115,8 @@ pub(crate) fn store_material_alone(
     if before == after.as_ref() {
         return Ok(());
     }
-    match &after {
-        Some(record) => txn.put::<Materials>(id, record)?,
-        None => txn.remove::<Materials>(id),
-    }
-    match (before.and_then(|record| record.request.as_ref()), after.as_ref().and_then(|record| record.request.as_ref()))
-    {
-        (None, Some(request)) => txn.put::<Requests>(request, &RequestRecord::Material(id.clone()))?,
-        (Some(request), None) => txn.remove::<Requests>(request),
-        _ => {}
-    }
-    if let Some(before) = before.filter(|_| after.as_ref().is_none_or(MaterialRecord::is_deleted)) {
-        release_key(txn, id, before)?;
-    }
-    // A log of version 0.6.0 can begin with entries from before this index, and must replay to the same state.
-    let has_hash_index = meta(txn)?.protocol() >= since::HASH_INDEX;
-    reindex(txn, &material_index(id, before, has_hash_index)?, material_index(id, after.as_ref(), has_hash_index)?);
-    listing::scope_index::index_material(txn, id, before, after.as_ref())?;
-    update_totals(txn, before, after.as_ref())?;
+    write_with_indexes(txn, id, before, after.as_ref())?;
     intake::apply::update_pending(txn, id, before, after.as_ref())?;
-    pending_inspections::update_pending(txn, id, before, after.as_ref())?;
     if let Some(case) = after.as_ref().and_then(arrived_in).filter(|case| before.and_then(arrived_in) != Some(case)) {
         cases::mark_unread(txn, case)?;
     }
@@ -145,11 +127,38 @@ pub(crate) fn store_material_alone(
         annotations::cleanup::schedule(txn, id)?;
         worklist::apply::forget(txn, &Topic::Material(id.clone()))?;
     }
-    spaces::quotas::update_totals(txn, before, after.as_ref())?;
     if let Some(case) = before.and_then(|record| record.spec.terms.case.as_ref()) {
         cases::remove_case_if_empty(txn, case)?;
     }
     delete_parts(txn, at, id, ended.unwrap_or_default())
+}
+
+/// Writes or removes a record with its indexes and totals. It checks no rule, and changes no other record.
+pub(crate) fn write_with_indexes(
+    txn: &mut StateTransaction<'_>,
+    id: &MaterialId,
+    before: Option<&MaterialRecord>,
+    after: Option<&MaterialRecord>,
+) -> Result<(), StateError> {
+    match after {
+        Some(record) => txn.put::<Materials>(id, record)?,
+        None => txn.remove::<Materials>(id),
+    }
+    match (before.and_then(|record| record.request.as_ref()), after.and_then(|record| record.request.as_ref())) {
+        (None, Some(request)) => txn.put::<Requests>(request, &RequestRecord::Material(id.clone()))?,
+        (Some(request), None) => txn.remove::<Requests>(request),
+        _ => {}
+    }
+    if let Some(before) = before.filter(|_| after.is_none_or(MaterialRecord::is_deleted)) {
+        release_key(txn, id, before)?;
+    }
+    // A log of version 0.6.0 can begin with entries from before this index, and must replay to the same state.
+    let has_hash_index = meta(txn)?.protocol() >= since::HASH_INDEX;
+    reindex(txn, &material_index(id, before, has_hash_index)?, material_index(id, after, has_hash_index)?);
+    listing::scope_index::index_material(txn, id, before, after)?;
+    update_totals(txn, before, after)?;
+    pending_inspections::update_pending(txn, id, before, after)?;
+    spaces::quotas::update_totals(txn, before, after)
 }
 
 /// Returns the case of a complete upload.

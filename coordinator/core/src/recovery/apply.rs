@@ -16,9 +16,8 @@ use crate::{
     },
     compat::since,
     materials::{
-        lineage::Lineage,
+        portable::{Findings, PortableFile},
         records::{ArchiveRecord, ArchiveStage, MaterialRecord, Materials},
-        spec::MaterialSpec,
         tombstones::{self, DeletedMaterials, DeletedRecord},
         write_record::store_material,
     },
@@ -37,7 +36,6 @@ use crate::{
 use microtome_proto::{
     Code, Generation, MaterialId, PipelineId, Timestamp, UserId,
     internal::VersionedManifest,
-    limits::POPULATION_MAX,
     material::{Owner, ReplicaState},
     recovery::{DescriptionPart, FoundMaterial, VersionedDescription},
 };
@@ -156,53 +154,28 @@ fn adopt(
     if replicas.is_empty() && archive.is_none() {
         return not_adopted("none of its nodes has reported its inventory to this leader yet: try again".to_owned());
     }
-    let VersionedDescription { mut description, version, part_versions, hold, trashed_until, left_key_at, detached } =
-        found.description.clone();
-    let spec = MaterialSpec {
-        lineage: Lineage::take_from_description(&mut description.terms).unwrap_or_default(),
-        name: description.name,
-        media_type: description.media_type,
-        population: description.population.clamp(1, POPULATION_MAX),
-        owner: description.owner,
-        terms: description.terms,
-        notify: None,
+    let mut findings = Findings { sequence: next_counter(txn, |meta| &mut meta.material_last)?, ..Findings::default() };
+    if has_grants(txn)? {
+        // It is not new, so no rule moves it.
+        findings.intake = Some(Box::default());
+    }
+    let file = PortableFile {
+        size: found.size,
+        blake3: found.blake3.clone(),
+        description: found.description.clone(),
+        findings,
     };
     let record = MaterialRecord {
-        sequence: next_counter(txn, |meta| &mut meta.material_last)?,
-        spec,
-        size: found.size,
-        size_deferred: false,
-        expected_blake3: None,
-        blake3: Some(found.blake3.clone()),
-        origin: description.origin,
-        concat: None,
         // It may have become a package after the description on its replicas was written.
         package_of: packages.get(id).cloned(),
-        used_at: None,
-        accessed_at: None,
         archive,
-        hold,
-        description_version: version,
-        part_versions,
-        content: None,
-        shows_tissue: None,
-        dicom: None,
-        // It is not new, so no rule moves it.
-        intake: has_grants(txn)?.then(Box::default),
-        s3_checksums: None,
-        trashed_until,
-        detached,
-        left_key_at,
-        check: None,
-        request: None,
-        created_at: description.created_at,
-        deleted_at: None,
         replicas,
+        ..MaterialRecord::from_portable(file)
     };
     let (mut record, mut notes) = resolve_references(txn, record, DescribedCase::of(&found.description))?;
     notes.extend(postpone_deletion(at, &mut record));
     notes.extend(take_key(txn, at, id, &mut record)?);
-    if let (Some(pipeline), None) = (description.package_of, &record.package_of) {
+    if let (Some(pipeline), None) = (&found.description.package_of, &record.package_of) {
         notes.push(format!("it was the package of {pipeline}, which is not installed: recovered as an ordinary file"));
     }
     // The restored state may have recorded the upload as lost.

@@ -1,0 +1,92 @@
+//! The form in which a file leaves its cluster. Replicas and archives keep its description, and a standby gets all of it.
+
+use super::{lineage::Lineage, records::MaterialRecord, spec::MaterialSpec};
+use crate::intake::records::IntakeRecord;
+use microtome_proto::{
+    Timestamp,
+    internal::{DicomSeries, S3Checksums},
+    limits::POPULATION_MAX,
+    material::{CheckResult, Content},
+    recovery::VersionedDescription,
+};
+use serde::{Deserialize, Serialize};
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct PortableFile {
+    pub(crate) size: u64,
+    pub(crate) blake3: String,
+    pub(crate) description: VersionedDescription,
+    pub(crate) findings: Findings,
+}
+
+/// What a cluster has noted about a file. A recovery finds it out again, or does without it.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Findings {
+    pub(crate) sequence: u64,
+    /// Whether it is the file under its key.
+    pub(crate) has_key: bool,
+    pub(crate) used_at: Option<Timestamp>,
+    pub(crate) accessed_at: Option<Timestamp>,
+    pub(crate) check: Option<CheckResult>,
+    pub(crate) content: Option<Content>,
+    pub(crate) shows_tissue: Option<bool>,
+    pub(crate) dicom: Option<Box<DicomSeries>>,
+    pub(crate) intake: Option<Box<IntakeRecord>>,
+    pub(crate) s3_checksums: Option<Box<S3Checksums>>,
+}
+
+impl MaterialRecord {
+    /// It names every field, so a new one does not compile until it is decided whether that travels.
+    pub(crate) fn from_portable(PortableFile { size, blake3, description, findings }: PortableFile) -> Self {
+        let VersionedDescription {
+            mut description,
+            version,
+            part_versions,
+            hold,
+            trashed_until,
+            left_key_at,
+            detached,
+        } = description;
+        let spec = MaterialSpec {
+            lineage: Lineage::take_from_description(&mut description.terms).unwrap_or_default(),
+            name: description.name,
+            media_type: description.media_type,
+            population: description.population.clamp(1, POPULATION_MAX),
+            owner: description.owner,
+            terms: description.terms,
+            notify: None,
+        };
+        Self {
+            spec,
+            size,
+            blake3: Some(blake3),
+            origin: description.origin,
+            package_of: description.package_of,
+            created_at: description.created_at,
+            description_version: version,
+            part_versions,
+            hold,
+            trashed_until,
+            left_key_at,
+            detached,
+            sequence: findings.sequence,
+            used_at: findings.used_at,
+            accessed_at: findings.accessed_at,
+            check: findings.check,
+            content: findings.content,
+            shows_tissue: findings.shows_tissue,
+            dicom: findings.dicom,
+            intake: findings.intake,
+            s3_checksums: findings.s3_checksums,
+            // The rest is about an upload, or about one cluster's disks.
+            size_deferred: false,
+            expected_blake3: None,
+            concat: None,
+            request: None,
+            deleted_at: None,
+            archive: None,
+            replicas: Vec::new(),
+        }
+    }
+}
