@@ -13,7 +13,6 @@
 //! A snapshot writes all records, so large states take fewer: one per 5,000 to 50,000 log entries. The log is kept back
 //! to the previous snapshot.
 
-mod change_tracker;
 mod digest;
 mod error;
 pub(crate) mod folder;

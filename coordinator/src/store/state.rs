@@ -4,18 +4,23 @@
 //! snapshot takes the changes over.
 
 use super::{
-    change_tracker::ChangeTracker,
     long_read::LongRead,
     saved_state::{SavedChanges, StateDatabase, StateUpdate, catch_panic},
     snapshot_folder::Snapshots,
     snapshot_format::{Record, Snapshot, SnapshotHeader},
 };
 use crate::core::state::{
+    journal::Journal,
     reader::{ScanEntry, StateChange, StateError, StateReader},
     transaction::{Changes, scan_with_changes},
 };
 use parking_lot::{Mutex, RwLock, RwLockReadGuard};
-use std::{collections::BTreeSet, io, iter, mem, path::Path, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    io, iter, mem,
+    path::Path,
+    sync::Arc,
+};
 
 /// Records that [`FrozenState::next`] returns at a time.
 const CHUNK_LEN: usize = 256;
@@ -34,7 +39,8 @@ pub(crate) struct StateWriter {
     records: u64,
     /// Estimated memory of the newest changes.
     changed_bytes: usize,
-    changed_keys: Mutex<ChangeTracker>,
+    /// By their tables. Each begins when it is first asked for.
+    journals: Mutex<BTreeMap<&'static [u8], Journal>>,
     /// The keys that have changed since the state was saved. `None` if all changes have to be saved anew.
     unsaved: Mutex<Option<BTreeSet<Vec<u8>>>>,
     times_replaced: u64,
@@ -65,7 +71,18 @@ impl State {
     /// Returns the keys of `tables` that have changed since the last call. `None` if they are not known: at the first
     /// call, after too many changes, and after the state was replaced. There can be only one caller.
     pub(crate) fn take_changed_keys(&self, tables: &'static [u8]) -> Option<BTreeSet<Vec<u8>>> {
-        self.0.read().changed_keys.lock().take(tables)
+        self.0.read().journals.lock().insert(tables, Journal::new(tables, rand::random()))?.into_keys()
+    }
+
+    /// Reads the state together with the journal of `tables`, which ends exactly at it.
+    pub(crate) fn read_with_journal<T>(
+        &self,
+        tables: &'static [u8],
+        read: impl FnOnce(&dyn StateReader, &Journal) -> T,
+    ) -> T {
+        let writer = self.0.read();
+        let mut journals = writer.journals.lock();
+        read(&writer.layers, journals.entry(tables).or_insert_with(|| Journal::new(tables, rand::random())))
     }
 
     /// Returns the number of records.
@@ -179,7 +196,9 @@ impl StateWriter {
     ) -> io::Result<T> {
         let (changes, result) = decide(&self.layers).map_err(unreadable)?;
         for (key, record) in changes {
-            self.changed_keys.get_mut().record(&key);
+            for journal in self.journals.get_mut().values_mut() {
+                journal.record(&key, record.as_deref());
+            }
             if let Some(unsaved) = self.unsaved.get_mut() {
                 unsaved.insert(key.clone());
             }

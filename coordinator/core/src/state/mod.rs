@@ -2,6 +2,7 @@
 
 pub mod catalog;
 pub mod index_updates;
+pub mod journal;
 pub mod key_encoding;
 pub mod participation;
 pub mod reader;
