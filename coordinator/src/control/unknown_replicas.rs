@@ -229,6 +229,8 @@ impl Control {
                 }
             }
         }
+        // A node lists them before its next heartbeat counts them.
+        holders.extend(pages.iter().filter(|(_, page)| !page.copies.is_empty()).map(|(id, _)| id.clone()));
         let (found, next) = merge(&pages);
         let unknown = self.group.read(|view| {
             let mut unknown = Vec::new();
