@@ -204,6 +204,8 @@ impl StateBuilder {
             notify: None,
         };
         let record = MaterialRecord {
+            population_at_source: None,
+            set_aside: None,
             sequence,
             spec,
             size,

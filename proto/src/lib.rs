@@ -55,6 +55,8 @@ pub mod share;
 pub mod site;
 pub mod slide;
 pub mod space;
+#[doc(hidden)]
+pub mod standby;
 pub mod tes;
 pub mod text;
 pub mod time;

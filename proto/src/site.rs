@@ -26,6 +26,7 @@ pub enum SiteScope {
 impl fmt::Display for SiteScope {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
+            Self::Space(name) if name == crate::standby::WHOLE_CLUSTER => write!(f, "the whole cluster"),
             Self::Space(name) => write!(f, "the space '{name}'"),
             Self::Team(id) => write!(f, "the cases of {id}"),
         }
@@ -108,4 +109,17 @@ pub struct Site {
     /// The time of the source's last restore that the target has accepted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub accepted_restore: Option<Timestamp>,
+}
+
+/// A replication with all its fields.
+pub type FullSite = crate::Extended<Site, SiteAdditions>;
+
+/// The later fields of [`Site`] and [`SiteReport`].
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+#[non_exhaustive]
+pub struct SiteAdditions {
+    /// What was wrong in the last round, in words.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub finding: Option<String>,
 }

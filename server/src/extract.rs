@@ -17,16 +17,24 @@ use std::time::Duration;
 /// # Errors
 /// `too_large` or `too_slow`. Without both limits, slow clients could exhaust memory.
 pub async fn read_body(body: Body) -> Result<Bytes, Problem> {
-    read_with_timeout(Duration::from_secs(CONTROL_BODY_WITHIN_S), body).await
+    read_long_body(body, CONTROL_BODY_LEN_MAX).await
 }
 
-async fn read_with_timeout(time: Duration, body: Body) -> Result<Bytes, Problem> {
-    let too_large = |what: &str| Problem::new(Code::TooLarge, format!("the body {what} {CONTROL_BODY_LEN_MAX} bytes"));
+/// Like [`read_body`], with another limit on the length.
+///
+/// # Errors
+/// `too_large` or `too_slow`.
+pub async fn read_long_body(body: Body, len_max: usize) -> Result<Bytes, Problem> {
+    read_with_timeout(Duration::from_secs(CONTROL_BODY_WITHIN_S), len_max, body).await
+}
+
+async fn read_with_timeout(time: Duration, len_max: usize, body: Body) -> Result<Bytes, Problem> {
+    let too_large = |what: &str| Problem::new(Code::TooLarge, format!("the body {what} {len_max} bytes"));
     // Reject early if the declared length is too large.
-    if body.size_hint().lower() > CONTROL_BODY_LEN_MAX as u64 {
+    if body.size_hint().lower() > len_max as u64 {
         return Err(too_large("is longer than"));
     }
-    let read = tokio::time::timeout(time, axum::body::to_bytes(body, CONTROL_BODY_LEN_MAX));
+    let read = tokio::time::timeout(time, axum::body::to_bytes(body, len_max));
     let bytes = read
         .await
         .map_err(|_| Problem::new(Code::TooSlow, format!("the body did not arrive within {} s", time.as_secs())))?;
@@ -120,7 +128,7 @@ mod tests {
         let long = read_body(Body::from(vec![0; CONTROL_BODY_LEN_MAX + 1])).await;
         assert_eq!(long.unwrap_err().code, Code::TooLarge);
         let endless = Body::from_stream(stream::pending::<Result<Bytes, std::io::Error>>());
-        let slow = read_with_timeout(Duration::from_millis(5), endless).await;
+        let slow = read_with_timeout(Duration::from_millis(5), CONTROL_BODY_LEN_MAX, endless).await;
         assert_eq!(slow.unwrap_err().code, Code::TooSlow);
     }
 

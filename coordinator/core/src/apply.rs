@@ -29,7 +29,7 @@ use super::{
 };
 use crate::{
     arrivals::{self, apply::Mover},
-    worklist,
+    standby, worklist,
 };
 use microtome_proto::Timestamp;
 
@@ -39,15 +39,19 @@ use microtome_proto::Timestamp;
 /// Fails if the state cannot be read. Nothing may be applied until it is rebuilt.
 pub fn apply(view: &dyn StateReader, proposal: &Proposal) -> Result<(Vec<StateChange>, Outcome), StateError> {
     let mut txn = StateTransaction::new(view);
-    match dispatch(&mut txn, proposal, &proposal.command) {
-        Ok(outcome) => {
-            recovery::described_cases::track(&mut txn, proposal.at)?;
-            audit::apply::record(&mut txn, proposal, &outcome)?;
-            Ok((txn.into_changes(), outcome))
-        }
+    match execute(&mut txn, proposal) {
+        Ok(outcome) => Ok((txn.into_changes(), outcome)),
         Err(ApplyError::Rejected(code, detail)) => Ok((Vec::new(), Outcome::Rejected { code, detail })),
         Err(ApplyError::State(error)) => Err(error),
     }
+}
+
+fn execute(txn: &mut StateTransaction<'_>, proposal: &Proposal) -> ApplyResult {
+    let outcome = dispatch(txn, proposal, &proposal.command)?;
+    recovery::described_cases::track(txn, proposal.at)?;
+    audit::apply::record(txn, proposal, &outcome)?;
+    standby::guard::check(txn, &proposal.command)?;
+    Ok(outcome)
 }
 
 fn dispatch(txn: &mut StateTransaction<'_>, proposal: &Proposal, command: &Command) -> ApplyResult {
@@ -126,6 +130,7 @@ fn dispatch(txn: &mut StateTransaction<'_>, proposal: &Proposal, command: &Comma
         Command::Worklist(command) => worklist::apply::apply(txn, at, command),
         Command::Alert(command) => alerts::apply::apply(txn, at, command),
         Command::Admission(command) => crate::admission::apply::apply(txn, at, command),
+        Command::Standby(command) => standby::apply::apply(txn, at, command),
         Command::Site(command) => second_sites::apply::apply(txn, at, command),
         Command::Once { request, command } => {
             idempotency::remember(txn, at, request)?;

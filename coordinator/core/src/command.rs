@@ -24,7 +24,7 @@ use super::{
 };
 use crate::{
     accounts::provider_login::ProviderLogin, admission::commands::AdmissionCommand, arrivals::commands::ArrivalCommand,
-    intake::commands::IntakeCommand, worklist::commands::WorklistCommand,
+    intake::commands::IntakeCommand, standby::commands::StandbyCommand, worklist::commands::WorklistCommand,
 };
 use microtome_proto::{
     CaseId, ClusterId, Generation, MaterialId, NodeId, RunId, Timestamp,
@@ -331,6 +331,7 @@ pub enum Command {
     Share(ShareCommand),
     S3(S3Command),
     Site(SiteCommand),
+    Standby(StandbyCommand),
     Admission(Box<AdmissionCommand>),
     /// Applies a command unless a request with the same `Idempotency-Key` has done so.
     Once {

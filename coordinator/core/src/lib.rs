@@ -56,6 +56,7 @@ pub mod search;
 pub mod second_sites;
 pub mod shares;
 pub mod spaces;
+pub mod standby;
 pub mod state;
 pub mod view_context;
 pub mod worklist;

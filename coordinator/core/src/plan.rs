@@ -23,7 +23,7 @@ use super::{
     retention, runs,
     state::reader::{StateError, StateReader, TableReader as _},
 };
-use crate::{placement::room::Room, recovery::described_cases};
+use crate::{placement::room::Room, recovery::described_cases, standby::records::is_standby};
 use microtome_proto::{MaterialId, Timestamp};
 use std::{collections::BTreeSet, mem};
 
@@ -79,7 +79,8 @@ fn plan_all(ctx: &PlanContext<'_>, cache: &mut PlannerCache) -> Result<Vec<Comma
     // Newly reported damage changes the replica count, so delete no replica of that material in this round.
     let damaged: BTreeSet<_> = commands.iter().filter_map(damaged).collect();
     copies.retain(|command| !matches!(command, Command::DropReplica { material, .. } if damaged.contains(material)));
-    if !ctx.awaits_review {
+    let is_in_charge = !is_standby(ctx.view)?;
+    if is_in_charge && !ctx.awaits_review {
         commands.extend(case_deletion::plan(ctx)?);
     }
     commands.append(&mut copies);
@@ -90,7 +91,9 @@ fn plan_all(ctx: &PlanContext<'_>, cache: &mut PlannerCache) -> Result<Vec<Comma
     if ctx.is_rebalancing && !starts_clones && !cache.has_clones_in_line() && !cache.backlog.may_hide_losses() {
         commands.extend(rebalancing::plan::plan(ctx, &mut room)?);
     }
-    commands.extend(runs::plan::plan(ctx, &mut room)?);
+    if is_in_charge {
+        commands.extend(runs::plan::plan(ctx, &mut room)?);
+    }
     commands.extend(retention::plan::plan(ctx)?);
     commands.extend(annotations::cleanup::plan(ctx.view)?);
     commands.extend(described_cases::plan(ctx));

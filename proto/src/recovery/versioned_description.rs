@@ -156,8 +156,8 @@ impl VersionedDescription {
         is_newer
     }
 
-    /// Returns whether that has changed anything.
-    fn copy_part(&mut self, part: DescriptionPart, from: &Self) -> bool {
+    /// Takes one part from another description. Returns whether that has changed anything.
+    pub fn copy_part(&mut self, part: DescriptionPart, from: &Self) -> bool {
         fn copy<T: Clone + PartialEq>(to: &mut T, from: &T) -> bool {
             std::mem::replace(to, from.clone()) != *from
         }

@@ -228,7 +228,7 @@ table!(
     /// All users, oldest first.
     Users, b'U', UserId => UserRecord, |id| key_encoding::numbered(id.as_str()), |bytes| key_encoding::exact(key_encoding::take_id(bytes)),
     deleted_with: User,
-    events: READ_ON_DEMAND, search: NOT_SEARCHED, recovery: ONLY_IN_BACKUPS, second_site: SET_UP_THERE,
+    events: READ_ON_DEMAND, search: NOT_SEARCHED, recovery: ONLY_IN_BACKUPS, second_site: Yes,
 );
 table!(
     /// Index: users by their names in lower case.
@@ -244,7 +244,7 @@ table!(
     events: READ_ON_DEMAND,
     search: NOT_SEARCHED,
     recovery: ONLY_IN_BACKUPS,
-    second_site: No("a credential works in one cluster"),
+    second_site: Partly("only the tokens of service accounts"),
 );
 table!(
     /// Index: the sessions of a user.
@@ -266,7 +266,7 @@ table!(
     /// All teams, oldest first.
     Teams, b'T', TeamId => TeamRecord, |id| key_encoding::numbered(id.as_str()), |bytes| key_encoding::exact(key_encoding::take_id(bytes)),
     deleted_with: Team, events: READ_ON_DEMAND, search: NOT_SEARCHED,
-    recovery: Partly("only with one of its cases, and without its members"), second_site: SET_UP_THERE,
+    recovery: Partly("only with one of its cases, and without its members"), second_site: Yes,
 );
 table!(
     /// Index: the teams of a user.
@@ -279,7 +279,7 @@ table!(
     Cases, b'C', CaseId => CaseRecord, |id| key_encoding::numbered(id.as_str()), |bytes| key_encoding::exact(key_encoding::take_id(bytes)),
     deleted_with: Case,
     events: Yes, search: Yes, recovery: Partly("only if it has a file"),
-    second_site: Partly("only its name, description and state"),
+    second_site: Yes,
 );
 table!(
     /// Index: the cases of a team, deleted ones left out.
@@ -310,7 +310,7 @@ table!(
     events: NOT_SHOWN,
     search: NOT_SEARCHED,
     recovery: ONLY_IN_BACKUPS,
-    second_site: No("a credential works in one cluster"),
+    second_site: Partly("only single tokens"),
 );
 table!(
     /// Index: identity provider users by the [encoded owner](crate::spaces::records::owner_text) of their uploads.
@@ -336,7 +336,7 @@ table!(
     events: READ_ON_DEMAND,
     search: NOT_SEARCHED,
     recovery: ONLY_IN_BACKUPS,
-    second_site: No("a credential works in one cluster"),
+    second_site: Yes,
 );
 
 /// Maximum number of sessions or tokens pruned per command.
@@ -351,5 +351,5 @@ table!(
         Some((case, String::from_utf8(reader.to_vec()).ok()?))
     },
     deleted_with: Case,
-    events: READ_ON_DEMAND, search: NOT_SEARCHED, recovery: ONLY_IN_BACKUPS, second_site: NOT_COPIED,
+    events: READ_ON_DEMAND, search: NOT_SEARCHED, recovery: ONLY_IN_BACKUPS, second_site: Yes,
 );

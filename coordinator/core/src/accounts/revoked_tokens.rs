@@ -103,7 +103,7 @@ pub(crate) fn prune(txn: &mut StateTransaction<'_>, at: Timestamp) -> ApplyResul
     Ok(Outcome::Done)
 }
 
-fn bump_version(txn: &mut StateTransaction<'_>) -> Result<(), ApplyError> {
+pub(crate) fn bump_version(txn: &mut StateTransaction<'_>) -> Result<(), ApplyError> {
     let mut meta = meta(txn)?;
     meta.revoked_version += 1;
     txn.put::<Meta>(&(), &meta).map_err(|error: StateError| ApplyError::State(error))

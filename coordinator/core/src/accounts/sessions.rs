@@ -178,7 +178,7 @@ pub(crate) fn revoke_all_sessions(
 }
 
 /// Revokes a session's tokens for their maximum remaining lifetime, so that nodes reject them.
-fn revoke_tokens(
+pub(crate) fn revoke_tokens(
     txn: &mut StateTransaction<'_>,
     at: Timestamp,
     id: &SessionId,
@@ -249,7 +249,7 @@ fn of_user(txn: &StateTransaction<'_>, user: &UserId) -> Result<Vec<(SessionId, 
     Ok(sessions)
 }
 
-fn store(
+pub(crate) fn store(
     txn: &mut StateTransaction<'_>,
     id: &SessionId,
     before: Option<&SessionRecord>,

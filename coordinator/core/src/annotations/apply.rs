@@ -63,7 +63,7 @@ pub(crate) fn edit(txn: &mut StateTransaction<'_>, at: Timestamp, command: &Anno
     Ok(Outcome::Annotated { versions })
 }
 
-fn store(
+pub(crate) fn store(
     txn: &mut StateTransaction<'_>,
     material: &MaterialId,
     totals: &mut AnnotationTotalsRecord,

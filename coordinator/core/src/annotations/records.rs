@@ -17,7 +17,7 @@ pub struct AnnotationRecord {
 }
 
 impl AnnotationRecord {
-    pub(super) fn feature_len(&self) -> u64 {
+    pub(crate) fn feature_len(&self) -> u64 {
         self.feature.as_ref().map_or(0, |feature| feature.len() as u64)
     }
 }
@@ -45,14 +45,14 @@ table!(
     /// Current annotations by version.
     Annotations, b'(', (MaterialId, u64) => AnnotationRecord, |key| encode_version(key), |bytes| decode_version(bytes),
     deleted_with: Material,
-    events: Yes, search: NOT_SEARCHED, recovery: ONLY_IN_BACKUPS, second_site: Partly("not its author"),
+    events: Yes, search: NOT_SEARCHED, recovery: ONLY_IN_BACKUPS, second_site: Yes,
 );
 table!(
     /// Earlier versions by the number of the change that replaced them.
     AnnotationHistory, b')', (MaterialId, u64) => AnnotationRecord,
     |key| encode_version(key), |bytes| decode_version(bytes),
     deleted_with: Material,
-    events: READ_ON_DEMAND, search: NOT_SEARCHED, recovery: ONLY_IN_BACKUPS, second_site: NOT_COPIED,
+    events: READ_ON_DEMAND, search: NOT_SEARCHED, recovery: ONLY_IN_BACKUPS, second_site: Yes,
 );
 table!(
     /// Index: the current version by annotation id.

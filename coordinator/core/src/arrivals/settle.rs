@@ -166,7 +166,11 @@ fn move_to_predecessor(
 }
 
 /// Gives a file that has lost its key to the upload another one.
-fn keep_listed(txn: &mut StateTransaction<'_>, id: &MaterialId, file: &mut MaterialRecord) -> Result<(), ApplyError> {
+pub(crate) fn keep_listed(
+    txn: &mut StateTransaction<'_>,
+    id: &MaterialId,
+    file: &mut MaterialRecord,
+) -> Result<(), ApplyError> {
     match avoid_taken_key(txn, file) {
         Err(ApplyError::Rejected(..)) => file.spec.terms.key = None,
         chosen => chosen?,

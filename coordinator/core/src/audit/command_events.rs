@@ -13,6 +13,7 @@ use super::{
         creation, field, join,
     },
     run_inputs::RunStep,
+    site_events::{of_site, of_standby},
 };
 use crate::{
     accounts::provider_login::ProviderLogin,
@@ -33,7 +34,6 @@ use crate::{
     retention::commands::RetentionCommand,
     runs::commands::NewRun,
     s3::commands::S3Command,
-    second_sites::commands::SiteCommand,
     shares::commands::ShareCommand,
     spaces::commands::SpaceCommand,
     worklist::commands::WorklistCommand,
@@ -170,6 +170,7 @@ pub(super) fn coverage<'a>(command: &'a Command, outcome: &Outcome) -> Coverage<
         Command::Once { command, .. } => coverage(command, outcome),
         Command::Admission(command) => of_admission(command, outcome),
         Command::Site(command) => of_site(command),
+        Command::Standby(command) => of_standby(command),
         Command::S3(command) => of_s3(command),
         Command::Share(command) => of_share(command),
         Command::Space(command) => of_space(command),
@@ -329,16 +330,6 @@ fn of_admission(command: &AdmissionCommand, outcome: &Outcome) -> Coverage<'stat
         AdmissionCommand::GiveSecret { key } => Entry(AuditEvent::new("give_secret", &key.id)),
         AdmissionCommand::SetCredential { .. } => Exempt("belongs to a registration, which has its entry"),
         AdmissionCommand::GiveKeyPair { .. } => Exempt("notes which node serves a key pair"),
-    }
-}
-
-fn of_site(command: &SiteCommand) -> Coverage<'static> {
-    match command {
-        SiteCommand::Register { id, settings } => Entry(
-            AuditEvent::new("register_site", id).with(format!("{}, keeping {} s", settings.link, settings.keep_s)),
-        ),
-        SiteCommand::Report { .. } => Exempt("notes the progress of a replication, whose changes have their entries"),
-        SiteCommand::Forget { id } => Entry(AuditEvent::new("forget_site", id)),
     }
 }
 

@@ -15,4 +15,5 @@ mod name_index;
 mod names;
 pub mod records;
 pub mod run_inputs;
+mod site_events;
 pub mod views;

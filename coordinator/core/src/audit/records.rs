@@ -110,7 +110,7 @@ table!(
     Submitters, b'`', String => Actor,
     |id| id.as_bytes().to_vec(), |bytes| String::from_utf8(bytes.to_vec()).ok(),
     deleted_with: Nothing("the log outlives what it is about"),
-    events: NOT_SHOWN, search: NOT_SEARCHED, recovery: ONLY_IN_BACKUPS, second_site: OF_THIS_CLUSTER,
+    events: NOT_SHOWN, search: NOT_SEARCHED, recovery: ONLY_IN_BACKUPS, second_site: Yes,
 );
 
 /// An entry that is due for each remaining file of an input folder.

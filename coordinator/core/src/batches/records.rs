@@ -57,7 +57,7 @@ table!(
     Batches, b'B', BatchId => BatchRecord,
     |id| key_encoding::newest_numbered(id.as_str()), |bytes| key_encoding::take_newest_numbered(bytes),
     deleted_with: Nothing("it stays with its runs"),
-    events: Yes, search: NOT_SEARCHED, recovery: ONLY_IN_BACKUPS, second_site: OF_THIS_CLUSTER,
+    events: Yes, search: NOT_SEARCHED, recovery: ONLY_IN_BACKUPS, second_site: Yes,
 );
 table!(
     /// The runs of a batch, including previous runs whose results it reused.

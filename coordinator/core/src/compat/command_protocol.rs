@@ -12,6 +12,7 @@ use crate::{
     retention::commands::RetentionCommand,
     runs::records::RunOptions,
     s3::commands::S3Command,
+    second_sites::commands::SiteCommand,
     shares::commands::ShareCommand,
     spaces::commands::SpaceCommand,
     state::tables::is_default,
@@ -47,6 +48,10 @@ impl Command {
                 ARRIVALS
             }
             Self::Intake(IntakeCommand::SetRule { rule, .. }) if !is_default(&rule.added) => ARRIVALS,
+            Self::Standby(_)
+            | Self::Site(SiteCommand::DismissConflict { .. } | SiteCommand::Report { finding: Some(_), .. }) => {
+                ARRIVALS
+            }
             Self::Site(_)
             | Self::SetBandwidth { .. }
             | Self::Audit(_)

@@ -52,3 +52,5 @@ pub const CONDITIONAL_MARKERS: u32 = ARRIVALS;
 pub const NODE_CREDENTIALS: u32 = ARRIVALS;
 
 pub(crate) const DESCRIBED_CASES: u32 = ARRIVALS;
+
+pub const STANDBYS: u32 = ARRIVALS;

@@ -35,7 +35,7 @@ pub(super) fn plain(text: &str) -> String {
     without_separators(&split(text))
 }
 
-pub(super) fn barcode_in_team(team: &TeamId, barcode: &str) -> (String, String) {
+pub(crate) fn barcode_in_team(team: &TeamId, barcode: &str) -> (String, String) {
     (team.to_string(), case_key(barcode))
 }
 

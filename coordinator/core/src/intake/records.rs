@@ -90,7 +90,7 @@ table!(
     |id| id.as_str().as_bytes().to_vec(),
     |bytes| str::from_utf8(bytes).ok()?.parse().ok(),
     deleted_with: Team,
-    events: READ_ON_DEMAND, search: NOT_SEARCHED, recovery: ONLY_IN_BACKUPS, second_site: SET_UP_THERE,
+    events: READ_ON_DEMAND, search: NOT_SEARCHED, recovery: ONLY_IN_BACKUPS, second_site: Yes,
 );
 
 table!(
@@ -99,7 +99,7 @@ table!(
     |id| key_encoding::material(id),
     |bytes| key_encoding::exact(key_encoding::take_material(bytes)),
     deleted_with: Material,
-    events: NOT_SHOWN, search: NOT_SEARCHED, recovery: MADE_ANEW, second_site: OF_THIS_CLUSTER,
+    events: NOT_SHOWN, search: NOT_SEARCHED, recovery: MADE_ANEW, second_site: Yes,
 );
 
 table!(

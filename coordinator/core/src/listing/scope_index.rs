@@ -89,10 +89,30 @@ pub(crate) fn index_new_run(txn: &mut StateTransaction<'_>, id: &RunId, record: 
     if is_enabled(txn)? { add_run(txn, id, record) } else { Ok(()) }
 }
 
-/// Lists a run by its first input. That suffices, because seeing another user's run requires access to all inputs.
 fn add_run(txn: &mut StateTransaction<'_>, id: &RunId, record: &RunRecord) -> Result<(), StateError> {
+    index_run(txn, id, None, Some(record))
+}
+
+pub(crate) fn index_run(
+    txn: &mut StateTransaction<'_>,
+    id: &RunId,
+    before: Option<&RunRecord>,
+    after: Option<&RunRecord>,
+) -> Result<(), StateError> {
+    for scope in scopes_of_run(txn, before)? {
+        txn.remove::<InScope>(&(scope, key_encoding::run_newest_first(id)));
+    }
+    for scope in scopes_of_run(txn, after)? {
+        txn.put::<InScope>(&(scope, key_encoding::run_newest_first(id)), &id.to_string())?;
+    }
+    Ok(())
+}
+
+/// Lists a run by its first input. That suffices, because seeing another user's run requires access to all inputs.
+fn scopes_of_run(txn: &StateTransaction<'_>, record: Option<&RunRecord>) -> Result<Vec<String>, StateError> {
+    let Some(record) = record else { return Ok(Vec::new()) };
     if record.shard_of().is_some() {
-        return Ok(());
+        return Ok(Vec::new());
     }
     let mut scopes: Vec<String> = record.owner.iter().map(|owner| ListScope::RunsOf(owner).text()).collect();
     if let Some(first) = record.inputs.first() {
@@ -101,7 +121,9 @@ fn add_run(txn: &mut StateTransaction<'_>, id: &RunId, record: &RunRecord) -> Re
         scopes.extend(scopes_of_runs_on(txn, input.as_ref())?);
     }
     if has_grants(txn)? {
-        record.inputs.iter().skip(1).try_for_each(|input| index_further_input(txn, id, input))?;
+        scopes.extend(
+            record.inputs.iter().skip(1).chain(&record.moved_inputs).map(|input| ListScope::RunsAlsoOn(input).text()),
+        );
         scopes.extend(
             record
                 .options
@@ -110,10 +132,7 @@ fn add_run(txn: &mut StateTransaction<'_>, id: &RunId, record: &RunRecord) -> Re
                 .map(|folder| ListScope::RunsOnFolder(&folder.space, &folder.prefix).text()),
         );
     }
-    for scope in scopes {
-        txn.put::<InScope>(&(scope, key_encoding::run_newest_first(id)), &id.to_string())?;
-    }
-    Ok(())
+    Ok(scopes)
 }
 
 pub(crate) fn index_further_input(
@@ -169,11 +188,12 @@ pub(crate) fn index_new_batch(
 }
 
 fn add_batch(txn: &mut StateTransaction<'_>, id: &BatchId, record: &BatchRecord) -> Result<(), StateError> {
-    let Some(owner) = &record.owner else { return Ok(()) };
-    txn.put::<InScope>(
-        &(ListScope::BatchesOf(owner).text(), key_encoding::newest_numbered(id.as_str())),
-        &id.to_string(),
-    )
+    let Some(entry) = entry_of_batch(id, record) else { return Ok(()) };
+    txn.put::<InScope>(&entry, &id.to_string())
+}
+
+pub(crate) fn entry_of_batch(id: &BatchId, record: &BatchRecord) -> Option<ScopeEntry> {
+    Some((ListScope::BatchesOf(record.owner.as_ref()?).text(), key_encoding::newest_numbered(id.as_str())))
 }
 
 /// Updates the index for a configured or deleted space.

@@ -1,13 +1,17 @@
 //! The form in which a file leaves its cluster. Replicas and archives keep its description, and a standby gets all of it.
 
 use super::{lineage::Lineage, records::MaterialRecord, spec::MaterialSpec};
-use crate::intake::records::IntakeRecord;
+use crate::{
+    intake::records::IntakeRecord,
+    spaces::records::FilesByKey,
+    state::reader::{StateError, StateReader, TableReader as _},
+};
 use microtome_proto::{
-    Timestamp,
+    MaterialId, Timestamp,
     internal::{DicomSeries, S3Checksums},
     limits::POPULATION_MAX,
     material::{CheckResult, Content},
-    recovery::VersionedDescription,
+    recovery::{LINEAGE_ENTRY, VersionedDescription},
 };
 use serde::{Deserialize, Serialize};
 
@@ -37,6 +41,42 @@ pub(crate) struct Findings {
 }
 
 impl MaterialRecord {
+    /// Whether a standby has it too.
+    pub(crate) fn is_mirrored(&self) -> bool {
+        self.blake3.is_some() && !self.is_deleted() && !self.is_partial() && self.set_aside.is_none()
+    }
+
+    pub(crate) fn is_under_its_key(&self, view: &dyn StateReader, id: &MaterialId) -> Result<bool, StateError> {
+        let Some(location) = self.spec.terms.space.clone().zip(self.spec.terms.key.clone()) else { return Ok(false) };
+        Ok(view.get_record::<FilesByKey>(&location)?.as_ref() == Some(id))
+    }
+
+    pub(crate) fn into_portable(self, has_key: bool) -> PortableFile {
+        let mut description = self.versioned_description();
+        description.population = self.population_at_source.unwrap_or(self.spec.population);
+        if *self.spec.lineage != Lineage::default() {
+            description
+                .terms
+                .metadata
+                .insert(LINEAGE_ENTRY.to_owned(), serde_json::json!(self.spec.lineage).to_string());
+        }
+        let Self { sequence, used_at, accessed_at, check, content, shows_tissue, dicom, intake, s3_checksums, .. } =
+            self;
+        let findings = Findings {
+            sequence,
+            has_key,
+            used_at,
+            accessed_at,
+            check,
+            content,
+            shows_tissue,
+            dicom,
+            intake,
+            s3_checksums,
+        };
+        PortableFile { size: self.size, blake3: self.blake3.unwrap_or_default(), description, findings }
+    }
+
     /// It names every field, so a new one does not compile until it is decided whether that travels.
     pub(crate) fn from_portable(PortableFile { size, blake3, description, findings }: PortableFile) -> Self {
         let VersionedDescription {
@@ -85,6 +125,8 @@ impl MaterialRecord {
             concat: None,
             request: None,
             deleted_at: None,
+            set_aside: None,
+            population_at_source: None,
             archive: None,
             replicas: Vec::new(),
         }

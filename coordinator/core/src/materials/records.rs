@@ -4,6 +4,7 @@ use super::spec::MaterialSpec;
 use crate::{
     intake::records::IntakeRecord,
     replicas::records::ReplicaRecord,
+    standby::set_aside::FormerPlace,
     state::{
         key_encoding,
         tables::{is_default, table},
@@ -132,6 +133,12 @@ pub struct MaterialRecord {
     /// When it is deleted, if it is in the trash.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub trashed_until: Option<Timestamp>,
+    /// Set at a standby for a file that the first site no longer has.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub set_aside: Option<Box<FormerPlace>>,
+    /// Its population at the site that it is mirrored from, if that is another.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub population_at_source: Option<u32>,
     /// The `Idempotency-Key` that it was created with.
     #[serde(default)]
     pub request: Option<String>,
@@ -178,6 +185,8 @@ impl MaterialRecord {
             request: None,
             created_at,
             deleted_at: None,
+            set_aside: None,
+            population_at_source: None,
             replicas: vec![replica],
         }
     }
@@ -354,7 +363,7 @@ table!(
     events: Yes,
     search: Yes,
     recovery: Partly("not its S3 checksums, its last use and what intake has noted"),
-    second_site: Partly("not its owner, its expiry and the run that made it"),
+    second_site: Partly("not its replicas, and no unfinished upload"),
 );
 table!(
     /// Index: materials by their counter, the newest first, without [parts](MaterialRecord::is_partial).

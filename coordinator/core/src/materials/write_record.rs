@@ -29,6 +29,7 @@ use crate::{
         self,
         records::{FilesByKey, MaterialsByHash, MaterialsBySpace},
     },
+    standby::set_aside::bring_back,
     state::{
         index_updates::{IndexEntries, reindex},
         reader::{StateError, Table, TableReader as _},
@@ -57,6 +58,9 @@ pub(crate) fn store_material(
             || before.spec.terms.case != after.spec.terms.case
     };
     match before.filter(affects_results) {
+        Some(before) if before.set_aside.is_some() && after.is_deleted() => {
+            store_material_alone(txn, at, id, Some(before), after)
+        }
         Some(before) if has_grants(txn)? => {
             store_material_alone(txn, at, id, Some(before), after.clone())?;
             results::apply::follow(txn, at, id, before, &after)
@@ -97,6 +101,12 @@ pub(crate) fn store_material_alone(
         }
         for replica in &mut after.replicas {
             replica.state = ReplicaState::Dropping;
+        }
+    }
+    if let Some(before) = before {
+        bring_back(txn, id, before, &mut after)?;
+        if before.spec.population != after.spec.population {
+            after.population_at_source = None;
         }
     }
     update_idle_timer(at, before, &mut after);

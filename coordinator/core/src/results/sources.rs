@@ -52,7 +52,7 @@ table!(
     |id| key_encoding::material(id),
     |bytes| key_encoding::exact(key_encoding::take_material(bytes)),
     deleted_with: Nothing("held results need it after their input has gone"),
-    events: NOT_SHOWN, search: NOT_SEARCHED, recovery: ONLY_IN_BACKUPS, second_site: OF_THIS_CLUSTER,
+    events: NOT_SHOWN, search: NOT_SEARCHED, recovery: ONLY_IN_BACKUPS, second_site: Yes,
 );
 
 pub(crate) fn derivation(
@@ -116,7 +116,9 @@ impl SourceSearch {
     ) -> Result<(), StateError> {
         self.found.extend(run.options.input_folder.iter().map(|folder| Source::Folder(folder.space.clone())));
         for (index, id) in run.inputs.iter().chain(&run.moved_inputs).enumerate() {
-            if let Some(input) = view.get_record::<Materials>(id)? {
+            if let Some(input) = view.get_record::<Materials>(id)?
+                && input.set_aside.is_none()
+            {
                 self.files.push((Place::of(&input), derivation(view, id, &input)?));
             } else if let Some(input) = view.get_record::<DeletedInputs>(id)? {
                 self.files.push(input);

@@ -14,9 +14,10 @@ use crate::{
     notifications::{self, NotificationSubject},
     outcome::Outcome,
     replicas::apply::require_assignment,
+    standby::records::is_standby,
     state::{reader::TableReader as _, transaction::StateTransaction},
 };
-use microtome_proto::{Code, Generation, MaterialId, NodeId, Timestamp};
+use microtome_proto::{Code, Generation, MaterialId, NodeId, Timestamp, material::ReplicaState};
 
 pub(crate) fn apply(txn: &mut StateTransaction<'_>, at: Timestamp, command: &RetentionCommand) -> ApplyResult {
     match command {
@@ -36,7 +37,11 @@ pub(crate) fn apply(txn: &mut StateTransaction<'_>, at: Timestamp, command: &Ret
         }
         RetentionCommand::Check { material, node, generation, result } => {
             let before = require_material(txn, material)?;
-            require_assignment(&before, material, node, *generation)?;
+            let state = require_assignment(&before, material, node, *generation)?.state;
+            // A file that is refilled keeps the result of its first check.
+            if (state == ReplicaState::Receiving && before.blake3.is_some()) || is_standby(txn)? {
+                return Ok(Outcome::Done);
+            }
             let after = MaterialRecord { check: Some(result.clone()), ..before.clone() };
             store_material(txn, at, material, Some(&before), after)?;
             Ok(Outcome::Done)

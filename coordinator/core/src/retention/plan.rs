@@ -10,6 +10,7 @@ use crate::{
     command::Command,
     materials::records::Materials,
     plan_context::PlanContext,
+    standby::records::is_standby,
     state::reader::{StateError, TableReader as _},
 };
 use microtome_proto::{MaterialId, Timestamp};
@@ -59,12 +60,16 @@ fn expired(ctx: &PlanContext<'_>) -> Result<Vec<(MaterialId, Timestamp)>, StateE
     // Only a heartbeat can show that the state has gone back, and an archived material has no holder to wait for.
     let has_heard_a_node =
         ctx.statuses.iter().any(|(_, status)| status.observation.is_some_and(|it| it.uses.is_some()));
+    let is_standby = is_standby(ctx.view)?;
     let mut expired = Vec::new();
     for (deadline, material) in due {
         if in_use.contains(&material) {
             continue;
         }
         let Some(record) = ctx.view.get_record::<Materials>(&material)? else { continue };
+        if is_standby && record.is_mirrored() {
+            continue;
+        }
         let check = ExpiryCheck {
             material: &material,
             record: &record,

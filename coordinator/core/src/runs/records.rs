@@ -238,13 +238,13 @@ table!(
     events: Yes,
     search: Partly("only to tell who may see its outputs"),
     recovery: ONLY_IN_BACKUPS,
-    second_site: OF_THIS_CLUSTER,
+    second_site: Partly("an unfinished one begins again"),
 );
 table!(
     /// The provenance of each run, as of its latest attempt.
     RunProvenances, b'#', RunId => Provenance, |id| key_encoding::run(id), |bytes| key_encoding::exact(key_encoding::take_run(bytes)),
     deleted_with: Nothing("it stays with its run"),
-    events: READ_ON_DEMAND, search: NOT_SEARCHED, recovery: ONLY_IN_BACKUPS, second_site: OF_THIS_CLUSTER,
+    events: READ_ON_DEMAND, search: NOT_SEARCHED, recovery: ONLY_IN_BACKUPS, second_site: Yes,
 );
 table!(
     /// Index: runs waiting for a node, by descending priority and then oldest first.

@@ -45,7 +45,7 @@ pub(crate) fn store_run(
     Ok(())
 }
 
-fn run_index(id: &RunId, record: Option<&RunRecord>) -> Result<IndexEntries, StateError> {
+pub(crate) fn run_index(id: &RunId, record: Option<&RunRecord>) -> Result<IndexEntries, StateError> {
     let mut index = IndexEntries::default();
     let Some(record) = record else { return Ok(index) };
     match (record.state, &record.node) {

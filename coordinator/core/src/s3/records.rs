@@ -44,5 +44,5 @@ table!(
     events: READ_ON_DEMAND,
     search: NOT_SEARCHED,
     recovery: ONLY_IN_BACKUPS,
-    second_site: No("only S3 shows it, and it has no bytes"),
+    second_site: Yes,
 );

@@ -19,7 +19,7 @@ table!(
         Some((schedule, key_encoding::exact(key_encoding::take_material(rest))?))
     },
     deleted_with: Schedule,
-    events: NOT_SHOWN, search: NOT_SEARCHED, recovery: ONLY_IN_BACKUPS, second_site: OF_THIS_CLUSTER,
+    events: NOT_SHOWN, search: NOT_SEARCHED, recovery: ONLY_IN_BACKUPS, second_site: Yes,
 );
 
 /// What an occurrence has found out about the files that were owed.

@@ -17,7 +17,7 @@ pub(super) fn require_schedule(
     }
 }
 
-pub(super) fn store(
+pub(crate) fn store(
     txn: &mut StateTransaction<'_>,
     id: &ScheduleId,
     before: Option<&ScheduleRecord>,

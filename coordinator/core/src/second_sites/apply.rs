@@ -7,11 +7,12 @@ use super::{
 use crate::{
     apply_error::{ApplyResult, reject},
     outcome::Outcome,
-    state::{reader::TableReader as _, transaction::StateTransaction},
+    standby::records::{end_role, role},
+    state::{catalog::Conflicts, reader::TableReader as _, transaction::StateTransaction},
 };
 use microtome_proto::{
     Code, Timestamp,
-    site::{RoundResult, SITES_MAX, Site},
+    site::{FullSite, RoundResult, SITES_MAX, Site, SiteAdditions},
 };
 
 pub(crate) fn apply(txn: &mut StateTransaction<'_>, at: Timestamp, command: &SiteCommand) -> ApplyResult {
@@ -20,29 +21,37 @@ pub(crate) fn apply(txn: &mut StateTransaction<'_>, at: Timestamp, command: &Sit
         SiteCommand::Register { id, settings } => {
             let (key, settings) = ((scope_key(&settings.link.scope), id.clone()), settings.clone());
             let site = match txn.get_record::<Sites>(&key)? {
-                Some(site) => Site { settings, ..site },
+                Some(site) => FullSite::new(Site { settings, ..site.base }, site.added),
                 None if all_sites(txn)?.len() >= SITES_MAX => {
                     let detail =
                         format!("there are {SITES_MAX} sites: remove some with 'microtome cluster sites --forget'");
                     return reject(Code::Conflict, detail);
                 }
-                None => Site { id: id.clone(), settings, result: None, complete_at: None, accepted_restore: None },
+                None => FullSite::new(
+                    Site { id: id.clone(), settings, result: None, complete_at: None, accepted_restore: None },
+                    SiteAdditions::default(),
+                ),
             };
             txn.put::<Sites>(&key, &site)?;
         }
-        SiteCommand::Report { id, report } => {
+        SiteCommand::Report { id, report, finding } => {
             let key = (scope_key(&report.link.scope), id.clone());
             let Some(mut site) = txn.get_record::<Sites>(&key)? else { return unknown(id) };
             site.result = Some(report.result);
+            site.added.finding.clone_from(finding);
             site.accepted_restore = report.accepted_restore.or(site.accepted_restore);
             if report.result == RoundResult::Complete {
                 site.complete_at = Some(at.minus_millis(u64::from(report.took_s) * 1_000));
             }
             txn.put::<Sites>(&key, &site)?;
         }
+        SiteCommand::DismissConflict { id } => txn.remove::<Conflicts>(id),
+        SiteCommand::Forget { id } if role(txn)?.is_some_and(|role| !role.is_standby() && role.peer.as_str() == id) => {
+            end_role(txn)?
+        }
         SiteCommand::Forget { id } => {
             let Some(site) = all_sites(txn)?.into_iter().find(|site| site.id == *id) else { return unknown(id) };
-            txn.remove::<Sites>(&(scope_key(&site.settings.link.scope), site.id));
+            txn.remove::<Sites>(&(scope_key(&site.settings.link.scope), site.base.id));
         }
     }
     Ok(Outcome::Done)

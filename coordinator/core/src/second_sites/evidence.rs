@@ -8,21 +8,49 @@ use crate::{
 use microtome_proto::{
     Timestamp,
     evidence::Evidence,
-    site::{RoundResult, Site},
+    site::{FullSite, RoundResult, Site},
 };
 
 const TOPIC: &str = "second_site";
 
 pub(crate) fn evidence(view: &dyn StateReader, at: Timestamp) -> Result<Vec<Evidence>, StateError> {
     let sites = all_sites(view)?;
-    if sites.is_empty() {
-        let hint = "To keep a copy in another building, run 'microtome cluster replicate'.";
-        return Ok(vec![Check::new(TOPIC, "", None).not_set_up("Nothing is replicated to a second site", hint)]);
+    let mut evidence = Vec::from_iter(super::conflicts::evidence(view, at));
+    match crate::standby::records::role(view)? {
+        Some(role) if role.is_standby() => {
+            let summary = format!("This cluster is a standby of {}, and refuses changes", role.peer);
+            let check = Check::new(TOPIC, "standby", at);
+            evidence.push(if sites.is_empty() {
+                check.failed(
+                    summary,
+                    "Run 'microtome cluster replicate --all' to fill it, or 'microtome cluster take-over' here.",
+                )
+            } else {
+                check.not_set_up(summary, "If the first site is lost, run 'microtome cluster take-over' here.")
+            });
+        }
+        Some(role) => {
+            let hint = format!(
+                "When it returns, 'microtome cluster replicate --all --to URL' merges its last changes. If it never will, run 'microtome cluster sites --forget {}'.",
+                role.peer
+            );
+            evidence.push(
+                Check::new(TOPIC, "standby", at)
+                    .not_set_up(format!("This cluster has taken over from {}", role.peer), &hint),
+            );
+        }
+        None if sites.is_empty() => {
+            let hint = "To keep a copy in another building, run 'microtome cluster replicate'.";
+            evidence.push(Check::new(TOPIC, "", None).not_set_up("Nothing is replicated to a second site", hint));
+        }
+        None => {}
     }
-    Ok(sites.into_iter().map(|site| of_site(site, at)).collect())
+    evidence.extend(sites.into_iter().map(|site| of_site(site, at)));
+    Ok(evidence)
 }
 
-fn of_site(Site { id, settings, result, complete_at, .. }: Site, at: Timestamp) -> Evidence {
+fn of_site(site: FullSite, at: Timestamp) -> Evidence {
+    let Site { id, settings, result, complete_at, .. } = site.base;
     let is_recent = complete_at.is_some_and(|then| at.millis_since(then) <= settings.max_delay_s * 1_000);
     let remedy = format!(
         "Check that 'microtome cluster replicate' runs, and read its output. If the other site was given up, run 'microtome \
@@ -30,6 +58,9 @@ fn of_site(Site { id, settings, result, complete_at, .. }: Site, at: Timestamp) 
     );
     let check = Check::new(TOPIC, &id, complete_at);
     let summary = |finding| format!("The second site {finding} ({})", settings.link);
+    if let Some(finding) = site.added.finding {
+        return check.failed(format!("{}: {finding}", summary("needs attention")), &remedy);
+    }
     match result {
         None => check.unknown(summary("has no complete copy yet"), &remedy),
         Some(RoundResult::Complete) if is_recent => check.good(summary("was up to date")),

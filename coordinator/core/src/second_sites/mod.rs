@@ -2,5 +2,6 @@
 
 pub mod apply;
 pub mod commands;
+pub mod conflicts;
 pub mod evidence;
 pub mod records;

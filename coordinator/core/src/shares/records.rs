@@ -68,5 +68,5 @@ table!(
     events: READ_ON_DEMAND,
     search: NOT_SEARCHED,
     recovery: ONLY_IN_BACKUPS,
-    second_site: No("a credential works in one cluster"),
+    second_site: Yes,
 );

@@ -61,10 +61,12 @@ catalog! {
     s3::records { MultipartUploads, MultipartParts, FolderMarkers }
     schedules::owed { OwedArrivals }
     schedules::records { Schedules, DueSchedules, TriggeredSchedules }
+    second_sites::conflicts { Conflicts }
     second_sites::records { Sites }
     shares::records { Shares }
     spaces::records { Spaces, FormerAddresses, SpaceTotals, OwnerTotals, MaterialsBySpace, FilesByKey, MaterialsByHash
         }
+    standby::records { SiteRole, CommonRecords }
     worklist::records { Notes, Notices, SlideReaders }
 }
 

@@ -2,13 +2,10 @@
 //!
 //! It is kept in memory and is no part of the state. A reader whose position it does not cover reads everything.
 
-use super::reader::{Table as _, decode_record, scan_start, stored_key};
+use super::reader::{Table as _, decode_record, stored_key};
 use crate::{materials::records::Materials, spaces::records::FilesByKey};
 use serde::{Deserialize, Serialize};
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    ops::Bound,
-};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Beyond this many keys the older half is forgotten.
 const KEYS_MAX: usize = 200_000;
@@ -67,13 +64,9 @@ impl Journal {
     }
 
     /// Lists a table's keys in their order, each with the position of its last change.
-    pub(crate) fn changes(
-        &self,
-        tag: u8,
-        after: Option<&[u8]>,
-    ) -> impl Iterator<Item = (&[u8], JournalPosition)> + use<'_> {
+    pub(crate) fn changes(&self, tag: u8) -> impl Iterator<Item = (&[u8], JournalPosition)> {
         self.keys
-            .range::<[u8], _>((scan_start(&[tag], after), Bound::Unbounded))
+            .range(vec![tag]..)
             .take_while(move |(key, _)| key[0] == tag)
             .map(|(key, number)| (key.as_slice(), JournalPosition { number: *number, ..self.end }))
     }

@@ -32,7 +32,7 @@ pub struct Participation {
     pub search: Answer,
     /// Whether it returns from the nodes when the cluster state and its backups are lost.
     pub recovery: Answer,
-    /// Whether `replicate` copies it.
+    /// Whether a standby mirrors it.
     pub second_site: Answer,
 }
 
@@ -71,6 +71,4 @@ pub(crate) mod answers {
         No("nodes hold descriptions of files and cases alone, so it takes a backup");
     pub(crate) const MADE_ANEW: Answer = No("a recovered cluster makes its own");
     pub(crate) const OF_THIS_CLUSTER: Answer = No("it is about this cluster's own machines or work");
-    pub(crate) const SET_UP_THERE: Answer = No("the second site's administrator sets it up");
-    pub(crate) const NOT_COPIED: Answer = No("a writer's token cannot create it in other people's names");
 }

@@ -25,7 +25,7 @@ pub enum StateError {
 }
 
 impl StateError {
-    fn record(key: &[u8], reason: &dyn ToString) -> Self {
+    pub(crate) fn record(key: &[u8], reason: &dyn ToString) -> Self {
         Self::Record { key: key.escape_ascii().to_string(), reason: reason.to_string() }
     }
 }

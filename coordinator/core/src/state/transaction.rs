@@ -33,6 +33,15 @@ impl<'a> StateTransaction<'a> {
         self.changes.insert(stored_key::<T>(key), None);
     }
 
+    /// Writes a record, or removes the key if `record` is `None`.
+    pub(crate) fn set<T: Table>(&mut self, key: &T::Key, record: Option<&T::Record>) -> Result<(), StateError> {
+        match record {
+            Some(record) => self.put::<T>(key, record)?,
+            None => self.remove::<T>(key),
+        }
+        Ok(())
+    }
+
     /// Writes an encoded record, or removes the key if `record` is `None`.
     pub(crate) fn set_stored(&mut self, key: Vec<u8>, record: Option<Vec<u8>>) {
         self.changes.insert(key, record);
@@ -56,6 +65,10 @@ impl<'a> StateTransaction<'a> {
     /// The keys of `T` that were written or removed.
     pub(crate) fn changed_keys<T: Table>(&self) -> Vec<T::Key> {
         self.changes.keys().filter_map(|key| T::decode(key.strip_prefix(&[T::TAG])?)).collect()
+    }
+
+    pub(crate) fn written_keys(&self) -> Vec<Vec<u8>> {
+        self.changes.keys().cloned().collect()
     }
 
     /// The changes in key order.

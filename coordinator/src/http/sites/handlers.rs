@@ -4,8 +4,10 @@ use crate::{
     core::{
         access::{Action, Resource, Subject},
         command::Command,
+        compat::since,
         second_sites::{
             commands::SiteCommand,
+            conflicts::Conflicts,
             records::{Sites, all_sites, scope_key},
         },
         state::reader::TableReader as _,
@@ -14,9 +16,11 @@ use crate::{
 };
 use axum::{Extension, extract::State, http::StatusCode};
 use microtome_proto::{
-    Problem,
+    Extended, Problem,
+    limits::PAGE_ITEMS_MAX,
     page::Page,
-    site::{Site, SiteLink, SiteReport, SiteScope, SiteSettings},
+    site::{FullSite, SiteAdditions, SiteLink, SiteReport, SiteScope, SiteSettings},
+    standby::{Conflict, WHOLE_CLUSTER},
 };
 use microtome_server::{
     auth::Caller,
@@ -24,7 +28,9 @@ use microtome_server::{
 };
 use serde_json::json;
 
-pub(super) async fn list(State(app): Shared) -> Result<axum::Json<Page<Site>>, Problem> {
+const FINDING_CHARS_MAX: usize = 500;
+
+pub(super) async fn list(State(app): Shared) -> Result<axum::Json<Page<FullSite>>, Problem> {
     Ok(axum::Json(Page { items: app.read(|snapshot| all_sites(snapshot.view)).await?, next_cursor: None }))
 }
 
@@ -34,7 +40,7 @@ pub(super) async fn register(
     Extension(subject): Extension<Subject>,
     RequestActor(by): RequestActor,
     Json(mut settings): Json<SiteSettings>,
-) -> Result<axum::Json<Site>, Problem> {
+) -> Result<axum::Json<FullSite>, Problem> {
     validate::lifetime("keep_s", Some(settings.keep_s))?;
     validate::lifetime("max_delay_s", Some(settings.max_delay_s))?;
     let id = allowed_id(&app, &caller, &subject, &mut settings.link).await?;
@@ -51,10 +57,16 @@ pub(super) async fn report(
     Extension(caller): Extension<Caller>,
     Extension(subject): Extension<Subject>,
     RequestActor(by): RequestActor,
-    Json(mut report): Json<SiteReport>,
+    Json(Extended { base: mut report, added, .. }): Json<Extended<SiteReport, SiteAdditions>>,
 ) -> Result<StatusCode, Problem> {
+    let mut finding = None;
+    if app.group.protocol() >= since::STANDBYS
+        && let Some(text) = added.finding
+    {
+        finding = Some(text.replace(char::is_control, " ").chars().take(FINDING_CHARS_MAX).collect());
+    }
     let id = allowed_id(&app, &caller, &subject, &mut report.link).await?;
-    app.group.propose_by(by, Command::Site(SiteCommand::Report { id, report })).await?.into_result()?;
+    app.group.propose_by(by, Command::Site(SiteCommand::Report { id, report, finding })).await?.into_result()?;
     Ok(StatusCode::NO_CONTENT)
 }
 
@@ -67,11 +79,37 @@ pub(super) async fn forget(
     Ok(StatusCode::NO_CONTENT)
 }
 
+pub(super) async fn conflicts(State(app): Shared) -> Result<axum::Json<Vec<Conflict>>, Problem> {
+    let first = app.scan(|snapshot| {
+        snapshot
+            .view
+            .scan_records::<Conflicts>(&[], None)
+            .take(PAGE_ITEMS_MAX as usize)
+            .map(|entry| Ok(entry?.1))
+            .collect()
+    });
+    first.await.map(axum::Json)
+}
+
+pub(super) async fn dismiss(
+    State(app): Shared,
+    RequestActor(by): RequestActor,
+    Path(id): Path<String>,
+) -> Result<StatusCode, Problem> {
+    if app.read(|snapshot| snapshot.view.get_record::<Conflicts>(&id)).await?.is_some() {
+        app.group.propose_by(by, Command::Site(SiteCommand::DismissConflict { id })).await?.into_result()?;
+    }
+    Ok(StatusCode::NO_CONTENT)
+}
+
 /// Checks the caller's right, puts the space's name into its stored form, and returns the replication's id.
 async fn allowed_id(app: &App, caller: &Caller, subject: &Subject, link: &mut SiteLink) -> Result<String, Problem> {
     validate::name("peer", &link.peer)?;
     app.group.linearize().await?;
     match &mut link.scope {
+        SiteScope::Space(name) if name == WHOLE_CLUSTER => {
+            app.require(subject, Action::Administer, Resource::Cluster)?
+        }
         SiteScope::Space(name) => {
             validate::space_name(name)?;
             *name = app.stored_space(caller, name)?;

@@ -18,6 +18,12 @@ pub(crate) fn api_tag() -> ApiTag {
     let link = json!({ "scope": { "space": "lab" }, "is_target": false, "peer": "https://annex:7400 lab" });
     let id =
         Parameter::path("id", "The site.", SchemaRef::Inline(json!({ "type": "string" })), "site-0123456789abcdef");
+    let conflict = Parameter::path(
+        "id",
+        "The conflict.",
+        SchemaRef::Inline(json!({ "type": "string" })),
+        "conflict-0123456789abcdef",
+    );
     ApiTag {
         name: "Sites",
         text: "Replications to and from other clusters, as `microtome cluster replicate` reports them.",
@@ -37,6 +43,14 @@ pub(crate) fn api_tag() -> ApiTag {
                 .example(json!({ "link": link, "result": "complete", "took_s": 4 }))
                 .returns_empty(204, "It is recorded.")
                 .errors(&[Code::NotFound, Code::Upgrading]),
+            Operation::get("/v1/conflicts", "listConflicts", "Lists what two sites have changed in different ways")
+                .handler(Requires::Cluster(Action::Administer), handlers::conflicts)
+                .returns(200, "The first 1,000."),
+            Operation::delete("/v1/conflicts/{id}", "dismissConflict", "Takes a conflict off the list")
+                .handler(Requires::Cluster(Action::Administer), handlers::dismiss)
+                .with([conflict])
+                .returns_empty(204, "It is not listed.")
+                .errors(&[Code::Conflict]),
             Operation::delete("/v1/sites/{id}", "forgetSite", "Forgets a replication that was given up")
                 .handler(Requires::Cluster(Action::Administer), handlers::forget)
                 .with([id])

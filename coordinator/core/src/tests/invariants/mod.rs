@@ -26,9 +26,11 @@ use crate::{
     retention::records::MaterialsByExpiry,
     runs::records::{Runs, RunsOnNode, SuspendedRuns, WaitingRuns},
     schedules::records::{DueSchedules, TriggeredSchedules},
+    second_sites::conflicts::count_conflicts,
     spaces::records::{
         FilesByKey, FormerAddresses, MaterialsByHash, MaterialsBySpace, OwnerTotals, SpaceTotals, Spaces, owner_text,
     },
+    standby::set_aside::FIRST_SEQUENCE,
     state::{
         catalog::{AwaitedKeys, InheritedIdentities},
         index_updates::{IndexEntries, reindex},
@@ -53,6 +55,11 @@ impl Expected {
 
 /// Panics if an invariant is violated.
 pub(super) fn check(view: &MemoryState) {
+    check_site(view, false);
+}
+
+/// A run that is mirrored leaves the files of its last attempt to the next one.
+pub(super) fn check_site(view: &MemoryState, is_mirrored: bool) {
     let meta = view.get_record::<Meta>(&()).unwrap().unwrap_or_default();
     let nodes: HashSet<_> = view.scan_keys::<Nodes>(&[], None).map(Result::unwrap).collect();
     let mut expected = Expected::default();
@@ -63,7 +70,7 @@ pub(super) fn check(view: &MemoryState) {
     let mut owners = BTreeMap::<(String, String), TotalsRecord>::new();
     for entry in view.scan_records::<Materials>(&[], None) {
         let (id, material) = entry.unwrap();
-        assert!(material.sequence <= meta.material_last, "{id} is not from the counter");
+        assert!(material.sequence % FIRST_SEQUENCE <= meta.material_last, "{id} is not from the counter");
         if material.is_partial() {
             assert_eq!(material.spec.population, 1, "{id}");
         } else {
@@ -174,7 +181,7 @@ pub(super) fn check(view: &MemoryState) {
         if run.state.is_final() {
             assert!(run.created_materials.is_empty(), "{id}: {run:?}");
         } else if run.node.is_none() {
-            assert!(run.created_materials.is_empty() && run.attempt == Generation(0), "{id}: {run:?}");
+            assert!((run.created_materials.is_empty() || is_mirrored) && run.attempt == Generation(0), "{id}: {run:?}");
             match run.state {
                 RunState::Waiting => expected.add::<WaitingRuns>(&(run.queue_priority(), id), &()),
                 _ => expected.add::<SuspendedRuns>(&id, &()),
@@ -186,7 +193,7 @@ pub(super) fn check(view: &MemoryState) {
             expected.add::<RunsOnNode>(&(node, id.clone()), &run.attempt);
             for created in &run.created_materials {
                 let origin = view.get_record::<Materials>(created).unwrap().and_then(|material| material.origin);
-                assert!(origin.is_none_or(|origin| origin.run == id && origin.attempt == run.attempt));
+                assert!(origin.is_none_or(|origin| origin.run == id && (is_mirrored || origin.attempt == run.attempt)));
             }
         }
     }
@@ -290,7 +297,7 @@ fn check_accounts(view: &MemoryState, expected: &mut Expected) {
     for entry in view.scan_records::<Teams>(&[], None) {
         let (id, team) = entry.unwrap();
         assert!(
-            team.members.values().any(|role| *role == TeamRole::Administrator),
+            team.members.values().any(|role| *role == TeamRole::Administrator) || count_conflicts(view) > 0,
             "{id} has no administrator: {team:?}"
         );
         for (user, role) in team.members {

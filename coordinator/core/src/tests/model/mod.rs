@@ -3,6 +3,7 @@
 mod commands;
 mod pipelines;
 mod recovery;
+mod two_sites;
 
 pub(super) use pipelines::install_result;
 

@@ -1,0 +1,202 @@
+//! Mirrors pipelines, runs, batches and schedules.
+
+use super::{Import, Mirrored, forget_request, merge_without_conflicts, mirror_as_stored};
+use crate::{
+    apply_error::ApplyError,
+    batches::records::{BatchRecord, Batches},
+    listing::{records::InScope, scope_index},
+    pipelines::records::{PipelineRecord, Pipelines},
+    runs::{
+        records::{NO_ATTEMPT, RunRecord, Runs, RunsOnNode},
+        write_record::{require_run, run_index, store_run},
+    },
+    schedules,
+    schedules::records::{ScheduleRecord, Schedules},
+    standby::merge::Versions,
+    state::{
+        index_updates::reindex,
+        reader::{StateError, StateReader, TableReader as _},
+        transaction::StateTransaction,
+    },
+};
+use microtome_proto::{BatchId, PipelineId, RunId, ScheduleId, run::RunState};
+
+mirror_as_stored!(DeletedInputs, |id| "The deleted input {id}", merge_without_conflicts!(););
+mirror_as_stored!(RemovedVersions, |title| "The removed pipeline {title}");
+mirror_as_stored!(RunProvenances, |run| "The provenance of {run}", merge_without_conflicts!(););
+mirror_as_stored!(RunsByBatch, |(batch, _)| "A run of {batch}");
+mirror_as_stored!(RunsByDedupKey, |key| "The earlier result {key}", merge_without_conflicts!(););
+mirror_as_stored!(Submitters, |id| "The submitter of {id}");
+mirror_as_stored!(OwedArrivals, |(schedule, _)| "A file that waits for {schedule}");
+
+/// An attempt belongs to one cluster's node. The next one deletes the files that it has made.
+fn off_its_node(run: RunRecord) -> RunRecord {
+    if run.state.is_final() || run.node.is_none() {
+        return run;
+    }
+    let state = if run.state == RunState::Paused { RunState::Paused } else { RunState::Waiting };
+    RunRecord { state, started_before_pause: false, node: None, attempt: NO_ATTEMPT, started_at: None, ..run }
+}
+
+pub(in crate::standby) fn take_runs_off_nodes(txn: &mut StateTransaction<'_>) -> Result<(), ApplyError> {
+    for (_, id) in txn.scan_keys::<RunsOnNode>(&[], None).collect::<Result<Vec<_>, _>>()? {
+        let run = require_run(txn, &id)?;
+        store_run(txn, &id, Some(&run), &off_its_node(run.clone()))?;
+    }
+    Ok(())
+}
+
+impl Mirrored for Runs {
+    type Portable = RunRecord;
+
+    fn export(_: &dyn StateReader, _: &RunId, run: RunRecord) -> Result<Option<RunRecord>, StateError> {
+        Ok(Some(RunRecord { request: None, ..off_its_node(run) }))
+    }
+
+    fn import(
+        txn: &mut StateTransaction<'_>,
+        _: &Import,
+        id: &RunId,
+        after: Option<RunRecord>,
+    ) -> Result<(), ApplyError> {
+        let before = txn.get_record::<Self>(id)?;
+        forget_request(txn, before.as_ref().and_then(|run| run.request.as_ref()));
+        scope_index::index_run(txn, id, before.as_ref(), after.as_ref())?;
+        reindex(txn, &run_index(id, before.as_ref())?, run_index(id, after.as_ref())?);
+        Ok(txn.set::<Self>(id, after.as_ref())?)
+    }
+
+    fn title(_: &dyn StateReader, id: &RunId, _: &RunRecord) -> String {
+        format!("The run {id}")
+    }
+
+    fn merge(
+        txn: &mut StateTransaction<'_>,
+        _: &Import,
+        id: &RunId,
+        versions: &mut Versions<RunRecord>,
+    ) -> Result<Option<RunRecord>, ApplyError> {
+        // What was unfinished at the take-over is done here again, with shards of its own.
+        let mut is_ours = versions.common.as_ref().is_some_and(|run| !run.state.is_final());
+        if let Some((parent, _)) = versions.theirs.as_ref().and_then(RunRecord::shard_of) {
+            is_ours |= txn.get_record::<Self>(parent)?.is_some_and(|parent| !parent.shards().contains(id));
+        }
+        Ok(if is_ours { versions.ours.clone() } else { versions.merged(txn) })
+    }
+}
+
+impl Mirrored for Batches {
+    type Portable = BatchRecord;
+
+    fn export(_: &dyn StateReader, _: &BatchId, batch: BatchRecord) -> Result<Option<BatchRecord>, StateError> {
+        Ok(Some(BatchRecord { request: None, ..batch }))
+    }
+
+    fn import(
+        txn: &mut StateTransaction<'_>,
+        _: &Import,
+        id: &BatchId,
+        after: Option<BatchRecord>,
+    ) -> Result<(), ApplyError> {
+        if let Some(before) = txn.get_record::<Self>(id)? {
+            forget_request(txn, before.request.as_ref());
+            if let Some(entry) = scope_index::entry_of_batch(id, &before) {
+                txn.remove::<InScope>(&entry);
+            }
+        }
+        if let Some(batch) = &after {
+            scope_index::index_new_batch(txn, id, batch)?;
+        }
+        Ok(txn.set::<Self>(id, after.as_ref())?)
+    }
+
+    fn title(_: &dyn StateReader, id: &BatchId, _: &BatchRecord) -> String {
+        format!("The batch {id}")
+    }
+
+    fn merge(
+        _: &mut StateTransaction<'_>,
+        _: &Import,
+        _: &BatchId,
+        versions: &mut Versions<BatchRecord>,
+    ) -> Result<Option<BatchRecord>, ApplyError> {
+        // One that both sites know counts the runs of this one.
+        Ok(versions.ours.clone().or(versions.theirs.take()))
+    }
+}
+
+impl Mirrored for Pipelines {
+    type Portable = PipelineRecord;
+
+    fn export(
+        _: &dyn StateReader,
+        _: &PipelineId,
+        pipeline: PipelineRecord,
+    ) -> Result<Option<PipelineRecord>, StateError> {
+        Ok(Some(PipelineRecord { request: None, ..pipeline }))
+    }
+
+    fn import(
+        txn: &mut StateTransaction<'_>,
+        _: &Import,
+        id: &PipelineId,
+        after: Option<PipelineRecord>,
+    ) -> Result<(), ApplyError> {
+        if let Some(before) = txn.get_record::<Self>(id)? {
+            forget_request(txn, before.request.as_ref());
+        }
+        Ok(txn.set::<Self>(id, after.as_ref())?)
+    }
+
+    fn title(_: &dyn StateReader, id: &PipelineId, pipeline: &PipelineRecord) -> String {
+        format!("The pipeline {} [{id}]", pipeline.title().unwrap_or_default())
+    }
+
+    fn merge(
+        txn: &mut StateTransaction<'_>,
+        _: &Import,
+        id: &PipelineId,
+        versions: &mut Versions<PipelineRecord>,
+    ) -> Result<Option<PipelineRecord>, ApplyError> {
+        if versions.common.as_ref().is_some_and(|pipeline| pipeline.installed.is_none()) {
+            return Ok(versions.ours.clone());
+        }
+        let merged = versions.merged_without_deletion(txn);
+        if let Some(title) = merged.as_ref().and_then(PipelineRecord::title) {
+            for entry in txn.scan_records::<Self>(&[], None) {
+                let (other, pipeline) = entry?;
+                if other != *id && pipeline.title().as_ref() == Some(&title) {
+                    versions.remarks.push(format!("both sites installed that version: remove this one or {other}"));
+                }
+            }
+        }
+        Ok(merged)
+    }
+}
+
+impl Mirrored for Schedules {
+    type Portable = ScheduleRecord;
+
+    fn export(
+        _: &dyn StateReader,
+        _: &ScheduleId,
+        schedule: ScheduleRecord,
+    ) -> Result<Option<ScheduleRecord>, StateError> {
+        Ok(Some(ScheduleRecord { request: None, ..schedule }))
+    }
+
+    fn import(
+        txn: &mut StateTransaction<'_>,
+        _: &Import,
+        id: &ScheduleId,
+        after: Option<ScheduleRecord>,
+    ) -> Result<(), ApplyError> {
+        let before = txn.get_record::<Self>(id)?;
+        forget_request(txn, before.as_ref().and_then(|schedule| schedule.request.as_ref()));
+        schedules::write_record::store(txn, id, before.as_ref(), after.as_ref())
+    }
+
+    fn title(_: &dyn StateReader, id: &ScheduleId, _: &ScheduleRecord) -> String {
+        format!("The schedule {id}")
+    }
+}

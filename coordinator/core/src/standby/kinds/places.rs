@@ -1,0 +1,212 @@
+//! Mirrors spaces and cases, with their rules.
+
+use super::{Import, Mirrored, merge_without_conflicts, mirror_as_stored, release};
+use crate::{
+    accounts::{
+        case_numbers::cases_with_number,
+        cases::require_case,
+        portable::write_case,
+        records::{CaseRecord, Cases, MaterialsByCase, Teams},
+    },
+    apply_error::ApplyError,
+    intake::announcements::barcode_in_team,
+    listing::scope_index::index_space,
+    spaces::records::{FormerAddresses, SpaceRecord, Spaces},
+    standby::{
+        merge::{Versions, name_for},
+        set_aside::set_aside,
+    },
+    state::{
+        catalog::{AnnouncedBarcodes, Announcements},
+        key_encoding,
+        reader::{StateError, StateReader, TableReader as _},
+        transaction::StateTransaction,
+    },
+    worklist,
+    worklist::records::Topic,
+};
+use microtome_proto::{
+    CaseId,
+    announcement::Announcement,
+    portable_case::{PortableCase, distinct_name},
+    space::Visibility,
+};
+
+mirror_as_stored!(IntakeRules, |team| "The intake rule of {team}");
+mirror_as_stored!(FolderMarkers, |(space, key)| "The folder {key} in {space}", merge_without_conflicts!(););
+
+impl Mirrored for Spaces {
+    type Portable = SpaceRecord;
+
+    fn export(_: &dyn StateReader, _: &String, space: SpaceRecord) -> Result<Option<SpaceRecord>, StateError> {
+        Ok(Some(space))
+    }
+
+    fn import(
+        txn: &mut StateTransaction<'_>,
+        _: &Import,
+        name: &String,
+        after: Option<SpaceRecord>,
+    ) -> Result<(), ApplyError> {
+        let before = txn.get_record::<Self>(name)?;
+        for address in before.iter().flat_map(|space| &space.settings.former_addresses) {
+            release::<FormerAddresses>(txn, address, name)?;
+        }
+        for address in after.iter().flat_map(|space| &space.settings.former_addresses) {
+            txn.put::<FormerAddresses>(address, name)?;
+        }
+        index_space(txn, name, before.as_ref(), after.as_ref())?;
+        Ok(txn.set::<Self>(name, after.as_ref())?)
+    }
+
+    fn title(_: &dyn StateReader, name: &String, _: &SpaceRecord) -> String {
+        format!("The space {name}")
+    }
+
+    fn merge(
+        txn: &mut StateTransaction<'_>,
+        _: &Import,
+        _: &String,
+        versions: &mut Versions<SpaceRecord>,
+    ) -> Result<Option<SpaceRecord>, ApplyError> {
+        if let Some(ours) = &versions.ours
+            && let Some(theirs) = &versions.theirs
+            && ours.created_at != theirs.created_at
+        {
+            let mut space = ours.clone();
+            space.settings.hide = ours.settings.hide.max(theirs.settings.hide);
+            space.settings.members.retain(|member, role| theirs.settings.members.get(member) == Some(role));
+            space.settings.hide_from.clone_from(&theirs.settings.hide_from);
+            space.settings.hide_from.extend(ours.settings.hide_from.clone());
+            if ours.settings.visibility != theirs.settings.visibility {
+                space.settings.visibility = Visibility::Private;
+            }
+            versions.remarks.push(format!("both sites made a space of that name. It has the files of both, and gives only the rights that both gave. The settings were {} and {}", serde_json::json!(ours.settings), serde_json::json!(theirs.settings)));
+            return Ok(Some(space));
+        }
+        let mut space = versions.merged_without_deletion(txn);
+        if let Some(space) = &mut space
+            && let Some(common) = &versions.common
+            && let Some(theirs) = &versions.theirs
+            && theirs.settings.hide > common.settings.hide.max(space.settings.hide)
+        {
+            space.settings.hide = theirs.settings.hide;
+            versions.remarks.push("of the two policies, the one that hides more was then taken".to_owned());
+        }
+        Ok(space)
+    }
+}
+
+impl Mirrored for Cases {
+    type Portable = PortableCase;
+
+    fn export(view: &dyn StateReader, id: &CaseId, case: CaseRecord) -> Result<Option<PortableCase>, StateError> {
+        if case.deleted_at.is_some() { Ok(None) } else { case.portable(view, id).map(Some) }
+    }
+
+    fn import(
+        txn: &mut StateTransaction<'_>,
+        import: &Import,
+        id: &CaseId,
+        after: Option<PortableCase>,
+    ) -> Result<(), ApplyError> {
+        let before = txn.get_record::<Self>(id)?;
+        if let Some(before) = &before
+            && after.as_ref().map(|case| &case.identity) != Some(&before.portable(txn, id)?.identity)
+        {
+            // Those that were moved out in time follow, and so leave the trash again.
+            let files: Vec<_> = txn
+                .scan_records::<MaterialsByCase>(&key_encoding::numbered(id.as_str()), None)
+                .collect::<Result<_, _>>()?;
+            for (_, file) in files {
+                set_aside(txn, import, &file)?;
+            }
+            Announcements::import(txn, import, id, None)?;
+            worklist::apply::forget(txn, &Topic::Case(id.clone()))?;
+        }
+        let version = before.map_or(0, |before| before.version);
+        Ok(write_case(txn, id, after.map(|case| CaseRecord::from_portable(case, version)).as_ref())?)
+    }
+
+    fn title(_: &dyn StateReader, id: &CaseId, case: &PortableCase) -> String {
+        format!("The case {} [{id}]", case.name)
+    }
+
+    fn merge(
+        txn: &mut StateTransaction<'_>,
+        _: &Import,
+        id: &CaseId,
+        versions: &mut Versions<PortableCase>,
+    ) -> Result<Option<PortableCase>, ApplyError> {
+        let Some(mut case) = versions.merged_without_deletion(txn) else { return Ok(None) };
+        if txn.get_record::<Teams>(&case.team)?.is_none() {
+            versions.remarks.push("the other site opened it in a team that was deleted here".to_owned());
+            return Ok(None);
+        }
+        let keeps_number = versions.ours.as_ref().is_some_and(|ours| ours.name == case.name);
+        if !keeps_number
+            && let Some(other) = cases_with_number(txn, &case.team, &case.name)?.iter().find(|other| *other != id)
+        {
+            case.name = distinct_name(&case.name, id);
+            versions.remarks.push(format!("both sites opened that number. This case is now named '{}'. If it is the same as {other}, move its slides there", case.name));
+        }
+        Ok(Some(case))
+    }
+}
+
+impl Mirrored for Announcements {
+    type Portable = Announcement;
+
+    fn parent(id: &CaseId, _: &Announcement) -> Option<Topic> {
+        Some(Topic::Case(id.clone()))
+    }
+
+    fn export(_: &dyn StateReader, _: &CaseId, announcement: Announcement) -> Result<Option<Announcement>, StateError> {
+        Ok(Some(announcement))
+    }
+
+    fn import(
+        txn: &mut StateTransaction<'_>,
+        _: &Import,
+        id: &CaseId,
+        after: Option<Announcement>,
+    ) -> Result<(), ApplyError> {
+        if let Some(case) = txn.get_record::<Cases>(id)? {
+            for slide in txn.get_record::<Self>(id)?.unwrap_or_default().slides {
+                release::<AnnouncedBarcodes>(txn, &barcode_in_team(&case.team, &slide.barcode), id)?;
+            }
+            for slide in after.iter().flat_map(|announced| &announced.slides) {
+                txn.put::<AnnouncedBarcodes>(&barcode_in_team(&case.team, &slide.barcode), id)?;
+            }
+        }
+        Ok(txn.set::<Self>(id, after.as_ref())?)
+    }
+
+    fn title(view: &dyn StateReader, id: &CaseId, _: &Announcement) -> String {
+        format!("The announcement of {}", name_for(view, id.as_str()))
+    }
+
+    fn merge(
+        txn: &mut StateTransaction<'_>,
+        _: &Import,
+        id: &CaseId,
+        versions: &mut Versions<Announcement>,
+    ) -> Result<Option<Announcement>, ApplyError> {
+        let merged = versions.merged(txn);
+        let team = require_case(txn, id)?.team;
+        for slide in merged.iter().flat_map(|announced| &announced.slides) {
+            if let Some(other) = txn.get_record::<AnnouncedBarcodes>(&barcode_in_team(&team, &slide.barcode))?
+                && other != *id
+            {
+                versions.remarks.push(format!(
+                    "'{}' is announced here for {}, so this was not taken: {}",
+                    slide.barcode,
+                    name_for(txn, other.as_str()),
+                    serde_json::json!(versions.theirs)
+                ));
+                return Ok(versions.ours.clone());
+            }
+        }
+        Ok(merged)
+    }
+}

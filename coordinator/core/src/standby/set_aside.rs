@@ -1,0 +1,158 @@
+//! A file that the first site no longer has stays in its standby's trash, with its annotations and notes.
+//!
+//! It leaves its place, so that only administrators read it, it counts towards no quota, and its case can be deleted.
+
+use super::records::{Stage, role};
+use crate::{
+    accounts::cases::check_case_exists,
+    annotations::records::{AnnotationHistory, AnnotationsById},
+    apply_error::ApplyError,
+    archive,
+    arrivals::settle::keep_listed,
+    cluster::id_allocation::next_counter,
+    materials::{
+        lineage::Lineage,
+        records::{MaterialRecord, Materials, MaterialsByAge},
+        spec::MaterialSpec,
+        write_record::{release_key, write_with_indexes},
+    },
+    recovery::descriptions,
+    state::{
+        key_encoding,
+        reader::{StateError, StateReader, Table as _, TableReader as _},
+        transaction::StateTransaction,
+    },
+    worklist::records::{Notes, SlideReaders},
+};
+use microtome_proto::{CaseId, MaterialId, Timestamp, hold::Hold, material::Owner, standby::OwnContents};
+use serde::{Deserialize, Serialize};
+
+/// Such files are numbered from here, because the first site issues the lower numbers.
+pub(crate) const FIRST_SEQUENCE: u64 = 1 << 62;
+
+/// Where a file returns to when it is taken out of the trash.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FormerPlace {
+    case: Option<CaseId>,
+    space: Option<String>,
+    key: Option<String>,
+    owner: Option<Owner>,
+}
+
+pub(super) fn set_aside(
+    txn: &mut StateTransaction<'_>,
+    import: &super::kinds::Import,
+    id: &MaterialId,
+) -> Result<(), StateError> {
+    let Some(before) = txn.get_record::<Materials>(id)? else { return Ok(()) };
+    let mut after = before.clone();
+    if !import.keeps_holds {
+        // The first site deletes a file only after its hold has ended.
+        after.hold = Hold::default();
+    }
+    leave_place(txn, import.at, import.terms.keep_s, &mut after)?;
+    write_mirrored(txn, import.at, id, Some(&before), after)
+}
+
+/// Whether the cluster has files from before it was told to replace them.
+pub fn is_due(view: &dyn StateReader) -> Result<bool, StateError> {
+    let replaces = role(view)?.is_some_and(|role| role.stage == Stage::SteppedDown(OwnContents::Replaced));
+    Ok(replaces && view.scan_keys::<MaterialsByAge>(&[], Some(&FIRST_SEQUENCE)).next().is_some())
+}
+
+pub(super) fn own_files(
+    txn: &mut StateTransaction<'_>,
+    at: Timestamp,
+    records: usize,
+    keep_s: u64,
+) -> Result<(), StateError> {
+    if !is_due(txn)? {
+        return Ok(());
+    }
+    let own: Vec<_> =
+        txn.scan_records::<MaterialsByAge>(&[], Some(&FIRST_SEQUENCE)).take(records).collect::<Result<_, _>>()?;
+    for (_, id) in own {
+        let Some(before) = txn.get_record::<Materials>(&id)? else { continue };
+        let mut after = before.clone();
+        leave_place(txn, at, keep_s, &mut after)?;
+        // The ids of its case, owner and run are about to mean others.
+        after.set_aside = Some(Box::default());
+        after.origin = None;
+        write_mirrored(txn, at, &id, Some(&before), after)?;
+    }
+    Ok(())
+}
+
+fn leave_place(
+    txn: &mut StateTransaction<'_>,
+    at: Timestamp,
+    keep_s: u64,
+    file: &mut MaterialRecord,
+) -> Result<(), StateError> {
+    let MaterialSpec { terms, owner, lineage, .. } = &mut file.spec;
+    let place =
+        FormerPlace { case: terms.case.take(), space: terms.space.take(), key: terms.key.take(), owner: owner.take() };
+    **lineage =
+        Lineage { identity: lineage.identity.take(), parts: std::mem::take(&mut lineage.parts), ..Lineage::default() };
+    file.set_aside = Some(Box::new(place));
+    file.sequence = FIRST_SEQUENCE + next_counter(txn, |meta| &mut meta.material_last)?;
+    file.package_of = None;
+    file.request = None;
+    file.used_at = None;
+    file.spec.terms.idle_s = None;
+    let deadline = Some(at.plus_millis(keep_s * 1_000));
+    // A held file cannot be in the trash, and expires after its hold instead.
+    let is_held = file.hold_reason(at).is_some();
+    file.trashed_until = if is_held { None } else { deadline };
+    file.spec.terms.expires_at = if is_held { deadline } else { None };
+    Ok(())
+}
+
+/// Writes a file without the rules, which the first site has applied. It then has no key.
+pub(super) fn write_mirrored(
+    txn: &mut StateTransaction<'_>,
+    at: Timestamp,
+    id: &MaterialId,
+    before: Option<&MaterialRecord>,
+    mut after: MaterialRecord,
+) -> Result<(), StateError> {
+    if let Some(before) = before {
+        release_key(txn, id, before)?;
+    }
+
+    descriptions::track(txn, at, id, before, &mut after)?;
+    archive::tasks::update(txn, at, id, before, &after)?;
+    write_with_indexes(txn, id, before, Some(&after))
+}
+
+/// Makes a file an ordinary one again if this change takes it out of the trash, or moves it.
+pub(crate) fn bring_back(
+    txn: &mut StateTransaction<'_>,
+    id: &MaterialId,
+    before: &MaterialRecord,
+    after: &mut MaterialRecord,
+) -> Result<(), ApplyError> {
+    let is_moved = after.spec.terms.case.is_some() || after.spec.terms.space.is_some();
+    let is_restored = before.trashed_until.is_some() && after.trashed_until.is_none();
+    if !is_moved && !is_restored {
+        return Ok(());
+    }
+    let Some(former) = after.set_aside.take() else { return Ok(()) };
+    after.sequence = next_counter(txn, |meta| &mut meta.material_last)?;
+    after.spec.terms.expires_at = None;
+    if !is_moved && check_case_exists(txn, former.case.as_ref()).is_ok() {
+        after.spec.owner = former.owner;
+        after.spec.terms.case = former.case;
+        after.spec.terms.space = former.space;
+        after.spec.terms.key = former.key;
+        keep_listed(txn, id, after)?;
+    }
+    // They were hidden from this cluster's own standby, which learns only of what is written.
+    for tag in [AnnotationsById::TAG, AnnotationHistory::TAG, Notes::TAG, SlideReaders::TAG] {
+        let prefix = [vec![tag], key_encoding::material(id)].concat();
+        for (key, record) in txn.scan(&prefix, None).collect::<Result<Vec<_>, _>>()? {
+            txn.set_stored(key, Some(record));
+        }
+    }
+    Ok(())
+}
