@@ -46,7 +46,7 @@ pub(crate) async fn run(control: Arc<Control>, entries_max: u64, population: u32
     };
     let shorten = async {
         let (mut timer, mut pause) = (LeaderTimer::every(POLL_INTERVAL), POLL_INTERVAL);
-        while timer.tick(&control.group, &stop).await {
+        while timer.tick_in_charge(&control.group, &stop).await {
             let error = control.store_due_file(entries_max, population).await.err().map(|problem| problem.detail);
             control.observe(|observed| observed.archive_transfers.audit_log_error.clone_from(&error));
             if let Some(error) = error {

@@ -23,7 +23,7 @@ const KEY_KEPT_FOR: Duration = Duration::from_secs(2);
 
 pub(super) async fn run(control: &Control, stop: &CancellationToken) {
     let (mut timer, mut after) = (LeaderTimer::every(POLL_INTERVAL), None);
-    while timer.tick(&control.group, stop).await {
+    while timer.tick_in_charge(&control.group, stop).await {
         let pending = control.group.read(|view| {
             view.scan_keys::<PendingIntake>(&[], after.as_ref()).take(BATCH_LEN).collect::<Result<Vec<_>, _>>()
         });

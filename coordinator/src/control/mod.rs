@@ -19,6 +19,7 @@ pub(crate) mod notifications;
 mod notify_nodes;
 mod placement;
 pub(crate) mod protocol_upgrade;
+mod refills;
 mod repeated_uploads;
 mod reservations;
 pub(crate) mod schedules;

@@ -13,6 +13,7 @@ use crate::core::{
     materials::records::{MaterialRecord, Materials},
     nodes::records::Nodes,
     spaces::records::MaterialsByHash,
+    standby::records::is_standby,
     state::{
         key_encoding,
         reader::{StateError, TableReader as _},
@@ -108,7 +109,7 @@ impl Control {
         Box::pin(self.return_bytes(from, upload, to, &record)).await
     }
 
-    async fn return_bytes(
+    pub(super) async fn return_bytes(
         &self,
         from: &MaterialId,
         upload: &MaterialRecord,
@@ -152,6 +153,8 @@ impl Control {
                 return self.return_bytes(id, &upload, earlier_id, &original).await;
             }
             Comparison::Equal
+        } else if self.look(|state| is_standby(state.view))? {
+            return Ok(());
         } else {
             match self.look(|state| current_upload(state.view, earlier_id))? {
                 Some(earlier) if earlier.spec.lineage.continues.is_some() => return Ok(()),
@@ -177,7 +180,7 @@ impl Control {
     }
 
     /// Has a replica read in full. To keep a repeat of an archived file costs less than to read the archive.
-    async fn is_intact(&self, id: &MaterialId, record: &MaterialRecord) -> Result<bool, Problem> {
+    pub(super) async fn is_intact(&self, id: &MaterialId, record: &MaterialRecord) -> Result<bool, Problem> {
         if record.is_only_in_archive() || !self.look(|state| state.is_present(id, record))? {
             return Ok(false);
         }
@@ -201,7 +204,10 @@ impl Control {
         located.holders.into_iter().next().ok_or_else(|| no_holder(id))
     }
 
-    fn look<T>(&self, read: impl FnOnce(ClusterSnapshot<'_>) -> Result<T, StateError>) -> Result<T, Problem> {
+    pub(super) fn look<T>(
+        &self,
+        read: impl FnOnce(ClusterSnapshot<'_>) -> Result<T, StateError>,
+    ) -> Result<T, Problem> {
         self.with_snapshot(read).map_err(|error| unreadable(&error))
     }
 }

@@ -65,7 +65,7 @@ impl Control {
             size: if record.lacks_size() { SIZE_DEFERRED } else { record.size },
             name: record.spec.name,
             media_type: record.spec.media_type,
-            blake3: record.expected_blake3,
+            blake3: record.blake3.or(record.expected_blake3),
             owner: record.spec.owner,
             metadata: metadata.map(str::to_owned),
             belonging,

@@ -25,7 +25,7 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// Fires due schedules whenever this coordinator is the leader.
 pub(crate) async fn run(group: Arc<RaftGroup>, stop: CancellationToken) {
     let mut timer = LeaderTimer::every(POLL_INTERVAL);
-    while timer.tick(&group, &stop).await {
+    while timer.tick_in_charge(&group, &stop).await {
         if let Err(error) = fire_due(&group).await {
             tracing::error!(%error, "cannot read the state");
         }

@@ -43,7 +43,7 @@ pub(crate) async fn catch_up(control: &Control) {
 async fn inspect_uploads(control: &Control, stop: &CancellationToken) {
     let mut timer = LeaderTimer::every(POLL_INTERVAL);
     let mut after = None;
-    while timer.tick(&control.group, stop).await {
+    while timer.tick_in_charge(&control.group, stop).await {
         let pending = next_batch(control, after.as_ref());
         // Continue behind this batch, so that files on unreachable nodes do not hold up the others.
         after = pending.get(BATCH_LEN - 1).cloned();
@@ -62,7 +62,7 @@ fn next_batch(control: &Control, after: Option<&MaterialId>) -> Vec<MaterialId> 
 async fn inspect_older_images(control: &Control, stop: &CancellationToken) {
     let mut timer = LeaderTimer::every(POLL_INTERVAL);
     let (mut after, mut has_found_any) = (None, false);
-    while timer.tick(&control.group, stop).await {
+    while timer.tick_in_charge(&control.group, stop).await {
         if control.group.protocol() < since::TISSUE_INSPECTIONS {
             continue;
         }

@@ -36,6 +36,7 @@ mod search;
 mod shares;
 mod sites;
 mod spaces;
+mod standby;
 mod swift;
 mod teams;
 mod tes;
@@ -50,7 +51,15 @@ pub(crate) use search::prepare_search_index;
 use crate::{
     Config,
     control::{Control, alerts::AlertMonitor, unreadable},
-    core::{listing::pagination::PresentError, state::reader::StateError, view_context::ClusterSnapshot},
+    core::{
+        listing::pagination::PresentError,
+        standby::kinds::MIRRORED_TABLES,
+        state::{
+            journal::Journal,
+            reader::{StateError, StateReader},
+        },
+        view_context::ClusterSnapshot,
+    },
     login::{AttemptLimiter, Passwords},
     raft::RaftGroup,
 };
@@ -136,6 +145,16 @@ impl App {
     ) -> Result<T, Problem> {
         self.group.linearize().await?;
         self.control.scan(read).await.map_err(|error| unreadable(&error))
+    }
+
+    /// Reads the state and the journal of what travels to other sites, on a blocking thread.
+    async fn read_with_journal<T: Send + 'static>(
+        &self,
+        read: impl FnOnce(&dyn StateReader, &Journal) -> Result<T, StateError> + Send + 'static,
+    ) -> Result<T, Problem> {
+        let state = Arc::clone(self.group.state());
+        let task = tokio::task::spawn_blocking(move || state.read_with_journal(MIRRORED_TABLES, read));
+        task.await.unwrap_or_else(|error| Err(StateError::Store(error.to_string()))).map_err(|error| unreadable(&error))
     }
 
     /// Reads the locally applied state, which may be stale.

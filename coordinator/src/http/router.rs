@@ -163,7 +163,9 @@ mod tests {
             let is_under = |prefixes: &[&str]| prefixes.iter().any(|prefix| operation.path.starts_with(prefix));
             let expected = match (operation.method, operation.id) {
                 (_, "listUsers" | "holdMaterial" | "listSites" | "forgetSite" | "showWebhookSecret") => true,
-                _ if is_under(&["/v1/admission-keys"]) => true,
+                _ if is_under(&["/v1/admission-keys", "/v1/standby", "/v1/conflicts", "/v1/materials/{id}/refill"]) => {
+                    true
+                }
                 (_, "endSession" | "showRestoreState" | "showBandwidth") => false,
                 ("get", _) => is_under(&["/v1/alerts", "/v1/audit", "/v1/cluster/", "/v1/recovery"]),
                 _ => is_under(&["/v1/cluster", "/v1/coordinators", "/v1/nodes", "/v1/recovery", "/v1/users"]),

@@ -30,7 +30,7 @@ pub(super) async fn remove(group: &RaftGroup, stop: &CancellationToken) {
     let mut timer = LeaderTimer::every(POLL_INTERVAL);
     // Users take turns, so that one who cannot be removed does not hold up the others.
     let mut previous = None;
-    while timer.tick(group, stop).await {
+    while timer.tick_in_charge(group, stop).await {
         match group.read(|view| next_batch(view, previous.take().as_ref())) {
             Ok(Some((user, materials))) => {
                 previous = Some(user.clone());

@@ -36,7 +36,7 @@ const BATCH_LEN: usize = 1_000;
 pub(super) async fn report(control: &Control, group: &RaftGroup, cleanup: &AccountCleanup, stop: &CancellationToken) {
     let mut timer = LeaderTimer::every(TICK);
     let mut scanned_at: Option<Instant> = None;
-    while timer.tick(group, stop).await {
+    while timer.tick_in_charge(group, stop).await {
         if group.protocol() < since::ACCOUNT_ACTIVITY {
             continue;
         }

@@ -4,8 +4,8 @@ use super::{route_declaration::ApiTag, server_routes};
 use crate::http::{
     accounts, annotations, archives, audit, batches, cluster,
     downloads::{file_routes, image_routes},
-    grants, intake, materials, nodes, pipelines, recovery, runs, search, shares, sites, spaces, teams, uploads, users,
-    worklist,
+    grants, intake, materials, nodes, pipelines, recovery, runs, search, shares, sites, spaces, standby, teams,
+    uploads, users, worklist,
 };
 
 /// Returns all tags in display order.
@@ -38,6 +38,7 @@ pub(crate) fn all() -> Vec<ApiTag> {
         cluster::routes::api_tag(),
         recovery::routes::api_tag(),
         sites::routes::api_tag(),
+        standby::routes::api_tag(),
         server_routes::api_tag(),
     ]
 }

@@ -1,0 +1,6 @@
+//! `/v1/standby`.
+
+mod files;
+mod records;
+mod roles;
+pub(super) mod routes;
