@@ -481,3 +481,21 @@ pub(crate) fn create_user_token(id: impl Display, body: &impl Serialize) -> Resu
 
 /// Shows the secret that signs the webhooks to an address.
 pub(crate) fn show_webhook_secret(body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::POST, "/v1/webhook-secrets").json(body) }
+
+pub(crate) fn show_standby() -> Call { Call::new(Method::GET, "/v1/standby") }
+
+pub(crate) fn stand_by(body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::PUT, "/v1/standby").json(body) }
+
+pub(crate) fn take_over(body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::POST, "/v1/standby/take-over").json(body) }
+
+pub(crate) fn read_records() -> Call { Call::new(Method::GET, "/v1/standby/records") }
+
+pub(crate) fn take_records() -> Call { Call::new(Method::POST, "/v1/standby/records") }
+
+pub(crate) fn list_missing_files() -> Call { Call::new(Method::GET, "/v1/standby/missing") }
+
+pub(crate) fn refill_material(id: impl Display) -> Call { Call::new(Method::POST, format!("/v1/materials/{id}/refill", id = segment(id))) }
+
+pub(crate) fn list_conflicts() -> Call { Call::new(Method::GET, "/v1/conflicts") }
+
+pub(crate) fn dismiss_conflict(id: impl Display) -> Call { Call::new(Method::DELETE, format!("/v1/conflicts/{id}", id = segment(id))) }

@@ -44,6 +44,7 @@ mod search;
 mod server_addresses;
 mod shares;
 mod spaces;
+mod standby;
 mod tls;
 #[cfg(feature = "transfer")]
 pub mod transfer;

@@ -108,6 +108,11 @@ impl Call {
         Ok(self.header(reqwest::header::CONTENT_TYPE, HeaderValue::from_static("application/json")))
     }
 
+    pub(crate) fn bytes(self, body: Bytes) -> Self {
+        Self { body: Some(body), ..self }
+            .header(reqwest::header::CONTENT_TYPE, HeaderValue::from_static("application/octet-stream"))
+    }
+
     pub(crate) fn file(self, file: FileBody) -> Self {
         Self { file: Some(file), ..self }
     }

@@ -67,6 +67,7 @@ const PAGES: &[(&str, &str)] = pages![
     "recovery.md",
     "redaction.md",
     "replication.md",
+    "standby.md",
     "resources.md",
     "retention.md",
     "s3.md",

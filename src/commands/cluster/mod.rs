@@ -21,6 +21,7 @@ mod review;
 #[cfg(servers)]
 mod setup;
 mod sites;
+mod standby;
 #[cfg(servers)]
 mod token;
 
@@ -57,10 +58,16 @@ pub(crate) enum ClusterCommand {
     Recover(recover::RecoverArgs),
     /// Show what waits after a restore, or end that review
     Review(review::ReviewArgs),
-    /// Copy a space or a team's cases to another cluster, and keep the copy up to date
+    /// Copy everything, a space or a team's cases to another cluster, and keep the copy up to date
     Replicate(replicate::ReplicateArgs),
     /// List the replications to and from other clusters, or forget one
     Sites(sites::SitesArgs),
+    /// Put a standby in charge, when the first site is lost
+    TakeOver(standby::TakeOverArgs),
+    /// Make a cluster that is in use a standby; the first site's accounts, cases and files will replace its own
+    StandBy(standby::StandByArgs),
+    /// List what two sites have changed in different ways
+    Conflicts(standby::ConflictsArgs),
     /// Print the secret with which a recipient verifies its webhooks
     WebhookSecret {
         /// The recipient's whole URL
@@ -110,6 +117,9 @@ pub(super) async fn run(context: &Context, command: ClusterCommand) -> anyhow::R
         ClusterCommand::Recover(options) => recover::run(context, options).await,
         ClusterCommand::Review(options) => review::run(context, options).await,
         ClusterCommand::Replicate(options) => Box::pin(replicate::run(context, &options)).await,
+        ClusterCommand::TakeOver(options) => Box::pin(standby::take_over(context, options)).await,
+        ClusterCommand::StandBy(options) => Box::pin(standby::stand_by(context, options)).await,
+        ClusterCommand::Conflicts(options) => Box::pin(standby::conflicts(context, options)).await,
         ClusterCommand::Sites(options) => Box::pin(sites::run(context, options)).await,
     }
 }

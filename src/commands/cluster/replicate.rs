@@ -1,4 +1,4 @@
-//! `cluster replicate`: copies a space, or the cases of a team, to another cluster.
+//! `cluster replicate`: copies a whole cluster, a space or the cases of a team, to another cluster.
 
 use crate::{
     commands::{Context, GlobalArgs, arguments::names},
@@ -10,7 +10,10 @@ use anyhow::{Context as _, bail};
 use clap::Args;
 use microtome_client::{
     check_address,
-    transfer::replicate::{self, AT_TARGET, ReplicateOptions, Status},
+    transfer::replicate::{
+        self, AT_TARGET, ReplicateOptions, Status,
+        standby::{self, StandbyStatus},
+    },
 };
 use microtome_proto::{
     limits::{LIFE_S_MAX, POPULATION_MAX},
@@ -22,8 +25,14 @@ use std::{path::PathBuf, time::Duration};
 #[derive(Debug, Args)]
 pub(crate) struct ReplicateArgs {
     /// Space to copy; --server, --token and --ca select its cluster
-    #[arg(required_unless_present = "team")]
+    #[arg(required_unless_present_any = ["team", "all"])]
     space: Option<String>,
+    /// Keep the target ready as a standby, with all files, cases, users and settings
+    #[arg(long, conflicts_with_all = ["space", "team", "to_team", "to_space", "delete", "overwrite"])]
+    all: bool,
+    /// With --all: then put the target in charge, and make the source its standby
+    #[arg(long, requires = "all", conflicts_with_all = ["space", "team", "follow", "status"])]
+    hand_over: bool,
     /// Copy the cases of this team instead of a space
     #[arg(long, value_name = "TEAM", conflicts_with_all = ["space", "to_space"], requires = "to_team")]
     team: Option<String>,
@@ -87,6 +96,7 @@ fn parse_keep(text: &str) -> Result<u64, String> {
 pub(super) async fn run(context: &Context, args: &ReplicateArgs) -> anyhow::Result<()> {
     let from = names::optional(context, args.team.as_deref(), names::team).await?;
     let from = from.map_or_else(|| SiteScope::Space(args.space.clone().unwrap_or_default()), SiteScope::Team);
+    let from = if args.all { standby::whole_cluster() } else { from };
     let mut to = args.to_space.clone().map_or_else(|| from.clone(), SiteScope::Space);
     let target = connect_target(context, args).await.context(AT_TARGET);
     if let Some(team) = &args.to_team {
@@ -118,13 +128,32 @@ pub(super) async fn run(context: &Context, args: &ReplicateArgs) -> anyhow::Resu
     let target = target?.transfers();
     let print =
         |status: &Status| context.display.suspend(|| context.terminal.record_or_line(status, &status.to_string()));
+    let print_standby = |status: &StandbyStatus| {
+        context.display.suspend(|| context.terminal.record_or_line(status, &status.to_string()))
+    };
     if !args.status {
         let stopped = || format!("stopped replicating {}: run the same command to resume", options.from);
-        return Interrupt::listen()?.during(replicate::run(&source, &target, &options, &print), stopped).await;
+        let work = async {
+            if args.hand_over {
+                standby::hand_over(&source, &target, &options, &print_standby).await
+            } else if args.all {
+                standby::run(&source, &target, &options, &print_standby).await
+            } else {
+                replicate::run(&source, &target, &options, &print).await
+            }
+        };
+        return Interrupt::listen()?.during(Box::pin(work), stopped).await;
     }
-    let status = replicate::status(&source, &target, &options).await?;
-    print(&status)?;
-    if let Some(max) = max_delay.map(|max| max.as_secs()).filter(|max| status.delay_s > *max) {
+    let delay_s = if args.all {
+        let status = standby::status(&source, &target).await?;
+        print_standby(&status)?;
+        status.delay_s
+    } else {
+        let status = replicate::status(&source, &target, &options).await?;
+        print(&status)?;
+        status.delay_s
+    };
+    if let Some(max) = max_delay.map(|max| max.as_secs()).filter(|max| delay_s > *max) {
         bail!(
             "the delay is longer than {}: check that 'microtome cluster replicate' is running, and its log",
             span(max)

@@ -7,7 +7,7 @@ use super::{
     remote_source::RemoteMaterial,
     replicated_from_marker::user_metadata,
 };
-use crate::{ClientError, transfer::failure::Refused};
+use crate::{Client, ClientError, transfer::failure::Refused};
 use anyhow::{Context as _, bail};
 use microtome_proto::{
     Code, MaterialId,
@@ -57,19 +57,8 @@ impl Replication<'_> {
         }
         // The listing may be hours old by now.
         let Some(file) = self.current(&missing.file).await? else { return Ok(CopyOutcome::Gone) };
-        match file.state {
-            // An empty file is copied without reading it.
-            _ if file.size == 0 => {}
-            MaterialState::Unavailable => bail!("no node of the source that holds it is reachable: start one"),
-            MaterialState::Archived => match self.source.client.probe_file(&file.id).await {
-                Err(ClientError::Problem(problem)) if problem.status == 503 => {
-                    let seconds = problem.retry_after_s.unwrap_or(RESTORE_RETRY_S).clamp(1, RESTORE_RETRY_S_MAX);
-                    let retry_after = Duration::from_secs(seconds.into());
-                    return Ok(CopyOutcome::Restoring(PendingRestore { retry_after, reason: problem.detail }));
-                }
-                other => other?,
-            },
-            _ => {}
+        if let Some(restore) = ask_for_bytes(&self.source.client, &file).await? {
+            return Ok(CopyOutcome::Restoring(restore));
         }
         let upload = match self.resumable(missing).await.context(AT_TARGET)? {
             Some(upload) => upload,
@@ -183,4 +172,23 @@ pub(super) fn if_found<T>(result: Result<T, ClientError>) -> Result<Option<T>, C
         Err(error) if matches!(error.code(), Some(Code::NotFound | Code::Gone)) => Ok(None),
         other => other.map(Some),
     }
+}
+
+/// Fails if the source cannot read a file. Has an archived one restored.
+pub(super) async fn ask_for_bytes(source: &Client, file: &Material) -> anyhow::Result<Option<PendingRestore>> {
+    match file.state {
+        // An empty file is copied without reading it.
+        _ if file.size == 0 => {}
+        MaterialState::Unavailable => bail!("no node of the source that holds it is reachable: start one"),
+        MaterialState::Archived => match source.probe_file(&file.id).await {
+            Err(ClientError::Problem(problem)) if problem.status == 503 => {
+                let seconds = problem.retry_after_s.unwrap_or(RESTORE_RETRY_S).clamp(1, RESTORE_RETRY_S_MAX);
+                let retry_after = Duration::from_secs(seconds.into());
+                return Ok(Some(PendingRestore { retry_after, reason: problem.detail }));
+            }
+            other => other?,
+        },
+        _ => {}
+    }
+    Ok(None)
 }

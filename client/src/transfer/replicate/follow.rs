@@ -1,7 +1,7 @@
 //! `replicate --follow`: starts a round whenever the source space has changed.
 
 use super::{Replication, plan::normalised};
-use crate::transfer::{event_subscription::MaterialEvents, failure::FailureKind};
+use crate::transfer::{Context, event_subscription::MaterialEvents, failure::FailureKind};
 use microtome_proto::{MaterialId, event::Event};
 use std::{collections::BTreeSet, time::Duration};
 use tokio::time::{Instant, sleep};
@@ -57,5 +57,21 @@ fn concerns(event: &Event, space: Option<&str>, files: &BTreeSet<MaterialId>) ->
         }
         Event::MaterialDeleted(id) => files.contains(id),
         _ => true,
+    }
+}
+
+/// How often the clusters are asked what has changed.
+pub(super) const ROUND_INTERVAL: Duration = Duration::from_secs(1);
+
+/// The delay after a failed round, which doubles with each further one.
+#[derive(Default)]
+pub(super) struct Retries(Duration);
+
+impl Retries {
+    /// Shows the error, and returns how long to wait.
+    pub(super) fn after(&mut self, context: &Context, error: &anyhow::Error) -> Duration {
+        context.observer.failure(error);
+        self.0 = (self.0 * 2).clamp(ROUND_INTERVAL, RETRY_DELAY_MAX);
+        self.0
     }
 }

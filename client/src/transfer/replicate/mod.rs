@@ -15,6 +15,7 @@ mod plan;
 mod remote_source;
 mod replicated_from_marker;
 mod site_reports;
+pub mod standby;
 mod status;
 mod sync_round;
 
@@ -26,11 +27,9 @@ use crate::{
     transfer::{Context, failure::WrongUsage},
 };
 use anyhow::{Context as _, bail};
-use microtome_proto::{
-    ClusterId, MaterialId, TeamId,
-    site::{RoundResult, SiteScope},
-};
+use microtome_proto::{ClusterId, MaterialId, TeamId, site::SiteScope};
 use replicated_from_marker::Marker;
+use site_reports::{SiteReports, Verdict};
 use std::{
     cell::{Cell, RefCell},
     collections::BTreeSet,
@@ -106,6 +105,7 @@ struct Replication<'a> {
     /// When `--follow` next compares the annotations of all files.
     annotations_due: Cell<Instant>,
     marker: Marker,
+    reports: SiteReports<'a>,
     limit: Arc<BandwidthLimit>,
     /// Files that the target's virus scanner has rejected. Later rounds would send all their bytes in vain.
     rejected: RefCell<BTreeSet<MaterialId>>,
@@ -120,14 +120,7 @@ pub async fn run(
 ) -> anyhow::Result<()> {
     match Replication::connect(source, target, options, on_status).await {
         Ok(replication) => {
-            let (client, limit) = (source.client.clone(), Arc::clone(&replication.limit));
-            update_limit(&client, &limit).await;
-            let _updates = AbortOnDropHandle::new(tokio::spawn(async move {
-                loop {
-                    sleep(LIMIT_INTERVAL).await;
-                    update_limit(&client, &limit).await;
-                }
-            }));
+            let _updates = follow_limit(source.client.clone(), Arc::clone(&replication.limit)).await;
             if options.follow {
                 Box::pin(follow::run(&replication)).await
             } else {
@@ -141,6 +134,17 @@ pub async fn run(
     }
 }
 
+/// Keeps `limit` at the source's setting until the handle is dropped.
+async fn follow_limit(source: Client, limit: Arc<BandwidthLimit>) -> AbortOnDropHandle<()> {
+    update_limit(&source, &limit).await;
+    AbortOnDropHandle::new(tokio::spawn(async move {
+        loop {
+            sleep(LIMIT_INTERVAL).await;
+            update_limit(&source, &limit).await;
+        }
+    }))
+}
+
 /// Keeps the last limit if the source does not tell it.
 async fn update_limit(source: &Client, limit: &BandwidthLimit) {
     if let Ok(bandwidth) = source.bandwidth().await {
@@ -150,7 +154,7 @@ async fn update_limit(source: &Client, limit: &BandwidthLimit) {
 
 /// Tells the source that the target, whose addresses are `to`, cannot be used, so that its `status` says so at once.
 pub async fn report_failed_start(source: &Context, to: &[String], options: &ReplicateOptions) {
-    site_reports::report(source, options.source_link(to), RoundResult::Incomplete, Duration::ZERO, None).await;
+    site_reports::report(source, options.source_link(to), &Verdict::incomplete(None), Duration::ZERO).await;
 }
 
 /// Compares both sides, and changes nothing.
@@ -183,6 +187,7 @@ impl<'a> Replication<'a> {
             target,
             on_status,
             marker: Marker::new(&source_id, &name),
+            reports: SiteReports::new(source, target, options, &source_id),
             source_id,
             target_id,
             name,

@@ -5,7 +5,7 @@ use super::{
     copy::{CopyOutcome, PendingRestore, if_found},
     holds_and_annotations::{FilePair, is_held},
     plan::{MissingFile, Plan},
-    site_reports::report,
+    site_reports::Verdict,
     status::{Status, is_archived},
 };
 use crate::transfer::{
@@ -53,10 +53,7 @@ impl Replication<'_> {
         let round = Box::pin(self.apply_differences(is_first)).await;
         let (result, accepted) =
             round.as_ref().map_or((RoundResult::Incomplete, None), |round| (round.result, round.accepted_restore));
-        tokio::join!(
-            report(self.source, self.options.source_link(&self.target.servers), result, start.elapsed(), accepted),
-            report(self.target, self.target_link(), result, start.elapsed(), accepted),
-        );
+        self.reports.report(&Verdict { result, finding: None, accepted_restore: accepted }, start.elapsed()).await;
         round
     }
 
@@ -65,7 +62,7 @@ impl Replication<'_> {
         let mut listings = self.list(is_first).await?;
         let pause = start.elapsed() * PAUSE_PER_LISTING;
         let source_restore = SourceRestore::fetch(&self.source.client).await?;
-        let accepted = self.register(is_first).await?;
+        let accepted = self.reports.register(is_first).await?;
         let unaccepted =
             source_restore.filter(|it| it.awaits_review || !(self.options.accept_restore || accepted == Some(it.at)));
         let only_adds = unaccepted.is_some();
