@@ -22,6 +22,8 @@ pub mod case_number;
 pub mod cluster;
 mod compat;
 pub mod consultation;
+#[doc(hidden)]
+pub mod copies;
 pub mod event;
 pub mod evidence;
 mod extended;

@@ -181,6 +181,14 @@ pub(crate) fn prose(what: &str, text: &str) -> Result<(), Problem> {
     Ok(())
 }
 
+pub(crate) fn depth(value: &serde_json::Value) -> usize {
+    match value {
+        serde_json::Value::Array(items) => 1 + items.iter().map(depth).max().unwrap_or(0),
+        serde_json::Value::Object(fields) => 1 + fields.values().map(depth).max().unwrap_or(0),
+        _ => 0,
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -70,6 +70,11 @@ impl MaterialRecord {
         self.spec.lineage.departed_from.clone().unwrap_or_else(|| Address::of(&self.spec))
     }
 
+    /// Whether its bytes can be sent again, as those of a result are from a second site.
+    pub fn takes_repeats(&self) -> bool {
+        self.is_current_upload() || (self.origin.is_some() && self.is_mirrored())
+    }
+
     /// Whether this is an upload that the cluster still has, in its latest form.
     pub fn is_current_upload(&self) -> bool {
         self.is_complete_upload() && self.trashed_until.is_none() && self.spec.lineage.completed_by.is_none()

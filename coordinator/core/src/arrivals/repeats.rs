@@ -120,7 +120,8 @@ pub(crate) fn take_in(
 fn original_of(view: &dyn StateReader, upload: &MaterialRecord) -> Result<Option<Found>, StateError> {
     let spec = &upload.spec;
     if let Some(id) = &spec.lineage.continues
-        && let Some(record) = current_upload(view, id)?
+        && let Some(record) = view.get_record::<Materials>(id)?
+        && record.takes_repeats()
         && record.blake3 == upload.blake3
     {
         return Ok(Some((id.clone(), record)));

@@ -49,9 +49,11 @@ impl Command {
             }
             Self::Intake(IntakeCommand::SetRule { rule, .. }) if !is_default(&rule.added) => ARRIVALS,
             Self::Standby(_)
-            | Self::Site(SiteCommand::DismissConflict { .. } | SiteCommand::Report { finding: Some(_), .. }) => {
-                ARRIVALS
-            }
+            | Self::Site(
+                SiteCommand::CopyWork { .. }
+                | SiteCommand::DismissConflict { .. }
+                | SiteCommand::Report { finding: Some(_), .. },
+            ) => ARRIVALS,
             Self::Site(_)
             | Self::SetBandwidth { .. }
             | Self::Audit(_)

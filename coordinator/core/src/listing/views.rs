@@ -74,7 +74,7 @@ impl<'a> MergedRanges<'a> {
 
 impl<'a> ClusterSnapshot<'a> {
     /// Returns whether the scope index is complete. Until then, lists use full scans.
-    pub(crate) fn has_scopes(&self) -> Result<bool, StateError> {
+    pub fn has_scopes(&self) -> Result<bool, StateError> {
         Ok(self.view.get_record::<Meta>(&())?.is_some_and(|meta| meta.scopes_built == ScopesBuilt::Everything))
     }
 

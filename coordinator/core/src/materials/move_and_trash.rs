@@ -17,7 +17,8 @@ use crate::{
     runs::records::{RunRecord, Runs},
     second_sites::records::keep_s,
     spaces::records::FilesByKey,
-    state::{key_encoding, reader::TableReader as _, transaction::StateTransaction},
+    state::{catalog::Ties, key_encoding, reader::TableReader as _, transaction::StateTransaction},
+    worklist::records::Topic,
 };
 use microtome_proto::{
     CaseId, Code, MaterialId, Timestamp, limits::TRASH_KEPT_S, material::StorageOptions, site::REPLICATED_FROM,
@@ -88,7 +89,8 @@ fn outputs_beside(
 pub(crate) fn trash(txn: &mut StateTransaction<'_>, at: Timestamp, id: &MaterialId) -> ApplyResult {
     let before = require_complete(txn, id)?;
     release_key(txn, id, &before)?;
-    let is_copy = before.spec.terms.metadata.contains_key(REPLICATED_FROM);
+    let is_copy = before.spec.terms.metadata.contains_key(REPLICATED_FROM)
+        || txn.get_record::<Ties>(&Topic::Material(id.clone()))?.is_some();
     let kept_s = keep_s(txn, &before.spec.terms)?.filter(|_| is_copy).unwrap_or(TRASH_KEPT_S);
     let trashed_until = before.trashed_until.or(Some(at.plus_millis(kept_s * 1_000)));
     let left_key_at = before.left_key_at.or(has_grants(txn)?.then_some(at));

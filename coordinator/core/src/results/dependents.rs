@@ -54,7 +54,7 @@ impl Dependents {
     }
 }
 
-pub(super) fn runs_on(view: &dyn StateReader, id: &MaterialId) -> Result<Vec<RunId>, StateError> {
+pub(crate) fn runs_on(view: &dyn StateReader, id: &MaterialId) -> Result<Vec<RunId>, StateError> {
     Ok([runs_in(view, ListScope::RunsOn(id))?, runs_in(view, ListScope::RunsAlsoOn(id))?].concat())
 }
 

@@ -45,6 +45,11 @@ pub(crate) fn apply(txn: &mut StateTransaction<'_>, at: Timestamp, command: &Sit
             }
             txn.put::<Sites>(&key, &site)?;
         }
+        SiteCommand::CopyWork { copier, work } => {
+            for item in &work.items {
+                super::copied_work::store(txn, at, copier, item)?;
+            }
+        }
         SiteCommand::DismissConflict { id } => txn.remove::<Conflicts>(id),
         SiteCommand::Forget { id } if role(txn)?.is_some_and(|role| !role.is_standby() && role.peer.as_str() == id) => {
             end_role(txn)?

@@ -1,9 +1,13 @@
 //! Log entries for replications.
 
-use microtome_proto::site::{SiteReport, SiteSettings};
+use crate::second_sites::copied_work::Copier;
+use microtome_proto::{
+    copies::CopiedWork,
+    site::{SiteReport, SiteSettings},
+};
 use serde::{Deserialize, Serialize};
 
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(tag = "change", rename_all = "snake_case")]
 pub enum SiteCommand {
     Register {
@@ -15,6 +19,10 @@ pub enum SiteCommand {
         report: SiteReport,
         #[serde(default, skip_serializing_if = "Option::is_none")]
         finding: Option<String>,
+    },
+    CopyWork {
+        copier: Copier,
+        work: CopiedWork,
     },
     DismissConflict {
         id: String,

@@ -59,6 +59,9 @@ fn of_site(site: FullSite, at: Timestamp) -> Evidence {
     let check = Check::new(TOPIC, &id, complete_at);
     let summary = |finding| format!("The second site {finding} ({})", settings.link);
     if let Some(finding) = site.added.finding {
+        if result == Some(RoundResult::Complete) && is_recent {
+            return check.good(format!("{}: {finding}", summary("lacked nothing, but has later changes of its own")));
+        }
         return check.failed(format!("{}: {finding}", summary("needs attention")), &remedy);
     }
     match result {

@@ -7,8 +7,10 @@ use crate::{
         reader::{StateError, StateReader, TableReader as _},
         tables::table,
     },
+    worklist::records::Topic,
 };
 use microtome_proto::{
+    copies::Tie,
     material::StorageOptions,
     site::{FullSite, SiteScope},
 };
@@ -45,3 +47,11 @@ pub(crate) fn keep_s<V: StateReader + ?Sized>(view: &V, place: &StorageOptions) 
         Ok(longest.max(settings.link.is_target.then_some(settings.keep_s)))
     })
 }
+
+table!(
+    /// The counterparts of a case or file at the sites that a space or team is replicated to or from.
+    Ties, 0x91, Topic => Vec<Tie>,
+    |topic| topic.prefix(), |bytes| Topic::parse(&key_encoding::exact(key_encoding::take_text(bytes))?),
+    deleted_with: MaterialOrCase, events: NOT_SHOWN, search: NOT_SEARCHED,
+    recovery: No("the next round finds counterparts by their identities"), second_site: Yes,
+);

@@ -62,7 +62,7 @@ catalog! {
     schedules::owed { OwedArrivals }
     schedules::records { Schedules, DueSchedules, TriggeredSchedules }
     second_sites::conflicts { Conflicts }
-    second_sites::records { Sites }
+    second_sites::records { Sites, Ties }
     shares::records { Shares }
     spaces::records { Spaces, FormerAddresses, SpaceTotals, OwnerTotals, MaterialsBySpace, FilesByKey, MaterialsByHash
         }

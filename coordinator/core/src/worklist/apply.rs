@@ -14,6 +14,7 @@ use crate::{
     materials::write_record::require_material,
     outcome::Outcome,
     state::{
+        catalog::Ties,
         key_encoding,
         reader::{StateError, TableReader as _},
         transaction::StateTransaction,
@@ -31,7 +32,15 @@ pub(crate) fn apply(txn: &mut StateTransaction<'_>, at: Timestamp, command: &Wor
         }
         WorklistCommand::AddNote { topic, content } => return add_note(txn, at, topic, content),
         WorklistCommand::DeleteNote { topic, number } => delete_note(txn, &(topic, number))?,
-        WorklistCommand::DismissNotice { user, number } => txn.remove::<Notices>(&(user, number)),
+        WorklistCommand::DismissNotice { user, number } => {
+            // Writing the note again puts it into the journal, so that its copies stop waiting too.
+            if let Some(topic) = txn.get_record::<Notices>(&(user.clone(), number))?
+                && let Some(note) = txn.get_record::<Notes>(&(topic.clone(), number))?
+            {
+                txn.put::<Notes>(&(topic, number), &note)?;
+            }
+            txn.remove::<Notices>(&(user, number));
+        }
         WorklistCommand::MarkSeen { material, reader } => {
             require_material(txn, &material)?;
             txn.put::<SlideReaders>(&(material, reader), &())?;
@@ -72,7 +81,7 @@ pub(crate) fn store_note(
     Ok(Outcome::Done)
 }
 
-fn delete_note(txn: &mut StateTransaction<'_>, key: &(Topic, u64)) -> Result<(), StateError> {
+pub(crate) fn delete_note(txn: &mut StateTransaction<'_>, key: &(Topic, u64)) -> Result<(), StateError> {
     if let Some(to) = txn.get_record::<Notes>(key)?.and_then(|note| note.content.to) {
         txn.remove::<Notices>(&(to, key.1));
     }
@@ -102,6 +111,9 @@ pub(crate) fn copy_notes(txn: &mut StateTransaction<'_>, from: &MaterialId, to: 
 pub(crate) fn forget(txn: &mut StateTransaction<'_>, topic: &Topic) -> Result<(), StateError> {
     for key in txn.scan_keys::<Notes>(&topic.prefix(), None).collect::<Result<Vec<_>, _>>()? {
         delete_note(txn, &key)?;
+    }
+    if txn.get_record::<Ties>(topic)?.is_some() {
+        txn.remove::<Ties>(topic);
     }
     if let Topic::Material(id) = topic {
         for key in txn.scan_keys::<SlideReaders>(&key_encoding::material(id), None).collect::<Result<Vec<_>, _>>()? {

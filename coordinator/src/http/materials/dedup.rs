@@ -62,7 +62,7 @@ impl App {
             if let Some(earlier) = self.read_state(|view| view.get_record::<Materials>(&id))?
                 && self.read_state(|view| may_continue(view, &id, &earlier, params, details))?
                 // The DICOM receiver must hear that another node has completed the slide first.
-                && (earlier.is_current_upload() || details.lineage.via.is_some())
+                && (earlier.takes_repeats() || details.lineage.via.is_some())
             {
                 details.lineage.continues = Some(id);
             }

@@ -293,19 +293,11 @@ pub(crate) fn check_sized(what: &str, value: &serde_json::Value, len_max: usize)
     }
     // serde_json writes any depth but reads only 128 levels, including those of the log entry. A deeper value would
     // make the log unreadable.
-    if depth(value) > RUN_PARAMETERS_DEPTH_MAX {
+    if validate::depth(value) > RUN_PARAMETERS_DEPTH_MAX {
         let detail = format!("{what} is nested deeper than {RUN_PARAMETERS_DEPTH_MAX} levels");
         return Err(Problem::new(Code::BadRun, detail));
     }
     Ok(())
-}
-
-fn depth(value: &serde_json::Value) -> usize {
-    match value {
-        serde_json::Value::Array(items) => 1 + items.iter().map(depth).max().unwrap_or(0),
-        serde_json::Value::Object(fields) => 1 + fields.values().map(depth).max().unwrap_or(0),
-        _ => 0,
-    }
 }
 
 #[cfg(test)]

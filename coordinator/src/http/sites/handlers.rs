@@ -102,21 +102,29 @@ pub(super) async fn dismiss(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// Checks the caller's right, puts the space's name into its stored form, and returns the replication's id.
+/// Checks the caller's right, and returns the replication's id.
 async fn allowed_id(app: &App, caller: &Caller, subject: &Subject, link: &mut SiteLink) -> Result<String, Problem> {
     validate::name("peer", &link.peer)?;
+    require_scope(app, caller, subject, &mut link.scope).await?;
+    let identity = json!([scope_key(&link.scope), link.is_target, link.peer]).to_string();
+    Ok(format!("site-{}", &blake3::hash(identity.as_bytes()).to_hex()[..16]))
+}
+
+/// Checks that the caller may replicate a scope, and puts a space's name into its stored form.
+pub(super) async fn require_scope(
+    app: &App,
+    caller: &Caller,
+    subject: &Subject,
+    scope: &mut SiteScope,
+) -> Result<(), Problem> {
     app.group.linearize().await?;
-    match &mut link.scope {
-        SiteScope::Space(name) if name == WHOLE_CLUSTER => {
-            app.require(subject, Action::Administer, Resource::Cluster)?
-        }
+    match scope {
+        SiteScope::Space(name) if name == WHOLE_CLUSTER => app.require(subject, Action::Administer, Resource::Cluster),
         SiteScope::Space(name) => {
             validate::space_name(name)?;
             *name = app.stored_space(caller, name)?;
-            app.require_in(subject, Action::Overwrite, name)?;
+            app.require_in(subject, Action::Overwrite, name)
         }
-        SiteScope::Team(team) => app.require(subject, Action::Manage, Resource::Team(team))?,
+        SiteScope::Team(team) => app.require(subject, Action::Manage, Resource::Team(team)),
     }
-    let identity = json!([scope_key(&link.scope), link.is_target, link.peer]).to_string();
-    Ok(format!("site-{}", &blake3::hash(identity.as_bytes()).to_hex()[..16]))
 }

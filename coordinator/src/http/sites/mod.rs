@@ -1,4 +1,5 @@
 //! `/v1/sites`.
 
+mod copies;
 mod handlers;
 pub(super) mod routes;

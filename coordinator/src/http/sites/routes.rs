@@ -1,6 +1,6 @@
 //! `/v1/sites`.
 
-use super::handlers;
+use super::{copies, handlers};
 use crate::{
     core::access::Action,
     http::{
@@ -11,7 +11,7 @@ use crate::{
         },
     },
 };
-use microtome_proto::Code;
+use microtome_proto::{Code, copies::ChangesQuery};
 use serde_json::json;
 
 pub(crate) fn api_tag() -> ApiTag {
@@ -43,7 +43,15 @@ pub(crate) fn api_tag() -> ApiTag {
                 .example(json!({ "link": link, "result": "complete", "took_s": 4 }))
                 .returns_empty(204, "It is recorded.")
                 .errors(&[Code::NotFound, Code::Upgrading]),
-            Operation::get("/v1/conflicts", "listConflicts", "Lists what two sites have changed in different ways")
+            Operation::get("/v1/copies/changes", "listScopeChanges", "Lists what has changed in a space or team")
+.handler(Requires::Cluster(Action::See), copies::changes).with(Parameter::fields_of::<ChangesQuery>())
+.returns(200, "A page of what the caller may read. It is empty without a space or team.").errors(&[Code::NotFound]),
+Operation::post("/v1/copies/work", "copyWork", "Stores notes, annotations and runs from another site")
+.handler(Requires::Cluster(Action::See), copies::take_work)
+.text("For those who may register the replication. Unless an administrator sends them, authors are marked as copied.")
+.example(json!({ "scope": { "space": "lab" }, "items": [] })).returns_empty(204, "All is stored.")
+.errors(&[Code::NotFound, Code::Gone, Code::Conflict, Code::Upgrading]),
+Operation::get("/v1/conflicts", "listConflicts", "Lists what two sites have changed in different ways")
                 .handler(Requires::Cluster(Action::Administer), handlers::conflicts)
                 .returns(200, "The first 1,000."),
             Operation::delete("/v1/conflicts/{id}", "dismissConflict", "Takes a conflict off the list")

@@ -146,7 +146,7 @@ kinds! {
     Revoked, Users, Sessions, Teams, Invitations, Spaces, Shares, IntakeRules, Cases, Announcements, DeletedInputs,
     Materials, PendingIntake, FolderMarkers, Notes, Notices, CaseReaders, SlideReaders,
     Pipelines, RemovedVersions, Batches, Runs, RunProvenances, RunsByBatch, RunsByDedupKey, Submitters, Schedules, OwedArrivals,
-    Conflicts, AnnotationsById, AnnotationHistory
+    Ties, Conflicts, AnnotationsById, AnnotationHistory
 }
 
 const _: () = {

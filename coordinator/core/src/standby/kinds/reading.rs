@@ -19,6 +19,7 @@ use crate::{
 };
 use microtome_proto::MaterialId;
 
+mirror_as_stored!(Ties, |topic| "The ties of {topic:?}", merge_without_conflicts!(););
 mirror_as_stored!(Conflicts, |id| "The entry {id}", merge_without_conflicts!(););
 mirror_as_stored!(
     Notes,
