@@ -499,3 +499,6 @@ pub(crate) fn refill_material(id: impl Display) -> Call { Call::new(Method::POST
 pub(crate) fn list_conflicts() -> Call { Call::new(Method::GET, "/v1/conflicts") }
 
 pub(crate) fn dismiss_conflict(id: impl Display) -> Call { Call::new(Method::DELETE, format!("/v1/conflicts/{id}", id = segment(id))) }
+
+pub(crate) fn list_scope_changes() -> Call { Call::new(Method::GET, "/v1/copies/changes") }
+pub(crate) fn copy_work(body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::POST, "/v1/copies/work").json(body) }

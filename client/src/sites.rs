@@ -1,8 +1,9 @@
 //! API methods for replications to and from other clusters.
 
-use crate::{Client, ClientError, generated_requests};
+use crate::{Client, ClientError, generated_requests, search::with_fields};
 use microtome_proto::{
     Code, Extended,
+    copies::{ChangesQuery, CopiedWork, ScopeChanges},
     page::Page,
     site::{Site, SiteAdditions, SiteReport, SiteSettings},
 };
@@ -41,6 +42,16 @@ impl Client {
             Err(error) if error.code() == Some(Code::BadRequest) => self.report_site(report).await,
             sent => sent.map(drop),
         }
+    }
+
+    #[doc(hidden)]
+    pub async fn scope_changes(&self, query: &ChangesQuery) -> Result<ScopeChanges, ClientError> {
+        self.send_json(&with_fields(generated_requests::list_scope_changes(), query)).await
+    }
+
+    #[doc(hidden)]
+    pub async fn copy_work(&self, work: &CopiedWork) -> Result<(), ClientError> {
+        self.send(&generated_requests::copy_work(work)?).await.map(drop)
     }
 
     /// `DELETE /v1/sites/{id}`.

@@ -217,6 +217,5 @@ async fn people_work_on_the_second_site_and_their_work_returns() {
     }
 
     put(&main, new_file("report", Some("report")), b"amended").await;
-    expect(&main, to, &[], 4, json!({ "copied": 0 })).await;
-    expect(&main, to, &["--overwrite"], 0, json!({ "copied": 1 })).await;
+    expect(&main, to, &[], 0, json!({ "copied": 1 })).await;
 }

@@ -1,161 +1,245 @@
-//! Copies the cases of a team. The last line of a copy's description names its original: `replicated_from=CLUSTER/CASE`.
-//!
-//! Names do not identify cases, because a slide in the wrong case belongs to the wrong patient.
+//! Gives the target's cases the fields and notes of the source's.
 
 use super::{
-    Replication,
-    comparison::{Listing, Listings},
-    copy::{if_found, is_live},
+    AT_TARGET, Replication,
+    agreement::{Agreement, Side, Terms},
+    case_pairs::{CasePair, description, split_description},
+    comparison::Sides,
+    outbox::Outbox,
 };
-use crate::{ClientError, fetch_all_pages, transfer::Context};
+use crate::ClientError;
+use anyhow::Context as _;
 use microtome_proto::{
-    CaseId, ClusterId, Code, TeamId,
-    account::{Case, CaseState, CreateCase, CreateCaseAdditions, PatchCase, PatchCaseStatus},
-    limits::{DESCRIPTION_LEN_MAX, NAME_LEN_MAX},
-    page::Page,
-    search::CaseSearch,
-    site::REPLICATED_FROM,
+    Code,
+    account::{PatchCase, PatchCaseStatus},
+    announcement::Announcement,
+    copies::ListedCase,
+    portable_case::distinct_name,
+    worklist::{CasePriority, PatchAssignment},
 };
-use std::collections::{BTreeMap, BTreeSet};
+use serde_json::{Value, json};
 
-pub(super) struct ListedCase {
-    pub(super) case: Case,
-    /// `None` if the search has missed the case.
-    state: Option<CaseState>,
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Field {
+    Number,
+    Description,
+    State,
+    Announcement,
+    ExpectedSlides,
+    Priority,
+    Assignee,
 }
 
-impl ListedCase {
-    pub(super) fn is_copy(&self) -> bool {
-        split_description(&self.case).0.is_some()
-    }
-}
+impl Field {
+    /// An announcement sets the expected number, so it comes before that.
+    const ALL: [Self; 7] = [
+        Self::Number,
+        Self::Description,
+        Self::State,
+        Self::Announcement,
+        Self::ExpectedSlides,
+        Self::Priority,
+        Self::Assignee,
+    ];
+    const OF_OLDER_CLUSTERS: [Self; 3] = [Self::Number, Self::Description, Self::State];
 
-pub(super) async fn list_team(context: &Context, team: &TeamId) -> Result<Listing, ClientError> {
-    let client = &context.client;
-    client.team(team).await?;
-    // Only the search shows states. Its order changes with each upload, so the cases come from the plain list.
-    let states = fetch_all_pages(async |query| {
-        let search =
-            CaseSearch { team: Some(team.clone()), limit: query.limit, cursor: query.cursor, ..CaseSearch::default() };
-        let page = client.search_cases(&search).await?;
-        let items = page.items.into_iter().map(|found| (found.case.id, found.state)).collect();
-        Ok(Page { items, next_cursor: page.next_cursor })
-    });
-    let states: BTreeMap<_, _> = states.await?.into_iter().collect();
-    let (mut listing, mut seen) = (Listing::default(), BTreeSet::new());
-    for case in fetch_all_pages(async |query| client.cases(Some(team), &query).await).await? {
-        let files = if_found(fetch_all_pages(async |query| client.materials_of_case(&case.id, &query).await).await)?;
-        // A file that is moved meanwhile can be listed twice.
-        for mut file in files.into_iter().flatten().filter(|file| is_live(file) && seen.insert(file.id.clone())) {
-            file.terms.key = None;
-            match file.blake3 {
-                Some(_) => listing.contents.files.push(file),
-                None => listing.contents.uploads.push(file),
-            }
+    const fn name(self) -> &'static str {
+        match self {
+            Self::Number => "number",
+            Self::Description => "description",
+            Self::State => "state",
+            Self::Announcement => "announcement",
+            Self::ExpectedSlides => "expected number of slides",
+            Self::Priority => "priority",
+            Self::Assignee => "assignee",
         }
-        listing.cases.push(ListedCase { state: states.get(&case.id).copied(), case });
     }
-    Ok(listing)
-}
 
-/// The name of a copy if another case of the target has its number.
-fn distinct_name(Case { name, id, .. }: &Case) -> String {
-    format!("{} ({id})", name.chars().take(NAME_LEN_MAX / 5).collect::<String>())
-}
-
-fn marker(cluster: &ClusterId, case: &Case) -> String {
-    format!("{REPLICATED_FROM}={cluster}/{}", case.id)
-}
-
-/// Returns a case's marker, which people may have written below, and the rest of its description.
-fn split_description(case: &Case) -> (Option<&str>, String) {
-    let is_marker = |line: &&str| line.strip_prefix(REPLICATED_FROM).is_some_and(|rest| rest.starts_with('='));
-    let (markers, text): (Vec<_>, Vec<_>) = case.description.split('\n').partition(is_marker);
-    (markers.last().and_then(|line| line.split_whitespace().next()), text.join("\n"))
-}
-
-/// Returns the description of `original` for a case with this marker.
-fn description(original: &Case, marker: Option<&str>) -> String {
-    let (_, mut text) = split_description(original);
-    let Some(marker) = marker else { return text };
-    while !text.is_empty() && text.len() + marker.len() >= DESCRIPTION_LEN_MAX {
-        text.pop();
+    /// `other` is the case's counterpart.
+    fn of(self, listed: &ListedCase, other: &ListedCase) -> Value {
+        match self {
+            Self::Number => json!(number(listed, other)),
+            Self::Description => {
+                json!(split_description(&description(listed, split_description(&other.case.description).0)).1)
+            }
+            Self::State => json!(listed.case.state),
+            Self::Announcement => json!(announcement_for(listed, "")),
+            Self::ExpectedSlides => json!(listed.case.expected_slides),
+            Self::Priority => json!(listed.case.priority),
+            Self::Assignee => json!(listed.assignee.as_deref().map(str::to_lowercase)),
+        }
     }
-    if text.is_empty() { marker.to_owned() } else { format!("{text}\n{marker}") }
+
+    /// The value of a copy that an earlier version has made, unless that copied the field.
+    fn unset(self) -> Option<Value> {
+        match self {
+            Self::Number | Self::Description | Self::State => None,
+            Self::Priority => Some(json!(CasePriority::default())),
+            Self::Announcement | Self::ExpectedSlides | Self::Assignee => Some(Value::Null),
+        }
+    }
+}
+
+/// Without the id that was appended because the number was taken.
+fn number<'c>(listed: &'c ListedCase, other: &ListedCase) -> &'c str {
+    listed.case.name.strip_suffix(&distinct_name("", &other.id)).unwrap_or(&listed.case.name)
+}
+
+fn announcement_for(listed: &ListedCase, accession: &str) -> Option<Announcement> {
+    let mut announcement = listed.announcement.clone()?;
+    accession.clone_into(&mut announcement.accession);
+    Some(announcement)
 }
 
 impl Replication<'_> {
-    /// Returns for the source's cases their copies, or the cases of which they are copies.
-    pub(super) fn case_counterparts<'l>(&self, listings: &'l Listings) -> BTreeMap<&'l CaseId, &'l ListedCase> {
-        let mut by_marker = BTreeMap::new();
-        for listed in &listings.target.cases {
-            by_marker.insert(marker(&self.target_id, &listed.case), listed);
-            by_marker.extend(split_description(&listed.case).0.map(|marker| (marker.to_owned(), listed)));
+    /// Cases that nobody has changed since they were found equal are skipped.
+    pub(super) async fn copy_cases(&self, sides: &mut Sides, terms: Terms, outbox: &mut Outbox) -> anyhow::Result<()> {
+        let is_whole = sides.source.position.is_some() && sides.target.position.is_some();
+        let fields: &[Field] = if is_whole { &Field::ALL } else { &Field::OF_OLDER_CLUSTERS };
+        let mut due = Vec::new();
+        for pair in self.case_pairs(sides).into_values() {
+            let CasePair { source, target, follows } = pair;
+            if !sides.source.open_cases.contains(&source.id) && !sides.target.open_cases.contains(&target.id) {
+                continue;
+            }
+            let both = [source, target].map(|listed| Side { id: listed.id.as_str(), work: &listed.work });
+            // A case that has just been created has nothing to lose.
+            let only_adds = terms.only_adds && !(follows && self.new_cases.borrow().contains(&source.id));
+            let mut agreement = Agreement::new(self, Terms { only_adds, ..terms }, &target.case.name, both, follows);
+            let mut taken = fields.to_vec();
+            // An announcement cannot be taken back.
+            taken.retain(|field| *field != Field::Announcement || source.announcement.is_some());
+            taken.retain(|field| {
+                agreement.takes(
+                    field.name(),
+                    [&field.of(source, target), &field.of(target, source)],
+                    field.unset().as_ref(),
+                    outbox,
+                )
+            });
+            agreement.copy_notes(outbox);
+            outbox.status.changes.cases +=
+                usize::from(!taken.is_empty() && !self.new_cases.borrow().contains(&source.id));
+            due.push((pair, agreement, taken));
         }
-        let counterparts = listings.source.cases.iter().filter_map(|ListedCase { case, .. }| {
-            let copy = by_marker.get(&marker(&self.source_id, case));
-            Some((&case.id, *copy.or_else(|| by_marker.get(split_description(case).0?))?))
-        });
-        counterparts.collect()
+        self.new_cases.take();
+        if terms.is_dry_run {
+            return Ok(());
+        }
+        for (pair, _, taken) in &due {
+            if taken.contains(&Field::Announcement) {
+                self.free_barcodes(pair).await.context(AT_TARGET)?;
+            }
+        }
+        let total = due.len();
+        let mut outcomes = self.source.outcome_counter();
+        let mut settled = Vec::new();
+        for (pair, mut agreement, taken) in due {
+            let name = &pair.target.case.name;
+            let outcome = self.change_case(&pair, &taken, &mut agreement, outbox).await;
+            if agreement.finish(outbox) && outcome.is_ok() {
+                settled.push([pair.source.id.clone(), pair.target.id.clone()]);
+            }
+            outcomes.count(name, outcome.with_context(|| format!("cannot change the case {name} {AT_TARGET}")))?;
+            if outcomes.is_cluster_unreachable() {
+                break;
+            }
+        }
+        self.send(outbox, sides.source.has_copies).await?;
+        for [source, target] in settled {
+            sides.source.open_cases.remove(&source);
+            sides.target.open_cases.remove(&target);
+        }
+        outcomes.finish(total, "cases compared")
     }
 
-    /// Creates and updates the target's cases. Returns the number of changes that `only_adds` has withheld.
-    pub(super) async fn copy_cases(&self, listings: &mut Listings, only_adds: bool) -> Result<usize, ClientError> {
-        let Some(team) = self.options.to_team() else { return Ok(0) };
-        let (client, counterparts) = (&self.target.client, self.case_counterparts(listings));
-        let (mut created, mut withheld) = (Vec::new(), 0);
-        for ListedCase { case, state } in &listings.source.cases {
-            let own_marker = marker(&self.source_id, case);
-            let status = PatchCaseStatus { state: *state, read: None };
-            let Some(copy) = counterparts.get(&case.id) else {
-                let new = CreateCase {
-                    team: team.clone(),
-                    name: case.name.clone(),
-                    description: description(case, Some(&own_marker)),
-                    expires_in_s: None,
-                    idle_expires_in_s: None,
-                };
-                let mut added = CreateCaseAdditions::default();
-                added.identity = self.source.client.case_extended(&case.id).await?.added.identity;
-                let case = match client.create_case_extended(&new, &added).await {
-                    Err(error) if error.code() == Some(Code::Conflict) => {
-                        client
-                            .create_case_extended(&CreateCase { name: distinct_name(case), ..new }, &added)
-                            .await?
-                            .base
-                    }
-                    created => created?.base,
-                };
-                if state.unwrap_or_default() != CaseState::default() {
-                    client.set_case_status(&case.id, &status).await?;
-                }
-                created.push(ListedCase { case, state: *state });
-                continue;
-            };
-            let (marker, _) = split_description(&copy.case);
-            let description = description(case, marker);
-            let name =
-                Some(distinct_name(case)).filter(|name| *name == copy.case.name).unwrap_or_else(|| case.name.clone());
-            let differs =
-                (&name, &description, state.or(copy.state)) != (&copy.case.name, &copy.case.description, copy.state);
-            if !differs || (marker != Some(&own_marker) && !self.options.overwrite) {
-                continue;
-            }
-            if only_adds {
-                self.source.note(&format!("not changed: the case {} ({})", copy.case.name, copy.case.id));
-                withheld += 1;
-                continue;
-            }
-            let patch = PatchCase { name: Some(name), description: Some(description), ..PatchCase::default() };
-            match client.patch_case(&copy.case.id, &patch).await {
-                Err(error) if error.code() == Some(Code::Conflict) => {
-                    client.patch_case(&copy.case.id, &PatchCase { name: Some(distinct_name(case)), ..patch }).await?
-                }
-                changed => changed?,
-            };
-            client.set_case_status(&copy.case.id, &status).await?;
+    /// A barcode must leave its case before another one can have it.
+    async fn free_barcodes(&self, CasePair { source, target, .. }: &CasePair<'_>) -> Result<(), ClientError> {
+        let Some(mut present) = announcement_for(target, &target.case.name) else { return Ok(()) };
+        let stays = |barcode: &String| {
+            source.announcement.iter().flat_map(|wanted| &wanted.slides).any(|slide| slide.barcode == *barcode)
+        };
+        if !present.slides.iter().all(|slide| stays(&slide.barcode)) {
+            present.slides.clear();
+            self.target.client.announce_slides(&target.case.team, &present).await?;
         }
-        listings.target.cases.extend(created);
-        Ok(withheld)
+        Ok(())
+    }
+
+    async fn change_case(
+        &self,
+        pair: &CasePair<'_>,
+        taken: &[Field],
+        agreement: &mut Agreement<'_>,
+        outbox: &mut Outbox,
+    ) -> Result<(), ClientError> {
+        let CasePair { source, target, .. } = *pair;
+        let mut name = target.case.name.clone();
+        for field in taken {
+            match self.set_field(pair, *field, &mut name).await {
+                Err(error) if *field == Field::Assignee && error.code() == Some(Code::BadRequest) => {
+                    let assignee = source.assignee.as_deref().unwrap_or_default();
+                    agreement.leave(
+                        &mut outbox.status.left_out,
+                        &format!("its assignee {assignee} is not in the target's team"),
+                    );
+                    continue;
+                }
+                set => set?,
+            }
+            agreement.agree(field.name(), &field.of(source, target));
+        }
+        if name != source.case.name && name == distinct_name(&source.case.name, &source.id) {
+            // Its number may have become free.
+            self.set_field(pair, Field::Number, &mut name).await?;
+            if name != source.case.name {
+                agreement.leave(
+                    &mut outbox.status.changed_at_target,
+                    &format!("another case there has the number {}", source.case.name),
+                );
+            }
+        }
+        Ok(())
+    }
+
+    /// `name` is the present one of the target's case.
+    async fn set_field(&self, pair: &CasePair<'_>, field: Field, name: &mut String) -> Result<(), ClientError> {
+        let CasePair { source, target, .. } = *pair;
+        let client = &self.target.client;
+        let id = &target.id;
+        let mut assignment = PatchAssignment::default();
+        match field {
+            Field::Number => {
+                let rename = async |name: &str| {
+                    client.patch_case(id, &PatchCase { name: Some(name.to_owned()), ..PatchCase::default() }).await
+                };
+                let distinct = distinct_name(&source.case.name, &source.id);
+                *name = match rename(number(source, target)).await {
+                    Err(error) if error.code() == Some(Code::Conflict) && *name == distinct => distinct,
+                    Err(error) if error.code() == Some(Code::Conflict) => rename(&distinct).await?.name,
+                    renamed => renamed?.name,
+                };
+                return Ok(());
+            }
+            Field::Description => {
+                let description = Some(description(source, split_description(&target.case.description).0));
+                return client.patch_case(id, &PatchCase { description, ..PatchCase::default() }).await.map(drop);
+            }
+            Field::State => {
+                return client
+                    .set_case_status(id, &PatchCaseStatus { state: Some(source.case.state), read: None })
+                    .await
+                    .map(drop);
+            }
+            Field::Announcement => {
+                let Some(announcement) = announcement_for(source, name) else { return Ok(()) };
+                client.announce_slides(&target.case.team, &announcement).await?;
+                assignment.expected_slides = Some(source.case.expected_slides);
+            }
+            Field::ExpectedSlides => assignment.expected_slides = Some(source.case.expected_slides),
+            Field::Priority => assignment.priority = Some(source.case.priority),
+            Field::Assignee => assignment.assignee = Some(source.assignee.clone()),
+        }
+        client.assign_case(id, &assignment).await
     }
 }

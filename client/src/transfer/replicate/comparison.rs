@@ -1,80 +1,164 @@
-//! Lists both sides, and turns the listings into a plan.
+//! Turns the listings of both sides into a plan. Files that were found equal are left out until one of them changes.
 
 use super::{
     AT_TARGET, Replication,
-    cases::{ListedCase, list_team},
+    agreement::tie_to,
     copy::if_found,
-    holds_and_annotations::is_held,
+    holds::is_held,
+    listing::Listing,
     plan::{MissingFile, Plan, plan},
 };
-use crate::{
-    ClientError,
-    transfer::{
-        Context,
-        failure::NotFound,
-        space_file_listing::{SpaceContents, list_space},
-    },
-};
+use crate::transfer::{failure::NotFound, space_file_listing::SpaceContents};
 use anyhow::Context as _;
-use microtome_proto::{Code, site::SiteScope};
-use std::collections::BTreeSet;
+use microtome_proto::{Code, LastingId, MaterialId, copies::ListedFile, material::Material, site::REPLICATED_FROM};
+use std::collections::{BTreeMap, BTreeSet};
 
 #[derive(Default)]
-pub(super) struct Listing {
-    pub(super) contents: SpaceContents,
-    /// Empty for a space.
-    pub(super) cases: Vec<ListedCase>,
-}
-
-pub(super) struct Listings {
+pub(super) struct Sides {
     pub(super) source: Listing,
     pub(super) target: Listing,
+    /// By the source's id.
+    pub(super) settled: BTreeMap<MaterialId, Settled>,
+    /// The source's id for the target's.
+    originals: BTreeMap<MaterialId, MaterialId>,
+    settled_bytes: u64,
+    settled_copies: usize,
 }
 
-async fn list_scope(context: &Context, scope: SiteScope) -> Result<Option<Listing>, ClientError> {
-    match scope {
-        SiteScope::Team(team) => list_team(context, &team).await.map(Some),
-        SiteScope::Space(name) => Ok(list_space(context, &name).await?.map(|mut contents| {
-            // A hold keeps an overwritten file, so it counts as a file without a key.
-            contents.files.extend(contents.overwritten.drain(..).filter(is_held));
-            Listing { contents, cases: Vec::new() }
-        })),
+pub(super) struct Settled {
+    pub(super) copy: MaterialId,
+    pub(super) size: u64,
+    /// Whether `--delete` would delete it.
+    pub(super) follows: bool,
+}
+
+/// The files that are not settled.
+pub(super) struct OpenFiles {
+    pub(super) source: Vec<Material>,
+    pub(super) target: SpaceContents,
+}
+
+impl Sides {
+    pub(super) fn settle(&mut self, original: MaterialId, pair: Settled) {
+        self.source.changed.remove(&original);
+        self.target.changed.remove(&pair.copy);
+        self.settled_bytes += pair.size;
+        self.settled_copies += usize::from(pair.follows);
+        self.originals.insert(pair.copy.clone(), original.clone());
+        self.settled.insert(original, pair);
     }
+
+    /// Opens each pair of which one file has changed.
+    fn unsettle_changed(&mut self) {
+        self.source.changed.extend(self.target.changed.iter().filter_map(|copy| self.originals.get(copy)).cloned());
+        for pair in self.source.changed.iter().filter_map(|id| self.settled.remove(id)) {
+            self.settled_bytes -= pair.size;
+            self.settled_copies -= usize::from(pair.follows);
+            self.originals.remove(&pair.copy);
+            self.target.changed.insert(pair.copy);
+        }
+        for Listing { changed, files, .. } in [&mut self.source, &mut self.target] {
+            changed.retain(|id| files.contains_key(id));
+        }
+    }
+}
+
+/// A hold keeps an overwritten file, so it counts as a file without a key.
+fn changed_files(listing: &Listing) -> impl Iterator<Item = &ListedFile> {
+    let changed = listing.changed.iter().filter_map(|id| listing.files.get(id));
+    changed.filter(|listed| !listed.is_overwritten || is_held(&listed.file))
 }
 
 impl Replication<'_> {
     /// Without `must_exist`, a source space that does not exist is empty.
-    pub(super) async fn list(&self, must_exist: bool) -> anyhow::Result<Listings> {
+    pub(super) async fn list(&self, sides: &mut Sides, must_exist: bool) -> anyhow::Result<()> {
         let (source, target) = tokio::join!(
-            list_scope(self.source, self.options.from.clone()),
-            list_scope(self.target, self.options.to.clone())
+            sides.source.refresh(self.source, &self.options.from),
+            sides.target.refresh(self.target, &self.options.to)
         );
-        let (source, target) = (source?, target.context(AT_TARGET)?.unwrap_or_default());
+        source?;
+        target.context(AT_TARGET)?;
+        if self.options.to_team().is_some() && sides.source.position.is_none() != sides.target.position.is_none() {
+            self.note_once(
+                "one cluster is older, so assignees, priorities, notes and authors are not copied".to_owned(),
+            );
+        }
         // An implicit space disappears with its last file.
-        let has_copies = target.contents.files.iter().any(|copy| self.marker.original_of(copy).is_some());
-        if must_exist && source.is_none() && !has_copies {
+        if must_exist
+            && sides.source.files.is_empty()
+            && let Some(space) = self.options.space()
+            && !sides.target.files.values().any(|copy| self.marker.original_of(&copy.file).is_some())
+            && if_found(self.source.client.space(space).await)?.is_none()
+        {
             return Err(NotFound(format!("there is no space '{}': 'microtome spaces ls' lists them", self.name)).into());
         }
-        Ok(Listings { source: source.unwrap_or_default(), target })
+        Ok(())
+    }
+
+    pub(super) async fn refresh_target(&self, sides: &mut Sides) -> anyhow::Result<bool> {
+        sides.target.refresh(self.target, &self.options.to).await.context(AT_TARGET)
+    }
+
+    /// Each file of the target that follows one of the source gets the marker by which the plan knows that, whether a tie, its
+    /// identity or the marker of an earlier version says so.
+    pub(super) fn open_files(&self, sides: &mut Sides) -> OpenFiles {
+        sides.unsettle_changed();
+        let originals: Vec<_> =
+            changed_files(&sides.source).map(|listed| &listed.file).filter(|file| file.blake3.is_some()).collect();
+        let by_identity: BTreeMap<_, _> =
+            originals.iter().map(|file| ((&file.added.identity, &file.blake3), &file.id)).collect();
+        let mut target = SpaceContents::default();
+        for ListedFile { file, work, .. } in changed_files(&sides.target) {
+            let mut original =
+                tie_to(work, &self.marker.prefix).map(|tie| tie.id.as_str()).or(self.marker.original_of(file));
+            let is_copy = file
+                .added
+                .identity
+                .as_ref()
+                .is_some_and(|own| *own != LastingId::of(file.id.as_str(), file.created_at));
+            let has_original =
+                original.and_then(|id| id.parse().ok()).is_some_and(|id| sides.source.files.contains_key(&id));
+            if is_copy
+                && !has_original
+                && let Some(id) = by_identity.get(&(&file.added.identity, &file.blake3))
+            {
+                original = Some(id.as_str());
+            }
+            let mut marked = file.base.clone();
+            if let Some(original) = original {
+                marked.terms.metadata.insert(REPLICATED_FROM.to_owned(), self.marker.naming(original));
+            }
+            if marked.blake3.is_some() { target.files.push(marked) } else { target.uploads.push(marked) }
+        }
+        OpenFiles { source: originals.into_iter().map(|file| file.base.clone()).collect(), target }
     }
 
     /// The files in the plan name the cases of the target.
-    pub(super) async fn compare(&self, mut listings: Listings) -> anyhow::Result<Plan> {
-        let mut files = std::mem::take(&mut listings.source.contents.files);
-        let cases = self.case_counterparts(&listings);
-        for file in &mut files {
-            file.terms.case = file.terms.case.as_ref().and_then(|id| cases.get(id)).map(|copy| copy.case.id.clone());
+    pub(super) async fn compare(
+        &self,
+        sides: &Sides,
+        OpenFiles { mut source, target }: OpenFiles,
+    ) -> anyhow::Result<Plan> {
+        if !source.is_empty() {
+            let cases = self.case_pairs(sides);
+            for file in &mut source {
+                file.terms.case =
+                    file.terms.case.as_ref().and_then(|id| cases.get(id)).map(|pair| pair.target.id.clone());
+            }
         }
-        let mut plan = plan(&self.marker, files, &listings.target.contents, self.options.overwrite);
-        self.leave_out_private_results(&mut plan).await?;
-        self.respect_later_decisions(&mut plan).await?;
+        let mut plan = plan(&self.marker, source, &target, self.options.overwrite);
+        plan.settled = sides.settled.len();
+        plan.bytes += sides.settled_bytes;
+        plan.copies += sides.settled_copies;
+        self.leave_out_private_results(sides, &mut plan).await?;
+        self.respect_later_decisions(sides, &mut plan).await?;
         self.find_moved_files(&mut plan).await?;
         self.leave_out_filed_copies(&mut plan).await.context(AT_TARGET)?;
         Ok(plan)
     }
 
-    /// A copy is an ordinary file, which the whole target space reads. So a result stays behind if an input does.
-    async fn leave_out_private_results(&self, plan: &mut Plan) -> anyhow::Result<()> {
+    /// A copy arrives as an ordinary file, which the whole target space reads. So a result stays behind if an input does.
+    async fn leave_out_private_results(&self, sides: &Sides, plan: &mut Plan) -> anyhow::Result<()> {
         let mut private = BTreeSet::new();
         // Inputs are older than their results, and so come first.
         for MissingFile { file, .. } in &plan.missing {
@@ -85,7 +169,11 @@ impl Replication<'_> {
                 run => if_found(run)?.is_none_or(|run| {
                     // A result is stored with its first input, even if that has been deleted.
                     run.inputs.iter().any(|id| private.contains(id))
-                        || run.inputs.iter().skip(1).any(|id| !plan.files.contains(id))
+                        || run
+                            .inputs
+                            .iter()
+                            .skip(1)
+                            .any(|id| !plan.files.contains(id) && !sides.settled.contains_key(id))
                 }),
             };
             if is_private {

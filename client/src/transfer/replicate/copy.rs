@@ -2,7 +2,7 @@
 
 use super::{
     AT_TARGET, Replication,
-    holds_and_annotations::FilePair,
+    holds::FilePair,
     plan::{MissingFile, Plan, normalised},
     remote_source::RemoteMaterial,
     replicated_from_marker::user_metadata,

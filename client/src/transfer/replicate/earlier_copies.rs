@@ -2,7 +2,7 @@
 
 use super::{
     Replication,
-    comparison::Listings,
+    comparison::OpenFiles,
     copy::if_found,
     plan::{MissingFile, Plan, normalised},
 };
@@ -12,18 +12,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 impl Replication<'_> {
     /// Gives copies the present keys of their originals, where those are free. Returns how many.
-    pub(super) async fn follow_keys(&self, listings: &mut Listings) -> Result<usize, ClientError> {
-        let originals: BTreeMap<_, _> =
-            listings.source.contents.files.iter().map(|file| (file.id.as_str(), file)).collect();
-        let mut taken: BTreeSet<_> = listings
-            .target
-            .contents
-            .files
-            .iter()
-            .filter_map(|copy| copy.terms.key.as_deref().map(normalised))
-            .collect();
+    pub(super) async fn follow_keys(&self, open: &mut OpenFiles) -> Result<usize, ClientError> {
+        let originals: BTreeMap<_, _> = open.source.iter().map(|file| (file.id.as_str(), file)).collect();
+        let mut taken: BTreeSet<_> =
+            open.target.files.iter().filter_map(|copy| copy.terms.key.as_deref().map(normalised)).collect();
         let mut count = 0;
-        for copy in &mut listings.target.contents.files {
+        for copy in &mut open.target.files {
             if let Some(original) = self.marker.original_of(copy).and_then(|id| originals.get(id))
                 && let Some(to) = &original.terms.key
                 && let Some(from) = &copy.terms.key
@@ -33,8 +27,7 @@ impl Replication<'_> {
                 let request = RenameFile::new(from.clone(), to.clone(), original.blake3.clone().unwrap_or_default());
                 if self.target.client.rename_file(space, &request).await? {
                     copy.terms.key = Some(to.clone());
-                    // The plan counts a new name.
-                    count += usize::from(copy.name == original.name);
+                    count += 1;
                 }
             }
         }
@@ -76,7 +69,7 @@ impl Replication<'_> {
             return Ok(None);
         };
         let present = self.target.client.material_extended(copy).await?;
-        if let Some(wanted) = self.move_after(file, &present) {
+        if let Some(wanted) = self.move_after(file, &present, true) {
             self.move_copy(&wanted).await?;
         }
         Ok(Some(copy.clone()))

@@ -1,62 +1,75 @@
-//! `replicate --follow`: starts a round whenever the source space has changed.
+//! `replicate --follow`: starts a round whenever one of the sides has changed.
 
-use super::{Replication, plan::normalised};
-use crate::transfer::{Context, event_subscription::MaterialEvents, failure::FailureKind};
-use microtome_proto::{MaterialId, event::Event};
-use std::{collections::BTreeSet, time::Duration};
+use super::{Replication, comparison::Sides, site_reports::Verdict};
+use crate::transfer::{Context, failure::FailureKind};
+use microtome_proto::site::RoundResult;
+use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
-/// Time until the next round without a change in the source. It repairs changes at the target.
-const IDLE_INTERVAL: Duration = Duration::from_secs(300);
-/// Delay after a failed round. It doubles with each further one.
-const RETRY_DELAY_MIN: Duration = Duration::from_secs(1);
 const RETRY_DELAY_MAX: Duration = Duration::from_secs(60);
+/// An older cluster is listed whole in each round, which then takes at most one part in this many of the time.
+const PAUSE_PER_LISTING: u32 = 10;
+const PAUSE_MAX: Duration = Duration::from_secs(300);
 
 /// Replicates until a cluster rejects the listing, for example because a token has expired.
 pub(super) async fn run(replication: &Replication<'_>) -> anyhow::Result<()> {
-    let mut events = MaterialEvents::subscribe(&replication.source.client);
-    let (mut files, mut is_first) = (BTreeSet::new(), true);
-    let (mut deadline, mut retry_delay) = (Instant::now() + RETRY_DELAY_MAX, RETRY_DELAY_MIN);
+    let mut sides = Sides::default();
+    let mut retries = Retries::default();
+    let mut shown = None;
     loop {
-        let batch = events.next_batch(Some(deadline)).await?;
-        if Instant::now() < deadline && !batch.iter().any(|event| concerns(event, replication.options.space(), &files))
-        {
-            continue;
-        }
-        let (outcome, restore) = match replication.round(is_first).await {
-            Ok(round) => {
-                (replication.on_status)(&round.status)?;
-                (files, is_first) = (round.files, false);
-                sleep(round.pause).await;
-                (round.outcome, round.restore)
+        let start = Instant::now();
+        let round = match replication.round(&mut sides, shown.is_none()).await {
+            Err(error) if FailureKind::of(&error) == FailureKind::Unreachable => {
+                sleep(retries.after(replication.source, &error)).await;
+                continue;
             }
-            Err(error) if FailureKind::of(&error) == FailureKind::Unreachable => (Err(error), None),
-            Err(error) => return Err(error),
+            round => round?,
         };
-        let mut wait = restore.map_or(IDLE_INTERVAL, |restore| restore.retry_after);
-        match outcome {
-            Ok(()) => retry_delay = RETRY_DELAY_MIN,
-            Err(error) => {
-                replication.source.observer.failure(&error);
-                wait = wait.min(retry_delay);
-                retry_delay = RETRY_DELAY_MAX.min(retry_delay * 2);
-            }
+        if round.outcome.is_err() || shown.as_ref() != Some(&round.status) {
+            (replication.on_status)(&round.status)?;
         }
-        deadline = Instant::now() + wait;
+        shown = Some(round.status.without_changes());
+        let mut waits = Vec::from_iter(round.restore.map(|restore| restore.retry_after));
+        match &round.outcome {
+            Ok(()) => retries = Retries::default(),
+            Err(error) => waits.push(retries.after(replication.source, error)),
+        }
+        if round.awaits_run {
+            waits.push(ROUND_INTERVAL);
+        }
+        // No listing shows the end of a review, or a new account.
+        if round.verdict.result != RoundResult::Complete {
+            waits.push(RETRY_DELAY_MAX);
+        }
+        if sides.source.position.is_none() || sides.target.position.is_none() {
+            sleep((start.elapsed() * PAUSE_PER_LISTING).clamp(ROUND_INTERVAL, PAUSE_MAX)).await;
+        } else {
+            wait_for_change(replication, &mut sides, &round.verdict, waits.into_iter().min()).await;
+        }
     }
 }
 
-/// Whether an event may change the space, which had `files` in the last round. Without a space, any case counts.
-fn concerns(event: &Event, space: Option<&str>, files: &BTreeSet<MaterialId>) -> bool {
-    match event {
-        Event::Material(file) => {
-            let is_in_space = space.map_or(file.terms.case.is_some(), |space| {
-                file.terms.space.as_deref().map(normalised) == Some(normalised(space))
-            });
-            files.contains(&file.id) || (is_in_space && file.blake3.is_some())
+/// An error ends the wait too, and the next round shows it.
+async fn wait_for_change(
+    replication: &Replication<'_>,
+    sides: &mut Sides,
+    verdict: &Verdict,
+    at_most: Option<Duration>,
+) {
+    let start = Instant::now();
+    // A failed upload changes the target, and is no reason to try again at once.
+    if verdict.result != RoundResult::Complete && replication.refresh_target(sides).await.is_err() {
+        return;
+    }
+    loop {
+        sleep(ROUND_INTERVAL).await;
+        if at_most.is_some_and(|wait| start.elapsed() >= wait)
+            || sides.source.refresh(replication.source, &replication.options.from).await.unwrap_or(true)
+            || replication.refresh_target(sides).await.unwrap_or(true)
+        {
+            return;
         }
-        Event::MaterialDeleted(id) => files.contains(id),
-        _ => true,
+        replication.reports.report(verdict, Duration::ZERO).await;
     }
 }
 

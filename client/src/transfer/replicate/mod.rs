@@ -1,19 +1,27 @@
 //! Copies a space, or the cases of a team, to another cluster.
 //!
-//! It keeps no state of its own. Each round lists both sides and copies what the target lacks, so it can
-//! be killed at any time and repeated on any machine.
+//! It stores no state of its own, so it can be killed at any time and repeated on any machine. It lists both sides once, and then
+//! asks only for their changes. For a whole cluster, see [`standby`].
 
-mod announcements;
+mod agreement;
+mod annotations;
+mod case_pairs;
 mod cases;
 mod comparison;
+mod conflicts;
 mod copy;
 mod earlier_copies;
+mod file_work;
 mod follow;
-mod holds_and_annotations;
+mod holds;
+mod listing;
+mod missing_files;
 mod moved_files;
+mod outbox;
 mod plan;
 mod remote_source;
 mod replicated_from_marker;
+mod results;
 mod site_reports;
 pub mod standby;
 mod status;
@@ -26,8 +34,11 @@ use crate::{
     BandwidthLimit, Client,
     transfer::{Context, failure::WrongUsage},
 };
+use agreement::Terms;
 use anyhow::{Context as _, bail};
-use microtome_proto::{ClusterId, MaterialId, TeamId, site::SiteScope};
+use comparison::Sides;
+use microtome_proto::{CaseId, ClusterId, MaterialId, TeamId, site::SiteScope};
+use outbox::Outbox;
 use replicated_from_marker::Marker;
 use site_reports::{SiteReports, Verdict};
 use std::{
@@ -102,8 +113,14 @@ struct Replication<'a> {
     target_id: ClusterId,
     /// The name of the source's space or team.
     name: String,
-    /// When `--follow` next compares the annotations of all files.
-    annotations_due: Cell<Instant>,
+    /// How ties at the source name the target.
+    target_peer: String,
+    /// False if it is older, or its token too weak.
+    target_takes_work: Cell<bool>,
+    /// The source's cases that this round has created at the target.
+    new_cases: RefCell<BTreeSet<CaseId>>,
+    /// What has been printed about differences.
+    noted: RefCell<BTreeSet<String>>,
     marker: Marker,
     reports: SiteReports<'a>,
     limit: Arc<BandwidthLimit>,
@@ -160,7 +177,21 @@ pub async fn report_failed_start(source: &Context, to: &[String], options: &Repl
 /// Compares both sides, and changes nothing.
 pub async fn status(source: &Context, target: &Context, options: &ReplicateOptions) -> anyhow::Result<Status> {
     let replication = Replication::connect(source, target, options, &|_| Ok(())).await?;
-    Ok(Status::of(&replication.name, &replication.compare(replication.list(true).await?).await?))
+    let mut sides = Sides::default();
+    replication.list(&mut sides, true).await?;
+    replication.target_takes_work.set(sides.target.position.is_some());
+    let terms = Terms { is_dry_run: true, ..Terms::default() };
+    let mut outbox = Outbox::default();
+    replication.copy_cases(&mut sides, terms, &mut outbox).await?;
+    let open = replication.open_files(&mut sides);
+    let plan = replication.compare(&sides, open).await?;
+    replication.copy_work(&mut sides, &plan, &plan.pairs, terms, &mut outbox).await?;
+    let mut status = outbox.status;
+    status.count(&replication.name, &plan);
+    let due = std::mem::take(&mut status.changes);
+    let missing_cases = sides.source.cases.len() - replication.case_pairs(&sides).len();
+    status.due = missing_cases + plan.moves.len() + due.cases + due.notes + due.annotated + due.renamed;
+    Ok(status)
 }
 
 impl<'a> Replication<'a> {
@@ -187,11 +218,14 @@ impl<'a> Replication<'a> {
             target,
             on_status,
             marker: Marker::new(&source_id, &name),
+            target_peer: Marker::new(&target_id, &scope_name(&options.to)).prefix,
             reports: SiteReports::new(source, target, options, &source_id),
             source_id,
             target_id,
             name,
-            annotations_due: Cell::new(Instant::now()),
+            target_takes_work: Cell::new(false),
+            new_cases: RefCell::default(),
+            noted: RefCell::default(),
             rejected: RefCell::default(),
             limit: Arc::default(),
         })
@@ -199,14 +233,15 @@ impl<'a> Replication<'a> {
 
     /// Runs one round, and further ones while files are being restored from an archive.
     async fn catch_up(&self) -> anyhow::Result<()> {
-        let mut round = self.round(true).await?;
+        let mut sides = Sides::default();
+        let mut round = self.round(&mut sides, true).await?;
         let mut last_progress = Instant::now();
         while let Some(restore) = &round.restore
             && last_progress.elapsed() < self.options.restore_timeout
         {
-            sleep(restore.retry_after.max(round.pause)).await;
+            sleep(restore.retry_after).await;
             let earlier = round.status;
-            round = self.round(false).await?;
+            round = self.round(&mut sides, false).await?;
             if round.status.changes.copied > 0 {
                 last_progress = Instant::now();
             }

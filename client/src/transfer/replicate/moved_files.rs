@@ -2,6 +2,8 @@
 
 use super::{
     AT_TARGET, Replication,
+    agreement::tie_to,
+    comparison::Sides,
     copy::{if_found, is_live},
     plan::{MissingFile, Plan},
     replicated_from_marker::copied_from,
@@ -31,7 +33,7 @@ struct Twins {
 
 impl Replication<'_> {
     /// Drops the planned moves that would undo what somebody has done at the target.
-    pub(super) async fn respect_later_decisions(&self, plan: &mut Plan) -> anyhow::Result<()> {
+    pub(super) async fn respect_later_decisions(&self, sides: &Sides, plan: &mut Plan) -> anyhow::Result<()> {
         for planned in mem::take(&mut plan.moves) {
             let Some(mut file) = if_found(self.source.client.material_extended(&planned.original).await)? else {
                 continue;
@@ -40,7 +42,16 @@ impl Replication<'_> {
             else {
                 continue;
             };
+            // A result moves with its input.
+            if copy.origin.is_some() {
+                continue;
+            }
             file.terms.case = Some(planned.request.case);
+            let tie = sides.target.files.get(&copy.id).and_then(|listed| tie_to(&listed.work, &self.marker.prefix));
+            let tied_at = tie.and_then(|tie| tie.agreed.values().map(|agreed| agreed.at).min());
+            if copy.added.placed_at.min(file.added.placed_at) > tied_at.max(Some(file.created_at)) {
+                plan.moved_at_both.push(copy.id.clone());
+            }
             self.plan_place(plan, &Twins { file, copy });
         }
         Ok(())
@@ -103,7 +114,7 @@ impl Replication<'_> {
             let counts = if is_live(&copy) {
                 has_original_moved || copy.added.is_moved
             } else {
-                has_original_moved && self.move_after(file, &copy).is_some()
+                has_original_moved && self.move_after(file, &copy, false).is_some()
             };
             if is_its_copy && counts {
                 return Ok(Some(copy));
@@ -113,7 +124,7 @@ impl Replication<'_> {
     }
 
     fn plan_place(&self, plan: &mut Plan, Twins { file, copy }: &Twins) {
-        if let Some(wanted) = self.move_after(file, copy) {
+        if let Some(wanted) = self.move_after(file, copy, plan.followers.contains(&copy.id)) {
             plan.moves.push(wanted);
             return;
         }
@@ -124,13 +135,14 @@ impl Replication<'_> {
     }
 
     /// Returns the move with which the target's file follows the source's, unless it stays.
-    pub(super) fn move_after(&self, file: &FullMaterial, copy: &FullMaterial) -> Option<Move> {
+    pub(super) fn move_after(&self, file: &FullMaterial, copy: &FullMaterial, is_follower: bool) -> Option<Move> {
         let mut request = FollowOriginal::new(file.terms.case.clone()?);
         request.placed_at = copy.added.placed_at;
-        let follows = if copied_from(file) == Some(copy.id.as_str()) {
+        let follows = if !is_follower && copied_from(file) == Some(copy.id.as_str()) {
             self.options.overwrite
         } else {
-            request.replicated_from = copied_from(copy).map(|original| self.marker.naming(original));
+            let original = if copy.blake3 == file.blake3 { Some(file.id.as_str()) } else { copied_from(copy) };
+            request.replicated_from = original.map(|original| self.marker.naming(original));
             copy.added.placed_at <= file.added.placed_at || copy.terms.case == file.terms.case
         };
         if !follows {

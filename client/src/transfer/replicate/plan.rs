@@ -4,7 +4,7 @@
 //! or else to any equal file, so that a target that was filled in another way is not filled again.
 
 use super::{
-    holds_and_annotations::FilePair,
+    holds::FilePair,
     moved_files::Move,
     replicated_from_marker::{Marker, copied_from, user_metadata},
 };
@@ -16,18 +16,22 @@ use unicode_normalization::UnicodeNormalization as _;
 /// The differences between two spaces.
 #[derive(Debug, Default)]
 pub(super) struct Plan {
-    /// Ids of the files in the source.
+    /// The number of files that were found equal before, and are left out.
+    pub(super) settled: usize,
+    /// Ids of the other files in the source.
     pub(super) files: BTreeSet<MaterialId>,
-    /// Their total size.
+    /// The size of all.
     pub(super) bytes: u64,
     /// Number of files at the target that were replicated from the source.
     pub(super) copies: usize,
     /// Files that the target lacks, oldest first.
     pub(super) missing: Vec<MissingFile>,
-    /// Copies whose original has another name now, with that name.
-    pub(super) renames: Vec<(MaterialId, String)>,
+    /// The target's files that follow the source without `--overwrite`.
+    pub(super) followers: BTreeSet<MaterialId>,
     /// Copies whose original is in another case now.
     pub(super) moves: Vec<Move>,
+    /// Copies that people have moved at both sites.
+    pub(super) moved_at_both: Vec<MaterialId>,
     /// The number of copies that stay where the target has put them.
     pub(super) placed_differently: usize,
     /// The files that both sides have.
@@ -70,15 +74,18 @@ impl Plan {
     }
 }
 
-/// With `overwrite`, files that are copied back also rename and move their originals.
+/// With `overwrite`, files that are copied back also move their originals.
 pub(super) fn plan(marker: &Marker, mut files: Vec<Material>, target: &SpaceContents, overwrite: bool) -> Plan {
     files.sort_by_key(|file| file.created_at);
     let mut plan = Plan {
         files: files.iter().map(|file| file.id.clone()).collect(),
         bytes: files.iter().map(|file| file.size).sum(),
-        copies: target.files.iter().filter(|copy| marker.original_of(copy).is_some()).count(),
+
         ..Plan::default()
     };
+    plan.followers =
+        target.files.iter().filter(|copy| marker.original_of(copy).is_some()).map(|copy| copy.id.clone()).collect();
+    plan.copies = plan.followers.len();
     let counterparts = counterparts(marker, &files, &target.files);
     let matched: BTreeSet<_> = counterparts.iter().flatten().map(|copy| &copy.id).collect();
     let is_gone = |copy: &&Material| marker.original_of(copy).is_some() && !matched.contains(&copy.id);
@@ -98,18 +105,16 @@ pub(super) fn plan(marker: &Marker, mut files: Vec<Material>, target: &SpaceCont
         match equal {
             Some(copy) => {
                 plan.add_copy(&file, copy);
-                if !is_foreign || (overwrite && copied_from(&file) == Some(copy.id.as_str())) {
-                    plan.renames.extend((copy.name != file.name).then(|| (copy.id.clone(), file.name)));
-                    if let Some(case) = file.terms.case
-                        && copy.terms.case.as_ref() != Some(&case)
-                    {
-                        plan.moves.push(Move {
-                            original: file.id,
-                            copy: copy.id.clone(),
-                            request: FollowOriginal::new(case),
-                            is_trashed: false,
-                        });
-                    }
+                if (!is_foreign || (overwrite && copied_from(&file) == Some(copy.id.as_str())))
+                    && let Some(case) = file.terms.case
+                    && copy.terms.case.as_ref() != Some(&case)
+                {
+                    plan.moves.push(Move {
+                        original: file.id,
+                        copy: copy.id.clone(),
+                        request: FollowOriginal::new(case),
+                        is_trashed: false,
+                    });
                 }
             }
             None => plan.missing.push(MissingFile {
@@ -231,7 +236,7 @@ mod tests {
         let (one, two, three) = (file("m-1", None, "a"), file("m-2", None, "a"), file("m-3", None, "a"));
         let plan = compare(&[&one, &two, &three], vec![copy_of(&three, "m-8"), file("m-9", None, "a")], vec![]);
         assert_eq!(missing(&plan), [("m-2", false)]);
-        assert!(plan.gone.is_empty() && plan.renames.is_empty());
+        assert!(plan.gone.is_empty());
     }
 
     #[test]

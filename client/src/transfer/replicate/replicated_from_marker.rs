@@ -1,6 +1,6 @@
 //! The metadata entry that marks a file at the target as a copy: `replicated_from=CLUSTER/SPACE/MATERIAL`.
 //!
-//! Only marked files are resumed, renamed, replaced or deleted, so other files in the target space are safe.
+//! Ties and identities say which file a copy follows. The entry does so for an unfinished upload, and for earlier versions.
 
 use super::plan::normalised;
 use microtome_proto::{
@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 
 /// Marks the copies of one space.
 pub(super) struct Marker {
-    prefix: String,
+    pub(super) prefix: String,
 }
 
 impl Marker {

@@ -1,6 +1,6 @@
 //! How far the target is behind the source.
 
-use super::{holds_and_annotations::is_held, plan::Plan};
+use super::{holds::is_held, plan::Plan};
 use bytesize::ByteSize;
 use indicatif::HumanDuration;
 use microtome_proto::{
@@ -34,6 +34,17 @@ pub struct Status {
     placed_differently: usize,
     /// Changes that were not made because the source was restored.
     pub(super) withheld: usize,
+    /// Differences that stay, because the target's side is the newer one.
+    pub(super) changed_at_target: usize,
+    /// Differences that stay without `--overwrite`.
+    pub(super) differing: usize,
+    /// Notes and assignees that the target cannot take.
+    pub(super) left_out: usize,
+    pub(super) conflicts: usize,
+    /// With `--status`, the changes besides missing files that a round would make.
+    pub(super) due: usize,
+    #[serde(skip)]
+    pub(super) has_failed: bool,
     #[serde(flatten)]
     pub(super) changes: Changes,
 }
@@ -47,6 +58,8 @@ pub(super) struct Changes {
     pub(super) moved: usize,
     pub(super) held: usize,
     pub(super) annotated: usize,
+    pub(super) cases: usize,
+    pub(super) notes: usize,
 }
 
 impl Changes {
@@ -57,19 +70,36 @@ impl Changes {
         self.moved += other.moved;
         self.held += other.held;
         self.annotated += other.annotated;
+        self.cases += other.cases;
+        self.notes += other.notes;
     }
 }
 
 impl Status {
-    pub(super) fn of(space: &str, plan: &Plan) -> Self {
-        let (files, bytes, gone) = (plan.files.len(), plan.bytes, plan.gone.len());
-        let mut status = Self { space: space.to_owned(), files, bytes, gone, ..Self::default() };
-        status.count_missing(plan, &BTreeSet::new());
-        status.placed_differently = plan.placed_differently;
-        status.holds_missing = plan.pairs.iter().filter(|pair| pair.missing_hold.is_some()).count();
-        status.held_only_at_target = plan.pairs.iter().filter(|pair| pair.is_held_only_at_target).count()
+    pub(super) fn count(&mut self, space: &str, plan: &Plan) {
+        space.clone_into(&mut self.space);
+        self.files = plan.settled + plan.files.len();
+        self.bytes = plan.bytes;
+        self.gone = plan.gone.len();
+        self.count_missing(plan, &BTreeSet::new());
+        self.placed_differently = plan.placed_differently;
+        self.holds_missing = plan.pairs.iter().filter(|pair| pair.missing_hold.is_some()).count();
+        self.held_only_at_target = plan.pairs.iter().filter(|pair| pair.is_held_only_at_target).count()
             + plan.gone.iter().filter(|copy| is_held(copy)).count();
-        status
+    }
+
+    /// Whether the target lacks something that the source has.
+    pub(super) const fn is_behind(&self) -> bool {
+        self.has_failed
+            || self.missing + self.holds_missing + self.withheld + self.differing + self.left_out + self.due > 0
+    }
+
+    pub(super) const fn is_up_to_date(&self) -> bool {
+        !self.is_behind() && self.changed_at_target + self.placed_differently == 0
+    }
+
+    pub(super) fn without_changes(&self) -> Self {
+        Self { changes: Changes::default(), ..self.clone() }
     }
 
     /// Counts the plan's missing files again, except for those that are `done`.
@@ -92,7 +122,7 @@ impl fmt::Display for Status {
         let size = |bytes| ByteSize(bytes).display().iec();
         let Self { space, files, missing, changes, .. } = self;
         match missing {
-            0 if self.withheld + self.holds_missing > 0 => write!(f, "{space}: not up to date, {files} files")?,
+            0 if !self.is_up_to_date() => write!(f, "{space}: not up to date, {files} files")?,
             0 => write!(f, "{space}: up to date, {files} files ({})", size(self.bytes))?,
             _ => {
                 let (delay, bytes) = (HumanDuration(Duration::from_secs(self.delay_s)), size(self.missing_bytes));
@@ -107,6 +137,13 @@ impl fmt::Display for Status {
             (changes.moved, "moved"),
             (changes.held, "held"),
             (changes.annotated, "annotated"),
+            (changes.cases, "cases"),
+            (changes.notes, "notes"),
+            (self.due, "changes due"),
+            (self.changed_at_target, "changed at the target"),
+            (self.differing, "differences"),
+            (self.left_out, "left out"),
+            (self.conflicts, "conflicts"),
             (self.gone, "only at the target"),
             (self.held_only_at_target, "held only at the target"),
             (self.placed_differently, "in another place at the target"),

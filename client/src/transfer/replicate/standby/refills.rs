@@ -12,7 +12,7 @@ use crate::{
         },
     },
 };
-use anyhow::{Context as _, bail};
+use anyhow::bail;
 use microtome_proto::{
     Code, MaterialId,
     material::{Material, MaterialState},

@@ -201,12 +201,13 @@ impl Rounds<'_> {
         if lacking > 0 {
             findings.insert(0, format!("files that cannot be read there: {lacking}"));
             findings.extend(self.first_failure());
+        }
+        if !findings.is_empty() {
             return Some(Verdict::incomplete(Some(findings.join("; "))));
         }
         if self.status.awaits_nodes {
             return None;
         }
-        let finding = if findings.is_empty() { None } else { Some(findings.join("; ")) };
-        Some(Verdict { result: RoundResult::Complete, finding, accepted_restore: None })
+        Some(Verdict { result: RoundResult::Complete, finding: None, accepted_restore: None })
     }
 }

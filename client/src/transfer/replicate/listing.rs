@@ -1,0 +1,168 @@
+//! What a space or team has, kept up to date by asking only for changes.
+
+use super::copy::{if_found, is_live};
+use crate::{
+    Client, ClientError, fetch_all_pages,
+    transfer::{Context, space_file_listing::list_space},
+};
+use microtome_proto::{
+    CaseId, Code, LastingId, MaterialId, TeamId,
+    account::Case,
+    copies::{ChangesQuery, ListedCase, ListedFile, ListedWork, ScopeChanges, veiled},
+    material::FullMaterial,
+    page::Page,
+    portable_case::PortableCase,
+    search::CaseSearch,
+    site::{REPLICATED_FROM, SiteScope},
+};
+use std::collections::{BTreeMap, BTreeSet};
+
+#[derive(Default)]
+pub(super) struct Listing {
+    pub(super) cases: BTreeMap<CaseId, ListedCase>,
+    pub(super) files: BTreeMap<MaterialId, ListedFile>,
+    /// The files that have come, changed or gone since they were last found equal to their counterparts.
+    pub(super) changed: BTreeSet<MaterialId>,
+    /// The cases that have changed since they were last found equal to their counterparts.
+    pub(super) open_cases: BTreeSet<CaseId>,
+    /// Whether anything in it has come from another site.
+    pub(super) has_copies: bool,
+    /// `None` if the cluster cannot tell its changes. Then it has given no notes, ties or assignments either.
+    pub(super) position: Option<String>,
+    ids_by_hash: BTreeMap<String, String>,
+}
+
+impl Listing {
+    /// Returns whether anything may have changed.
+    pub(super) async fn refresh(&mut self, context: &Context, scope: &SiteScope) -> Result<bool, ClientError> {
+        let mut query = ChangesQuery::default();
+        match scope.clone() {
+            SiteScope::Space(name) => query.space = Some(name),
+            SiteScope::Team(id) => query.team = Some(id),
+        }
+        let mut has_changed = false;
+        loop {
+            query.position.clone_from(&self.position);
+            let page = match context.client.scope_changes(&query).await {
+                // The cluster is older, or the caller has no token.
+                Err(error) if matches!(error.code(), Some(Code::NotFound | Code::Unauthorized)) => {
+                    list_all(context, scope).await?
+                }
+                page => page?,
+            };
+            let has_more = page.more;
+            has_changed |= self.take(page);
+            if !has_more {
+                return Ok(has_changed);
+            }
+        }
+    }
+
+    fn take(&mut self, page: ScopeChanges) -> bool {
+        let mut has_changed = page.begins_anew || !page.cases.is_empty() || !page.files.is_empty();
+        if page.begins_anew {
+            self.changed.extend(std::mem::take(&mut self.files).into_keys());
+            self.cases.clear();
+            self.ids_by_hash.clear();
+        }
+        for id in page.gone.iter().filter_map(|hash| self.ids_by_hash.remove(hash)) {
+            has_changed = true;
+            if let Ok(id) = id.parse() {
+                self.files.remove(&id);
+                self.changed.insert(id);
+            } else if let Ok(id) = id.parse() {
+                self.cases.remove(&id);
+            }
+        }
+        for listed in page.cases {
+            self.has_copies |= !listed.work.ties.is_empty() || listed.case.description.contains(REPLICATED_FROM);
+            self.ids_by_hash.insert(veiled(listed.id.as_str()), listed.id.to_string());
+            self.open_cases.insert(listed.id.clone());
+            self.cases.insert(listed.id.clone(), listed);
+        }
+        for listed in page.files {
+            let id = listed.file.id.clone();
+            self.has_copies |= !listed.work.ties.is_empty() || listed.file.terms.metadata.contains_key(REPLICATED_FROM);
+            self.ids_by_hash.insert(veiled(id.as_str()), id.to_string());
+            self.changed.insert(id.clone());
+            self.files.insert(id, listed);
+        }
+        self.position = if page.position.is_empty() { None } else { Some(page.position) };
+        has_changed
+    }
+}
+
+/// Lists by the routes that every version has.
+async fn list_all(context: &Context, scope: &SiteScope) -> Result<ScopeChanges, ClientError> {
+    let mut page = ScopeChanges { begins_anew: true, ..ScopeChanges::default() };
+    let listed = |file, is_overwritten| ListedFile {
+        file: FullMaterial::new(file, Default::default()),
+        is_overwritten,
+        annotations: None,
+        work: ListedWork::default(),
+    };
+    match scope {
+        SiteScope::Space(name) => {
+            let contents = list_space(context, name).await?.unwrap_or_default();
+            page.files.extend(contents.files.into_iter().chain(contents.uploads).map(|file| listed(file, false)));
+            page.files.extend(contents.overwritten.into_iter().map(|file| listed(file, true)));
+        }
+        SiteScope::Team(team) => {
+            page.cases = list_cases(&context.client, team).await?;
+            for case in &page.cases {
+                let files =
+                    fetch_all_pages(async |query| context.client.materials_of_case(&case.id, &query).await).await;
+                for mut file in if_found(files)?.into_iter().flatten().filter(is_live) {
+                    file.terms.key = None;
+                    page.files.push(listed(file, false));
+                }
+            }
+        }
+    }
+    Ok(page)
+}
+
+async fn list_cases(client: &Client, team: &TeamId) -> Result<Vec<ListedCase>, ClientError> {
+    client.team(team).await?;
+    let cluster = client.cluster().await?.id;
+    let cases = fetch_all_pages(async |query| client.cases(Some(team), &query).await).await?;
+    let mut states = BTreeMap::new();
+    // Only the search shows states. An upload changes its order, so it can miss a case.
+    for _ in 0..3 {
+        if cases.iter().all(|case| states.contains_key(&case.id)) {
+            break;
+        }
+        let found = fetch_all_pages(async |query| {
+            let search = CaseSearch {
+                team: Some(team.clone()),
+                limit: query.limit,
+                cursor: query.cursor,
+                ..CaseSearch::default()
+            };
+            let page = client.search_cases(&search).await?;
+            Ok(Page { items: page.items, next_cursor: page.next_cursor })
+        });
+        states.extend(found.await?.into_iter().map(|found| (found.case.id, found.state)));
+    }
+    let mut listed = Vec::new();
+    for Case { id, team, name, description, created_by, created_at, expires_in_s, idle_expires_in_s } in cases {
+        let Some(state) = states.get(&id).copied() else { continue };
+        let case = PortableCase {
+            identity: LastingId::of(&format!("{cluster}/{id}"), created_at),
+            team,
+            name,
+            description,
+            created_by,
+            created_at,
+            expires_in_s,
+            idle_expires_in_s,
+            state,
+            assignee: None,
+            priority: Default::default(),
+            expected_slides: None,
+            is_complete: false,
+        };
+        listed.push(ListedCase { id, case, assignee: None, announcement: None, work: ListedWork::default() });
+    }
+    Ok(listed)
+}
