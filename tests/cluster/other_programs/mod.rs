@@ -96,6 +96,21 @@ fn cases_return_from_the_nodes() {
 }
 
 #[test]
+fn a_lost_site_costs_no_work() {
+    pytest("test_disaster_drill.py", &[]);
+}
+
+#[test]
+fn a_standby_waits_and_merges() {
+    pytest("test_standby.py", &[]);
+}
+
+#[test]
+fn a_copied_team_has_its_work() {
+    pytest("test_copied_work.py", &[]);
+}
+
+#[test]
 fn folders_are_read_in_one_way() {
     pytest("test_folders.py", &[]);
 }

@@ -1,0 +1,105 @@
+"""The replication of one team or space carries the work on it, in both directions."""
+
+import pytest
+from scanner_room import slide
+from servers import eventually
+from two_sites import sites
+
+TEAM = "--team lab --to-team lab"
+
+
+@pytest.fixture
+def pair(tmp_path_factory):
+    with sites(tmp_path_factory) as (first, second):
+        second.found().run("cases", "rm", "S26-12")
+        yield first.found(), second
+
+
+def copy_of(site, name):
+    (copy,) = site.named(name)
+    return copy["id"]
+
+
+def test_assignments_notes_authors_and_results_follow(pair):
+    first, second = pair
+    material = first.scan("a.svs", "--case", "S26-12")
+    first.does("senior", "cases assign S26-12 reader --priority urgent --expect 3")
+    first.draw("reader", material, 1)
+    first.by("reader", f"POST materials/{material}/notes", text="Invasive?", annotation="a", to="senior")
+    first.does("senior", f"run tissue {material} --follow")
+    first.replicate(second, TEAM)
+    copy = copy_of(second, "a.svs")
+    eventually(lambda: second.cases()["S26-12"]["slide_count"] == 1)
+    case = second.cases()["S26-12"]
+    assert (case["assignee"]["name"], case["priority"], case["expected_slides"]) == ("reader", "urgent", 3)
+    assert "description" not in case
+    assert second.get(f"materials/{copy}/annotations") == first.get(f"materials/{material}/annotations")
+    assert second.get(f"materials/{copy}/notes") == first.get(f"materials/{material}/notes")
+    assert second.notices("senior") == ["Invasive?"]
+    assert second.get("runs/r-1")["result"] == first.get("runs/r-1")["result"]
+
+    first.run("cases", "notes", "S26-12", "--add", "Wrong patient")
+    assert "not up to date" in first.replicate(second, f"{TEAM} --status")
+    with first.following(second, TEAM):
+        eventually(lambda: second.notes("S26-12"))
+        first.request("/v1/cases/case-1/notes/2", "DELETE").raise_for_status()
+        first.by("senior", "DELETE me/notices/1").raise_for_status()
+        first.run("cases", "add", "lab", "S26-13")
+        first.run("materials", "mv", material, "--case", "S26-13")
+        eventually(lambda: not second.notes("S26-12") and not second.notices("senior"))
+        eventually(lambda: not second.get(f"cases/{case['id']}/materials")["items"])
+        second.kill(0)
+        eventually(first.findings)
+    second.start_node(0)
+    second.lose_replicas()
+    assert ": up to date" in first.replicate(second, TEAM)
+    in_case = [file for file in second.get("materials")["items"] if "case" in file]
+    assert [file["state"] for file in in_case] == ["ready"] * len(first.get("materials")["items"])
+
+
+def test_only_an_administrator_writes_in_other_names(pair):
+    first, second = pair
+    first.does("senior", "cases notes S26-12 --add Recut")
+    first.run("teams", "add-member", "lab", "outsider")
+    first.run("cases", "assign", "S26-12", "outsider")
+    second.token = second.tokens["reader"]
+    assert "its assignee outsider is not in the target's team" in first.replicate(second, TEAM)
+    (note,) = second.get("cases/case-2/notes")
+    assert (note["by"], note["signature"]) == ("u-2", "The senior (copied by reader)")
+    assert not second.by("outsider", "GET copies/changes?team=t-1").ok
+    item = {"note": {"on": "case-2", "note": {"at": note["at"], "text": "x", "signature": "", "is_waiting": False}}}
+    assert second.by("outsider", "POST copies/work", scope={"space": "scans"}, items=[item]).status_code == 404
+    assert "case-2" not in second.by("outsider", "GET copies/changes?space=scans").text
+
+
+def test_after_going_back_changes_follow_and_conflicts_are_listed(pair):
+    first, second = pair
+    old = first.scan("old.svs", "--case", "S26-12")
+    first.replicate(second, TEAM)
+    for name in ["born.svs", "doomed.svs"]:
+        second.scan(name, "--case", "S26-12")
+    first.run("cases", "assign", "S26-12", "reader")
+    for site, name in zip(pair, ["old first", "old second"], strict=True):
+        site.run("cases", "add", "lab", "S26-3")
+        site.run("materials", "rename", copy_of(site, "old"), name)
+
+    second.replicate(first, f"{TEAM} --overwrite")
+    assert first.get(f"materials/{old}")["name"] == "old second"
+    assert first.cases()["S26-12"]["assignee"]["name"] == "reader"
+    number, name = first.conflicts()
+    assert "both sites opened that number" in number
+    assert "old first" in name
+
+    first.run("materials", "mv", copy_of(first, "born"), "--case", "S26-3")
+    first.run("materials", "rename", copy_of(first, "born"), "born again")
+    first.run("rm", copy_of(first, "doomed"))
+    first.replicate(second, f"{TEAM} --delete")
+    (born,) = second.named("born again")
+    assert second.content(born["id"]) == slide("born.svs")
+    assert second.get(f"cases/{born['case']}")["identity"] == first.get("cases/case-2")["identity"]
+    assert not second.named("doomed")
+    assert second.cases()["S26-12"]["assignee"]["name"] == "reader"
+
+    second.run("cases", "mark", "S26-12", "--state", "closed")
+    assert "--overwrite" in first.replicate(second, TEAM, status=4)
+    assert second.cases()["S26-12"]["state"] == "closed"

@@ -1,0 +1,191 @@
+"""A standby while it waits, when it loses a disk, and when the first site returns or is restored."""
+
+import shutil
+
+import pytest
+from scanner_room import slide
+from servers import eventually
+from test_arrivals import points
+from test_identities import restore
+from test_lost_cases import recover
+from test_worklist import PASSWORD
+from two_sites import sites
+
+
+@pytest.fixture
+def pair(tmp_path_factory):
+    with sites(tmp_path_factory) as (first, second):
+        yield first.found(), second
+
+
+def test_it_refuses_changes_and_its_expiry_and_schedules_wait(pair):
+    first, second = pair
+    kept = first.scan("kept.svs", "--space", "study")
+    first.run("nodes", "cordon", "n-1")
+    first.run("run", "tissue", kept)
+    first.run("schedules", "add", "arrival", "stain", "--space", "study")
+    first.replicate(second)
+    # The run keeps the file from expiring at the first site.
+    first.request(f"/v1/materials/{kept}", "PATCH", json={"expires_in_s": 1}).raise_for_status()
+    first.replicate(second)
+    for line in [
+        f"rm {kept}",
+        "put cluster.toml",
+        "cases add lab S26-1",
+        "cases notes S26-12 --add x",
+        "users rm outsider",
+        "spaces set other",
+        "schedules run schedule-1",
+        "runs cancel r-1",
+    ]:
+        status, printed = second.says(*line.split())
+        assert (status, "is a standby" in printed) == (4, True), printed
+    assert second.get("runs/r-1")["state"] == "waiting"
+    assert second.content(kept) == slide("kept.svs")
+    assert "is itself a standby" in second.replicate(first, status=4)
+    second.run("cluster", "take-over")
+    eventually(lambda: second.get("runs/r-1")["state"] == "done")
+    eventually(lambda: not second.named("kept"))
+
+
+def test_revocations_and_deletions_follow(pair):
+    first, second = pair
+    material = first.scan("a.svs", "--case", "S26-12")
+    first.draw("senior", material, 7)
+    with first.following(second):
+        eventually(lambda: second.content(material) == slide("a.svs"))
+        second.log_in()
+        assert second.by("senior", "GET standby/records").status_code == 403
+        first.run("teams", "rm-member", "lab", "senior")
+        eventually(lambda: not second.by("senior", f"GET materials/{material}").ok)
+        first.restart()
+        first.request("/v1/users/u-4", "PATCH", json={"disabled": True}).raise_for_status()
+        first.run("rm", material)
+        eventually(lambda: second.get(f"materials/{material}").get("trashed_until"))
+        assert not second.by("outsider", "GET me").ok
+        assert not second.by("reader", f"GET materials/{material}").ok
+    second.run("cluster", "take-over")
+    second.run("materials", "untrash", material)
+    assert second.by("reader", f"GET materials/{material}/file").content == slide("a.svs")
+    assert points(second, material) == [[7, 0]]
+
+
+def test_a_lost_disk_at_either_site_is_reported_and_refilled(pair):
+    first, second = pair
+    material = first.scan("a.svs")
+    archived = first.scan("b.svs")
+    first.run("materials", "archive", archived)
+    with first.following(second):
+        eventually(lambda: second.content(archived) == slide("b.svs"))
+        eventually(lambda: not first.findings())
+        second.kill(0)
+        shutil.rmtree(second.folder / "0")
+        eventually(lambda: "cannot be read there: 2" in str(first.findings()))
+        second.give_key(0)
+        second.start_node(0)
+        eventually(lambda: not first.findings())
+    assert second.content(material) == slide("a.svs")
+    first.lose_replicas()
+    assert "1 files copied back" in first.replicate(second)
+    assert first.content(material) == slide("a.svs")
+
+    (second.folder / "0/materials" / material / "file").write_bytes(bytes(len(slide("a.svs"))))
+    second.restart()
+    second.says("get", material, "-o", "damaged")
+    eventually(lambda: "1 files missing" in first.replicate(second, "--all --status"))
+    first.replicate(second)
+    assert second.content(material) == slide("a.svs")
+
+
+def test_what_both_sites_changed_is_merged_or_listed(pair):
+    first, second = pair
+    shared = first.scan("shared.svs", "--case", "S26-12")
+    first.draw("reader", shared, 0)
+    first.replicate(second)
+    second.run("cluster", "take-over")
+    second.log_in()
+    files = {}
+    for number, site in enumerate(pair, 1):
+        site.run("cases", "add", "lab", "S26-3")
+        files[f"{number}.svs"] = site.scan(f"{number}.svs", "--case", "S26-3")
+        files[f"k{number}.svs"] = site.scan(f"k{number}.svs", "--space", "study", "--key", "taken")
+        site.run("cases", "notes", "S26-12", "--add", f"from {number}")
+        site.run("materials", "rename", shared, f"name {number}")
+        site.request("/v1/users/u-4", "PATCH", json={"password": PASSWORD * (number + 1)}).raise_for_status()
+        site.draw("reader", shared, number)
+    first.run("cases", "assign", "S26-12", "reader")
+    first.run("teams", "rm-member", "lab", "senior")
+    first.run("materials", "hold", shared, "--legal", "Claim 17")
+    second.run("cases", "mark", "S26-12", "--state", "closed")
+
+    assert "has taken over" in first.replicate(second, status=4)
+    assert "has taken over" in str(first.findings())
+    second.replicate(first, "--all --hand-over")
+    for site in pair:
+        cases = site.cases()
+        assert set(cases) == {"S26-12", "S26-3", "S26-3 (case-2)"}
+        assert (cases["S26-12"]["state"], cases["S26-12"]["assignee"]["name"]) == ("closed", "reader")
+        assert site.notes("S26-12") == ["from 1", "from 2"]
+        assert sorted(points(site, shared)) == [[1, 0], [2, 0]]
+        assert site.get(f"materials/{shared}")["legal_hold"] == "Claim 17"
+        assert all(site.content(material) == slide(name) for name, material in files.items())
+        assert len(site.keys("study")) == 2
+        assert not site.by("senior", f"GET materials/{shared}").ok
+    listed = first.conflicts()
+    print(*listed, sep="\n")
+    assert len(listed) == 5
+    assert "'name 1'" in str(listed)
+    assert "argon2" not in str(listed)
+    first.run("cluster", "conflicts", "--dismiss")
+    eventually(lambda: not first.findings())
+
+
+@pytest.mark.parametrize("takes_over", [True, False])
+def test_a_restored_first_site_takes_nothing_from_the_standby(pair, takes_over):
+    first, second = pair
+    first.run("cluster", "backup", "nightly")
+    material = first.scan("a.svs", "--case", "S26-12")
+    first.run("cases", "notes", "S26-12", "--add", "after the backup")
+    first.replicate(second)
+    restore(first, "nightly")
+    assert "was restored" in first.replicate(second, "--all --accept-restore", status=4)
+    recover(first, [material])
+    eventually(lambda: first.says("cluster", "review", "--end")[0] == 0)
+    first.run("cases", "notes", "S26-12", "--add", "after the restore")
+    assert "gone back in time" in first.replicate(second, status=4)
+    assert second.notes("S26-12") == ["after the backup"]
+    if takes_over:
+        second.run("cluster", "take-over")
+        second.replicate(first, "--all --hand-over")
+    else:
+        first.replicate(second, "--all --accept-restore")
+    assert "files copied" not in first.replicate(second)
+    for site in pair:
+        assert site.notes("S26-12") == ["after the backup"] * takes_over + ["after the restore"]
+        assert site.content(material) == slide("a.svs")
+
+
+def test_a_second_site_with_copies_becomes_a_standby_without_sending_them_again(pair):
+    first, second = pair
+    own = second.found().scan("own.svs", "--case", "S26-12")
+    material = first.scan("a.svs", "--space", "study")
+    first.replicate(second, "study")
+    assert "cluster stand-by" in first.replicate(second, status=4)
+    second.run("cluster", "stand-by", first.get("cluster")["id"])
+    assert "files copied" not in first.replicate(second)
+    assert second.keys("study") == {"a.svs": material}
+    assert not second.by("reader", "GET me").ok
+    second.log_in()
+    assert not second.by("reader", f"GET materials/{own}").ok
+    assert second.content(own) == slide("own.svs")
+    for trashed in second.json("find", "--trashed")["items"]:
+        second.run("rm", trashed["material"]["id"])
+    assert second.content(material) == slide("a.svs")
+
+
+def test_records_do_not_travel_unencrypted(pair):
+    first, second = pair
+    status, printed = first.says(
+        "cluster", "replicate", "--all", "--to", "http://annex.invalid", "--to-token", second.token
+    )
+    assert (status, "only over TLS" in printed) == (4, True)
