@@ -101,10 +101,13 @@ def test_what_both_sites_changed_is_merged_or_listed(pair):
     first, second = pair
     shared = first.scan("shared.svs", "--case", "S26-12")
     first.draw("reader", shared, 0)
+    claimed = first.scan("claimed.svs")
     first.replicate(second)
     second.run("cluster", "take-over")
     second.log_in()
-    files = {}
+    files = {"claimed.svs": claimed}
+    first.run("materials", "hold", claimed, "--legal", "Claim 18")
+    second.run("rm", claimed)
     for number, site in enumerate(pair, 1):
         site.run("cases", "add", "lab", "S26-3")
         files[f"{number}.svs"] = site.scan(f"{number}.svs", "--case", "S26-3")
@@ -132,8 +135,7 @@ def test_what_both_sites_changed_is_merged_or_listed(pair):
         assert len(site.keys("study")) == 2
         assert not site.by("senior", f"GET materials/{shared}").ok
     listed = first.conflicts()
-    print(*listed, sep="\n")
-    assert len(listed) == 5
+    assert len(listed) == 6
     assert "'name 1'" in str(listed)
     assert "argon2" not in str(listed)
     first.run("cluster", "conflicts", "--dismiss")

@@ -17,6 +17,7 @@ use crate::{
     runs::records::{RunRecord, Runs},
     second_sites::records::keep_s,
     spaces::records::FilesByKey,
+    standby::set_aside::bring_back,
     state::{catalog::Ties, key_encoding, reader::TableReader as _, transaction::StateTransaction},
     worklist::records::Topic,
 };
@@ -119,6 +120,11 @@ pub(crate) fn restore(txn: &mut StateTransaction<'_>, at: Timestamp, id: &Materi
         txn.put::<FilesByKey>(&location, id)?;
     }
     let left_key_at = before.left_key_at.filter(|_| before.trashed_until.is_none());
-    store_material(txn, at, id, Some(&before), MaterialRecord { trashed_until: None, left_key_at, ..before.clone() })?;
+    let mut after = MaterialRecord { trashed_until: None, left_key_at, ..before.clone() };
+    if before.trashed_until.is_none() {
+        // A held file is set aside without being in the trash.
+        bring_back(txn, id, &mut after)?;
+    }
+    store_material(txn, at, id, Some(&before), after)?;
     Ok(Outcome::Done)
 }

@@ -29,7 +29,7 @@ use crate::{
         self,
         records::{FilesByKey, MaterialsByHash, MaterialsBySpace},
     },
-    standby::set_aside::bring_back,
+    standby::set_aside::{bring_back, ends_being_aside},
     state::{
         index_updates::{IndexEntries, reindex},
         reader::{StateError, Table, TableReader as _},
@@ -104,7 +104,9 @@ pub(crate) fn store_material_alone(
         }
     }
     if let Some(before) = before {
-        bring_back(txn, id, before, &mut after)?;
+        if ends_being_aside(before, &after) {
+            bring_back(txn, id, &mut after)?;
+        }
         if before.spec.population != after.spec.population {
             after.population_at_source = None;
         }

@@ -52,7 +52,7 @@ pub(crate) fn apply(txn: &mut StateTransaction<'_>, at: Timestamp, command: &Sit
         }
         SiteCommand::DismissConflict { id } => txn.remove::<Conflicts>(id),
         SiteCommand::Forget { id } if role(txn)?.is_some_and(|role| !role.is_standby() && role.peer.as_str() == id) => {
-            end_role(txn)?
+            end_role(txn)?;
         }
         SiteCommand::Forget { id } => {
             let Some(site) = all_sites(txn)?.into_iter().find(|site| site.id == *id) else { return unknown(id) };

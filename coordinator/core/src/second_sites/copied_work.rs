@@ -71,7 +71,7 @@ pub(super) fn store(
 ) -> Result<(), ApplyError> {
     match item {
         CopiedItem::Tie { on, tie } => store_tie(txn, &existing(txn, on)?, tie),
-        CopiedItem::Note { on, note } => store_copied_note(txn, copier, existing(txn, on)?, note),
+        CopiedItem::Note { on, note } => store_copied_note(txn, copier, &existing(txn, on)?, note),
         CopiedItem::DeletedNote { on, fingerprint } => {
             let topic = existing(txn, on)?;
             let Some((number, note)) = find_note(txn, &topic, fingerprint)? else { return Ok(()) };
@@ -149,15 +149,15 @@ fn colleague(view: &dyn StateReader, name: Option<&String>, topic: &Topic) -> Re
 fn store_copied_note(
     txn: &mut StateTransaction<'_>,
     copier: &Copier,
-    topic: Topic,
+    topic: &Topic,
     note: &PortableNote,
 ) -> Result<(), ApplyError> {
     let fingerprint = note.fingerprint();
-    if find_note(txn, &topic, &fingerprint)?.is_none() {
+    if find_note(txn, topic, &fingerprint)?.is_none() {
         if txn.scan_keys::<Notes>(&topic.prefix(), None).count() >= NOTES_MAX {
             return reject(Code::TooLarge, format!("{} has {NOTES_MAX} notes already: delete some", topic.id()));
         }
-        let by = match colleague(txn, note.author.as_ref(), &topic)? {
+        let by = match colleague(txn, note.author.as_ref(), topic)? {
             Some(author) if copier.is_administrator => author.to_string(),
             _ => copier.id.clone(),
         };
@@ -166,12 +166,12 @@ fn store_copied_note(
             by,
             signature: copier.signed(&note.signature),
             annotation: note.annotation.clone(),
-            to: colleague(txn, note.to.as_ref(), &topic)?,
+            to: colleague(txn, note.to.as_ref(), topic)?,
         };
         store_note(txn, note.at, topic.clone(), content)?;
     }
     if !note.is_waiting
-        && let Some((number, stored)) = find_note(txn, &topic, &fingerprint)?
+        && let Some((number, stored)) = find_note(txn, topic, &fingerprint)?
         && let Some(user) = stored.content.to
     {
         crate::worklist::apply::apply(txn, note.at, &WorklistCommand::DismissNotice { user, number })?;

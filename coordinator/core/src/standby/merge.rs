@@ -2,18 +2,21 @@
 //!
 //! What only one site has changed is taken. Otherwise this site's value stands, and the other is listed as a conflict.
 
-use super::kinds::{Import, Mirrored, decode_key, exported, parse};
+use super::{
+    kinds::{Import, Mirrored, decode_key, exported, parse},
+    records::CommonRecords,
+};
 use crate::{
     accounts::records::{Cases, Users},
     apply_error::ApplyError,
     materials::records::Materials,
     second_sites::conflicts::list_conflict,
     state::{
-        reader::{StateReader, TableReader as _},
+        reader::{StateReader, TableReader as _, stored_key},
         transaction::StateTransaction,
     },
 };
-use microtome_proto::{Timestamp, recovery::LINEAGE_ENTRY};
+use microtome_proto::{Timestamp, portable_case::PortableCase, recovery::LINEAGE_ENTRY};
 use serde::{Serialize, de::DeserializeOwned};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
@@ -130,9 +133,11 @@ pub(super) fn merge<T: Mirrored>(
         && !super::kinds::is_live(txn, &parent)?
     {
         if is_new {
-            versions
-                .remarks
-                .push(format!("what it belongs to was deleted. The other site had {}", show(txn, "", &theirs)));
+            versions.remarks.push(format!(
+                "it belongs to {}, which was deleted. The other site had {}",
+                name_for(txn, parent.id()),
+                show(txn, "", &theirs)
+            ));
         }
     } else {
         let merged = T::merge(txn, &merging.import, &key, &mut versions)?;
@@ -231,6 +236,11 @@ pub(super) fn name_for(view: &dyn StateReader, text: &str) -> String {
         && let Ok(Some(case)) = view.get_record::<Cases>(&id)
     {
         case.name
+    } else if let Ok(id) = text.parse()
+        && let Ok(Some(common)) = view.get_record::<CommonRecords>(&stored_key::<Cases>(&id))
+        && let Ok(Some(PortableCase { name, .. })) = parse(common.as_deref())
+    {
+        name
     } else if let Ok(id) = text.parse()
         && let Ok(Some(file)) = view.get_record::<Materials>(&id)
     {

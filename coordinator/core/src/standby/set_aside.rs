@@ -125,22 +125,25 @@ pub(super) fn write_mirrored(
     write_with_indexes(txn, id, before, Some(&after))
 }
 
-/// Makes a file an ordinary one again if this change takes it out of the trash, or moves it.
+fn has_place(file: &MaterialRecord) -> bool {
+    file.spec.terms.case.is_some() || file.spec.terms.space.is_some()
+}
+
+/// Whether a change takes a file that was set aside out of the trash, or moves it.
+pub(crate) fn ends_being_aside(before: &MaterialRecord, after: &MaterialRecord) -> bool {
+    after.set_aside.is_some() && (has_place(after) || (before.trashed_until.is_some() && after.trashed_until.is_none()))
+}
+
+/// Makes a file an ordinary one again. The caller stores it.
 pub(crate) fn bring_back(
     txn: &mut StateTransaction<'_>,
     id: &MaterialId,
-    before: &MaterialRecord,
     after: &mut MaterialRecord,
 ) -> Result<(), ApplyError> {
-    let is_moved = after.spec.terms.case.is_some() || after.spec.terms.space.is_some();
-    let is_restored = before.trashed_until.is_some() && after.trashed_until.is_none();
-    if !is_moved && !is_restored {
-        return Ok(());
-    }
     let Some(former) = after.set_aside.take() else { return Ok(()) };
     after.sequence = next_counter(txn, |meta| &mut meta.material_last)?;
     after.spec.terms.expires_at = None;
-    if !is_moved && check_case_exists(txn, former.case.as_ref()).is_ok() {
+    if !has_place(after) && check_case_exists(txn, former.case.as_ref()).is_ok() {
         after.spec.owner = former.owner;
         after.spec.terms.case = former.case;
         after.spec.terms.space = former.space;

@@ -103,6 +103,16 @@ impl Mirrored for Materials {
         {
             return Ok(versions.ours.clone());
         }
+        if let Versions { common: Some(common), ours: None, theirs: Some(theirs), remarks } = versions
+            && theirs.description.hold != common.description.hold
+            && MaterialRecord::from_portable(theirs.clone()).hold_reason(import.at).is_some()
+        {
+            remarks.push(
+                "it was deleted here, but the other site put it on hold. It is back, without its earlier notes"
+                    .to_owned(),
+            );
+            versions.common = None;
+        }
         keep_own_place(txn, versions);
         let Some(mut file) = versions.merged(txn) else { return Ok(None) };
         keep_protection(import.at, versions, &mut file);
@@ -249,9 +259,10 @@ fn fit_into_place(
         if !is_live(txn, &Topic::Case(case.clone()))? {
             file.description.terms.case = None;
             file.description.owner = None;
-            versions
-                .remarks
-                .push(format!("the other site put it into {case}, which was deleted here. Only administrators see it"));
+            versions.remarks.push(format!(
+                "the other site put it into {}, which was deleted here. Only administrators see it",
+                name_for(txn, case.as_str())
+            ));
         } else if file.description.origin.is_none() {
             cases::mark_unread(txn, &case)?;
             if was_closed_only_here(txn, &case)? {
