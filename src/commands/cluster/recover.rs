@@ -118,6 +118,7 @@ impl RecoveryReport {
             ));
         } else {
             note(&format!("{} recovered, {} left unchanged", count(&self.recovered), self.left.len()));
+            note("nodes keep no annotations and notes: those since the backup are lost");
         }
         Ok(())
     }

@@ -64,6 +64,8 @@ def test_only_an_administrator_writes_in_other_names(pair):
     first.run("cases", "assign", "S26-12", "outsider")
     second.token = second.tokens["reader"]
     assert "its assignee outsider is not in the target's team" in first.replicate(second, TEAM)
+    second.replicate(first, f"{TEAM} --overwrite")
+    assert first.cases()["S26-12"]["assignee"]["name"] == "outsider"
     (note,) = second.get("cases/case-2/notes")
     assert (note["by"], note["signature"]) == ("u-2", "The senior (copied by reader)")
     assert not second.by("outsider", "GET copies/changes?team=t-1").ok

@@ -178,6 +178,8 @@ impl Replication<'_> {
         for field in taken {
             match self.set_field(pair, *field, &mut name).await {
                 Err(error) if *field == Field::Assignee && error.code() == Some(Code::BadRequest) => {
+                    // Otherwise the way back would take the lack for a change.
+                    agreement.agree(field.name(), &field.of(target, source));
                     let assignee = source.assignee.as_deref().unwrap_or_default();
                     agreement.leave(
                         &mut outbox.status.left_out,

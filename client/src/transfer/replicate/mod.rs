@@ -188,6 +188,7 @@ pub async fn status(source: &Context, target: &Context, options: &ReplicateOptio
     replication.copy_work(&mut sides, &plan, &plan.pairs, terms, &mut outbox).await?;
     let mut status = outbox.status;
     status.count(&replication.name, &plan);
+    status.lacks_work = sides.source.position.is_none();
     let due = std::mem::take(&mut status.changes);
     let missing_cases = sides.source.cases.len() - replication.case_pairs(&sides).len();
     status.due = missing_cases + plan.moves.len() + due.cases + due.notes + due.annotated + due.renamed;

@@ -45,6 +45,9 @@ pub struct Status {
     pub(super) due: usize,
     #[serde(skip)]
     pub(super) has_failed: bool,
+    /// Whether the source has not listed its notes and assignments.
+    #[serde(skip)]
+    pub(super) lacks_work: bool,
     #[serde(flatten)]
     pub(super) changes: Changes,
 }
@@ -128,6 +131,9 @@ impl fmt::Display for Status {
                 let (delay, bytes) = (HumanDuration(Duration::from_secs(self.delay_s)), size(self.missing_bytes));
                 write!(f, "{space}: {delay} behind, {missing} of {files} files missing ({bytes})")?;
             }
+        }
+        if self.lacks_work {
+            write!(f, "; notes and assignments not compared")?;
         }
         let details = [
             (self.archived, "to restore from the archive"),

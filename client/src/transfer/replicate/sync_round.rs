@@ -73,12 +73,13 @@ impl Replication<'_> {
         let mut round = Box::pin(self.apply_differences(sides, terms)).await?;
         let Round { status, outcome, verdict, .. } = &mut round;
         status.has_failed = outcome.is_err();
+        status.lacks_work = sides.source.position.is_none();
         let blocking = unaccepted.filter(|it| it.awaits_review || status.withheld > 0);
         if !terms.only_adds || (blocking.is_none() && outcome.is_ok() && status.gone == 0) {
             verdict.accepted_restore = terms.source_restored_at;
         }
         if status.differing > 0 && outcome.is_ok() {
-            let message = "the target has other values, which are named above: copy them back, or add --overwrite to replace them";
+            let message = "the target has other values, which are named above: add --overwrite, in the direction that they should go";
             *outcome = Err(Refused(message.to_owned()).into());
         }
         if let Some(blocking) = blocking {

@@ -72,25 +72,28 @@ impl Rounds<'_> {
         let mut shown_at = Instant::now();
         let mut waves = 0;
         loop {
-            if !self.is_busy() {
+            let begins_wave = !self.is_busy();
+            if begins_wave {
                 self.survey_due = Instant::now();
             }
             self.round(reports).await?;
-            let has_only_new_files = self.to_target.outstanding.values().all(|waiting| waiting.is_new);
-            if !self.status.awaits_nodes && (!self.is_busy() || (waves >= WAVES_MAX && has_only_new_files)) {
+            let goes_on = self.status.awaits_nodes || self.is_busy();
+            if !goes_on || (waves >= WAVES_MAX && begins_wave) {
                 break;
             }
             if shown_at.elapsed() > BUSY_STATUS_INTERVAL {
                 self.pair.source.note(&self.status.to_string());
                 shown_at = Instant::now();
             }
-            let was_busy = self.is_busy();
+            waves += usize::from(begins_wave && self.is_busy() && self.to_target.outstanding.len() < QUEUED_MAX);
             self.pause().await?;
-            waves += usize::from(was_busy && !self.is_busy());
         }
         on_status(&self.status)?;
         if let Some(failure) = self.first_failure() {
             bail!("not all files were copied: {failure}");
+        }
+        if self.to_target.outstanding.values().any(|waiting| !waiting.is_new) {
+            bail!("the target still lacks files that were sent to it: see 'microtome status' there");
         }
         Ok(())
     }
