@@ -25,7 +25,7 @@ impl History {
         folders.filter(|folder| file.is_at(&folder.join("file"))).collect()
     }
 
-    fn is_in_archive(&self, file: &File) -> bool {
+    pub(super) fn is_in_archive(&self, file: &File) -> bool {
         files_under(self.archive.path()).iter().any(|path| file.is_at(path))
     }
 

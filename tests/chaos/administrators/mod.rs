@@ -1,7 +1,8 @@
-//! Seeded histories in which administrators back up, restore, hold, archive, drain, replicate and watch, while servers are
+//! Seeded histories in which administrators back up, restore, hold, archive, drain, replicate, take over and watch, while servers are
 //! killed and folders are damaged or rolled back. The invariants are checked after each step.
 
 mod invariants;
+mod standby;
 mod steps;
 
 use crate::support::harness::{Cluster, eventually, loopback};
@@ -29,6 +30,7 @@ struct File {
 struct History {
     cluster: Cluster,
     second_site: Cluster,
+    standby: Cluster,
     archive: tempfile::TempDir,
     rng: StdRng,
     files: Vec<File>,
@@ -44,6 +46,7 @@ impl History {
         Self {
             cluster: Cluster::start_with(&loopback(SERVERS), &loopback(SERVERS), &settings, None).await,
             second_site: Cluster::start(1, 2).await,
+            standby: Cluster::start(1, 2).await,
             archive,
             rng: StdRng::seed_from_u64(seed),
             files: Vec::new(),
@@ -107,7 +110,7 @@ async fn acknowledged_data_survives_administrators() {
                 break;
             }
         }
-        history.play(seed, &[Step::Recover, Step::Backup, Step::Replicate]).await;
+        history.play(seed, &[Step::Recover, Step::Backup, Step::Replicate, Step::Mirror]).await;
         assert!(history.files.iter().all(|file| !file.awaits_recovery));
         eventually("all is well", || ready(history.check_status().then_some(()))).await;
     }

@@ -27,10 +27,16 @@ pub(super) enum Step {
     RollBackOne,
     RollBackAll,
     DamageLog,
+    Mirror,
+    /// The standby takes over, both sites work, and it hands back.
+    TakeOver,
+    /// All disks of the site lose their replicas at once.
+    LoseDisks,
+    LoseStandbyDisks,
 }
 
 impl Step {
-    pub(super) const ALL: [Self; 17] = {
+    pub(super) const ALL: [Self; 21] = {
         use Step::*;
         [
             Put,
@@ -50,6 +56,10 @@ impl Step {
             RollBackOne,
             RollBackAll,
             DamageLog,
+            Mirror,
+            TakeOver,
+            LoseDisks,
+            LoseStandbyDisks,
         ]
     };
 }
@@ -98,6 +108,10 @@ impl History {
                 self.insist(&["rm", file.id.as_str()]).await;
                 self.deleted.push(file.id);
             }
+            Step::Mirror => self.mirror().await,
+            Step::TakeOver => self.take_over_and_go_back().await,
+            Step::LoseDisks => self.lose_disks(false).await,
+            Step::LoseStandbyDisks => self.lose_disks(true).await,
             Step::Replicate => self.replicate().await,
             Step::Drain => {
                 let node = &self.cluster.nodes[server];
@@ -143,7 +157,7 @@ impl History {
     }
 
     /// Returns a known file that fits, or else a new one.
-    async fn choose(&mut self, fits: impl Fn(&Self, &File) -> bool) -> usize {
+    pub(super) async fn choose(&mut self, fits: impl Fn(&Self, &File) -> bool) -> usize {
         let fitting: Vec<_> = (0..self.files.len())
             .filter(|nth| !self.files[*nth].awaits_recovery && fits(self, &self.files[*nth]))
             .collect();
@@ -154,7 +168,7 @@ impl History {
     }
 
     /// The scanner reuses one name, and each scan is larger than the one before.
-    async fn upload(&mut self, is_watched: bool) {
+    pub(super) async fn upload(&mut self, is_watched: bool) {
         let number = self.files.len() + self.deleted.len();
         let (bytes, key) = (noise(20_000 + number, self.rng.random()), (!is_watched).then(|| format!("{number}.bin")));
         let folder = self.cluster.dir.path().join(if is_watched { "scanner" } else { "desk" });
@@ -249,7 +263,7 @@ impl History {
         self.copy_folders().await;
     }
 
-    async fn recover(&mut self) {
+    pub(super) async fn recover(&mut self) {
         let commands: [&[&str]; 3] = [&["recover"], &["recover", "--archive", "cold"], &["review", "--end"]];
         eventually("the review ends", || ready(commands.iter().all(|command| self.succeeds(command)).then_some(())))
             .await;
