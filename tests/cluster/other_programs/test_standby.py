@@ -102,12 +102,16 @@ def test_what_both_sites_changed_is_merged_or_listed(pair):
     shared = first.scan("shared.svs", "--case", "S26-12")
     first.draw("reader", shared, 0)
     claimed = first.scan("claimed.svs")
+    first.run("cases", "add", "lab", "S26-2")
+    kept = first.scan("kept.svs", "--case", "S26-2")
+    first.run("cases", "notes", "S26-2", "--add", "kept")
     first.replicate(second)
     second.run("cluster", "take-over")
     second.log_in()
     files = {"claimed.svs": claimed}
     first.run("materials", "hold", claimed, "--legal", "Claim 18")
     second.run("rm", claimed)
+    first.run("cases", "rm", "S26-2")
     for number, site in enumerate(pair, 1):
         site.run("cases", "add", "lab", "S26-3")
         files[f"{number}.svs"] = site.scan(f"{number}.svs", "--case", "S26-3")
@@ -126,7 +130,8 @@ def test_what_both_sites_changed_is_merged_or_listed(pair):
     second.replicate(first, "--all --hand-over")
     for site in pair:
         cases = site.cases()
-        assert set(cases) == {"S26-12", "S26-3", "S26-3 (case-2)"}
+        assert set(cases) == {"S26-12", "S26-3", "S26-3 (case-3)", "S26-2"}
+        assert (site.notes("S26-2"), site.get(f"materials/{kept}")["case"]) == (["kept"], "case-2")
         assert (cases["S26-12"]["state"], cases["S26-12"]["assignee"]["name"]) == ("closed", "reader")
         assert site.notes("S26-12") == ["from 1", "from 2"]
         assert sorted(points(site, shared)) == [[1, 0], [2, 0]]
@@ -135,7 +140,7 @@ def test_what_both_sites_changed_is_merged_or_listed(pair):
         assert len(site.keys("study")) == 2
         assert not site.by("senior", f"GET materials/{shared}").ok
     listed = first.conflicts()
-    assert len(listed) == 6
+    assert len(listed) == 7
     assert "'name 1'" in str(listed)
     assert "argon2" not in str(listed)
     first.run("cluster", "conflicts", "--dismiss")

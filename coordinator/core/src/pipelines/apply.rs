@@ -83,7 +83,7 @@ pub(crate) fn install(
 /// Returns a material that may become a package or a layer.
 fn require_unused(txn: &StateTransaction<'_>, id: &MaterialId) -> Result<MaterialRecord, ApplyError> {
     let record = materials::write_record::require_material(txn, id)?;
-    if record.is_partial() {
+    if record.is_partial() || record.set_aside.is_some() {
         return reject(Code::NotFound, format!("there is no material {id}"));
     }
     if let Some(pipeline) = &record.package_of {

@@ -12,9 +12,10 @@ use crate::{
     materials::records::Materials,
     second_sites::conflicts::list_conflict,
     state::{
-        reader::{StateReader, TableReader as _, stored_key},
+        reader::{StateError, StateReader, TableReader as _, stored_key},
         transaction::StateTransaction,
     },
+    worklist::records::Topic,
 };
 use microtome_proto::{Timestamp, portable_case::PortableCase, recovery::LINEAGE_ENTRY};
 use serde::{Serialize, de::DeserializeOwned};
@@ -116,6 +117,12 @@ pub(super) fn merge<T: Mirrored>(
         return Ok(());
     }
     let Some(record) = versions.ours.as_ref().or(versions.theirs.as_ref()) else { return Ok(()) };
+    if versions.theirs.is_none()
+        && let Some(parent) = T::parent(&key, record)
+        && is_gone_there(txn, &parent)?
+    {
+        return Ok(());
+    }
     let title = T::title(txn, &key, record);
     let theirs = json!(versions.theirs);
     let is_new = created_at(&theirs) > Some(merging.parted_at);
@@ -132,7 +139,10 @@ pub(super) fn merge<T: Mirrored>(
     } else if let Some(parent) = T::parent(&key, record)
         && !super::kinds::is_live(txn, &parent)?
     {
-        if is_new {
+        if versions.theirs.is_none() {
+            // It was on an upload that never ended.
+            T::import(txn, &merging.import, &key, None)?;
+        } else if is_new {
             versions.remarks.push(format!(
                 "it belongs to {}, which was deleted. The other site had {}",
                 name_for(txn, parent.id()),
@@ -149,6 +159,15 @@ pub(super) fn merge<T: Mirrored>(
         list_conflict(txn, merging.import.at, &format!("{title}: {remark}"))?;
     }
     Ok(())
+}
+
+/// Whether the other site has deleted a case or file that was merged already. If that is kept, so is all that belongs to it.
+pub(super) fn is_gone_there(view: &dyn StateReader, topic: &Topic) -> Result<bool, StateError> {
+    let key = match topic {
+        Topic::Case(id) => stored_key::<Cases>(id),
+        Topic::Material(id) => stored_key::<Materials>(id),
+    };
+    Ok(view.get_record::<CommonRecords>(&key)? == Some(None))
 }
 
 fn created_at(record: &Value) -> Option<Timestamp> {

@@ -4,7 +4,7 @@
 
 use super::records::{Stage, role};
 use crate::{
-    accounts::cases::check_case_exists,
+    accounts::cases::{check_case_exists, remove_case_if_empty},
     annotations::records::{AnnotationHistory, AnnotationsById},
     apply_error::ApplyError,
     archive,
@@ -122,7 +122,12 @@ pub(super) fn write_mirrored(
 
     descriptions::track(txn, at, id, before, &mut after)?;
     archive::tasks::update(txn, at, id, before, &after)?;
-    write_with_indexes(txn, id, before, Some(&after))
+    write_with_indexes(txn, id, before, Some(&after))?;
+    // This cluster may have deleted the case before it stood by.
+    if let Some(case) = before.and_then(|before| before.spec.terms.case.as_ref()) {
+        remove_case_if_empty(txn, case)?;
+    }
+    Ok(())
 }
 
 fn has_place(file: &MaterialRecord) -> bool {

@@ -5,6 +5,7 @@ use crate::{
     apply_error::ApplyError,
     batches::records::{BatchRecord, Batches},
     listing::{records::InScope, scope_index},
+    materials::records::Materials,
     pipelines::records::{PipelineRecord, Pipelines},
     runs::{
         records::{NO_ATTEMPT, RunRecord, Runs, RunsOnNode},
@@ -162,6 +163,15 @@ impl Mirrored for Pipelines {
             return Ok(versions.ours.clone());
         }
         let merged = versions.merged_without_deletion(txn);
+        if versions.ours.is_none()
+            && let Some(pipeline) = &merged
+            && txn
+                .get_record::<Materials>(&pipeline.package)?
+                .is_none_or(|file| file.is_deleted() || file.package_of.as_ref() != Some(id))
+        {
+            versions.remarks.push("its package was deleted or used otherwise here: install it again".to_owned());
+            return Ok(None);
+        }
         if let Some(title) = merged.as_ref().and_then(PipelineRecord::title) {
             for entry in txn.scan_records::<Self>(&[], None) {
                 let (other, pipeline) = entry?;

@@ -14,7 +14,7 @@ use crate::{
     runs::records::Runs,
     spaces::records::FilesByKey,
     standby::{
-        merge::{Versions, name_for},
+        merge::{Versions, is_gone_there, name_for},
         set_aside::{set_aside, write_mirrored},
     },
     state::{
@@ -91,6 +91,11 @@ impl Mirrored for Materials {
         versions: &mut Versions<PortableFile>,
     ) -> Result<Option<PortableFile>, ApplyError> {
         if versions.theirs.is_none() {
+            if let Some(case) = versions.common.as_ref().and_then(|file| file.description.terms.case.clone())
+                && is_gone_there(txn, &Topic::Case(case))?
+            {
+                return Ok(versions.ours.clone());
+            }
             let was_worked_on = versions.ours.as_ref().map(|file| &file.description)
                 != versions.common.as_ref().map(|file| &file.description)
                 || has_new_work(txn, id);

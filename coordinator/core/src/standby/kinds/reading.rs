@@ -28,9 +28,13 @@ mirror_as_stored!(
         Some(topic.clone())
     }
 );
-mirror_as_stored!(
+mirror_as_stored! {
     Notices,
     |(_, number)| "The notice of the note {number}",
+    fn parent(_: &Self::Key, topic: &Topic) -> Option<Topic> {
+        Some(topic.clone())
+    }
+
     fn merge(
         txn: &mut StateTransaction<'_>,
         _: &Import,
@@ -40,7 +44,7 @@ mirror_as_stored!(
         let Some(topic) = versions.merged(txn) else { return Ok(None) };
         Ok(txn.get_record::<Notes>(&(topic.clone(), *number))?.map(|_| topic))
     }
-);
+}
 mirror_as_stored!(
     CaseReaders,
     |(case, _)| "A reader of {case}",

@@ -26,7 +26,6 @@ use crate::{
     retention::records::MaterialsByExpiry,
     runs::records::{Runs, RunsOnNode, SuspendedRuns, WaitingRuns},
     schedules::records::{DueSchedules, TriggeredSchedules},
-    second_sites::conflicts::count_conflicts,
     spaces::records::{
         FilesByKey, FormerAddresses, MaterialsByHash, MaterialsBySpace, OwnerTotals, SpaceTotals, Spaces, owner_text,
     },
@@ -204,9 +203,9 @@ pub(super) fn check_site(view: &MemoryState, is_mirrored: bool) {
         }
     }
     listing::check(view);
-    check_accounts(view, &mut expected);
+    check_accounts(view, &mut expected, is_mirrored);
     pipelines::check(view, &mut expected);
-    worklist::check(view);
+    worklist::check(view, is_mirrored);
     check_arrivals(view);
     let derived = [
         DeletedByAge::TAG,
@@ -274,8 +273,8 @@ fn check_keys(view: &MemoryState) {
     }
 }
 
-/// Team members and session owners exist, and every team has an administrator.
-fn check_accounts(view: &MemoryState, expected: &mut Expected) {
+/// Team members and session owners exist, and every team has an administrator, unless a merge has removed them.
+fn check_accounts(view: &MemoryState, expected: &mut Expected, is_mirrored: bool) {
     let (mut users, mut admins) = (0, 0);
     for entry in view.scan_records::<Users>(&[], None) {
         let (id, user) = entry.unwrap();
@@ -297,7 +296,7 @@ fn check_accounts(view: &MemoryState, expected: &mut Expected) {
     for entry in view.scan_records::<Teams>(&[], None) {
         let (id, team) = entry.unwrap();
         assert!(
-            team.members.values().any(|role| *role == TeamRole::Administrator) || count_conflicts(view) > 0,
+            team.members.values().any(|role| *role == TeamRole::Administrator) || is_mirrored,
             "{id} has no administrator: {team:?}"
         );
         for (user, role) in team.members {

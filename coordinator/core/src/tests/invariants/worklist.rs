@@ -8,7 +8,7 @@ use crate::{
     worklist::records::{Notes, Notices, SlideReaders, Topic},
 };
 
-pub(super) fn check(view: &dyn StateReader) {
+pub(super) fn check(view: &dyn StateReader, is_mirrored: bool) {
     for id in view.scan_keys::<PendingIntake>(&[], None) {
         assert!(view.get_record::<Materials>(&id.unwrap()).unwrap().is_some_and(|record| record.is_scan()));
     }
@@ -18,7 +18,9 @@ pub(super) fn check(view: &dyn StateReader) {
             Topic::Case(id) => view.get_record::<Cases>(id).unwrap().map(|case| case.deleted_at),
             Topic::Material(id) => view.get_record::<Materials>(id).unwrap().map(|file| file.deleted_at),
         };
-        assert_eq!(deleted_at, Some(None), "{topic:?} is gone");
+        // The notes on an unfinished upload reach a standby before the file.
+        let is_early = is_mirrored && deleted_at.is_none() && matches!(topic, Topic::Material(_));
+        assert!(is_early || deleted_at == Some(None), "{topic:?} is gone");
     }
     for ((user, number), topic) in view.scan_records::<Notices>(&[], None).map(Result::unwrap) {
         assert_eq!(view.get_record::<Notes>(&(topic, number)).unwrap().unwrap().content.to, Some(user));
