@@ -3,6 +3,8 @@
 import pytest
 from scanner_room import slide
 from servers import eventually
+from test_identities import restore
+from test_lost_cases import recover
 from two_sites import sites
 
 TEAM = "--team lab --to-team lab"
@@ -105,3 +107,28 @@ def test_after_going_back_changes_follow_and_conflicts_are_listed(pair):
     second.run("cases", "mark", "S26-12", "--state", "closed")
     assert "--overwrite" in first.replicate(second, TEAM, status=4)
     assert second.cases()["S26-12"]["state"] == "closed"
+
+
+@pytest.mark.parametrize("copies_back", [True, False])
+def test_notes_that_a_restore_has_lost_come_back_or_are_listed(pair, copies_back):
+    first, second = pair
+    first.run("cluster", "backup", "nightly")
+    first.scan("a.svs", "--case", "S26-12")
+    first.replicate(second, TEAM)
+    second.scan("b.svs", "--case", "S26-12")
+    second.run("cases", "notes", "S26-12", "--add", "Recut")
+    second.replicate(first, f"{TEAM} --overwrite")
+    first.replicate(second, TEAM)
+    files = [file["id"] for file in first.get("materials")["items"]]
+    restore(first, "nightly")
+    recover(first, files)
+    eventually(lambda: first.says("cluster", "review", "--end")[0] == 0)
+    assert "lacks one of its notes" in first.replicate(second, TEAM, status=4)
+    if copies_back:
+        second.replicate(first, f"{TEAM} --overwrite")
+        first.replicate(second, TEAM)
+        assert first.notes("S26-12") == second.notes("S26-12") == ["Recut"]
+    else:
+        first.replicate(second, f"{TEAM} --accept-restore")
+        assert not second.notes("S26-12")
+        assert "Recut" in str(second.conflicts())

@@ -21,6 +21,12 @@ pub(super) struct Terms {
     pub(super) target_restored_at: Option<Timestamp>,
 }
 
+impl Terms {
+    fn source_may_have_lost(&self, agreed: &Agreed) -> bool {
+        Some(agreed.at) <= self.source_restored_at
+    }
+}
+
 /// A case or file at one site.
 #[derive(Clone, Copy)]
 pub(super) struct Side<'a> {
@@ -87,7 +93,10 @@ impl<'a> Agreement<'a> {
     /// Notes that both sites have this value now.
     pub(super) fn agree(&mut self, field: &str, value: &Value) {
         let from = &self.replication.source_id;
-        if !self.has(field, value) || (self.terms.is_first && self.agreed[field].from != *from) {
+        if !self.has(field, value)
+            || self.terms.source_may_have_lost(&self.agreed[field])
+            || (self.terms.is_first && self.agreed[field].from != *from)
+        {
             self.agreed
                 .insert(field.to_owned(), Agreed { value: hash(value), at: Timestamp::now(), from: from.clone() });
         }
@@ -173,7 +182,7 @@ impl<'a> Agreement<'a> {
         }
         // Only an agreement with this source shows that it ever had the note.
         let clusters = [&self.replication.source_id, &self.replication.target_id];
-        for fingerprint in present.into_keys() {
+        for (fingerprint, note) in present {
             let field = format!("note {fingerprint}");
             if self.agreed.get(&field).is_none_or(|agreed| !clusters.contains(&&agreed.from)) {
                 continue;
@@ -181,6 +190,14 @@ impl<'a> Agreement<'a> {
             if self.terms.only_adds {
                 self.withhold("the source lacks one of its notes", outbox);
             } else {
+                // Notes have no trash, and nobody has deleted this one.
+                if self.terms.source_may_have_lost(&self.agreed[&field]) {
+                    let text = format!(
+                        "the restored source lacks a note by {}, which is deleted: {}",
+                        note.signature, note.text
+                    );
+                    self.conflict(&text, outbox);
+                }
                 self.agreed.remove(&field);
                 outbox.for_target.push(CopiedItem::DeletedNote { on: on.to_owned(), fingerprint });
                 outbox.status.changes.notes += 1;
@@ -194,12 +211,15 @@ impl<'a> Agreement<'a> {
         if !self.follows && !replication.options.overwrite && !self.is_settled {
             return false;
         }
+        // With the others in its tie, a restored source would seem to have undone them on purpose.
+        let mut known_to_source = self.agreed.clone();
+        known_to_source.retain(|_, agreed| !self.terms.source_may_have_lost(agreed));
         let ends = [
-            (target, source, &replication.marker.prefix, &mut outbox.for_target),
-            (source, target, &replication.target_peer, &mut outbox.for_source),
+            (target, source, &replication.marker.prefix, self.agreed, &mut outbox.for_target),
+            (source, target, &replication.target_peer, known_to_source, &mut outbox.for_source),
         ];
-        for (own, other, peer, items) in ends {
-            let tie = Tie { peer: peer.clone(), id: other.id.to_owned(), agreed: self.agreed.clone() };
+        for (own, other, peer, agreed, items) in ends {
+            let tie = Tie { peer: peer.clone(), id: other.id.to_owned(), agreed };
             if tie_to(own.work, peer) != Some(&tie) {
                 items.push(CopiedItem::Tie { on: own.id.to_owned(), tie });
             }
