@@ -3,12 +3,14 @@
 use super::records::all_sites;
 use crate::{
     alerts::check::Check,
+    standby::records::Stage,
     state::reader::{StateError, StateReader},
 };
 use microtome_proto::{
     Timestamp,
     evidence::Evidence,
     site::{FullSite, RoundResult, Site},
+    standby::OwnContents,
 };
 
 const TOPIC: &str = "second_site";
@@ -17,6 +19,12 @@ pub(crate) fn evidence(view: &dyn StateReader, at: Timestamp) -> Result<Vec<Evid
     let sites = all_sites(view)?;
     let mut evidence = Vec::from_iter(super::conflicts::evidence(view, at));
     match crate::standby::records::role(view)? {
+        Some(role) if matches!(role.stage, Stage::SteppedDown(OwnContents::HandedOver)) => {
+            evidence.push(Check::new(TOPIC, "standby", at).failed(
+                format!("The hand-over to {} has not ended, and this cluster refuses changes", role.peer),
+                "Repeat 'microtome cluster replicate --all --hand-over', with this cluster as the source.",
+            ));
+        }
         Some(role) if role.is_standby() => {
             let summary = format!("This cluster is a standby of {}, and refuses changes", role.peer);
             let check = Check::new(TOPIC, "standby", at);

@@ -68,7 +68,7 @@ impl<T: Serialize + DeserializeOwned + Clone + PartialEq> Versions<T> {
                 merge_value(view, "value", &json!(common), &mut merged, &json!(theirs), &mut self.remarks);
                 Some(serde_json::from_value(merged).unwrap_or_else(|_| {
                     self.remarks.push(format!(
-                        "the changes do not fit together. The other site had {}",
+                        "the changes do not fit together. The first site had {}",
                         show(view, "", &json!(theirs))
                     ));
                     ours.clone()
@@ -94,7 +94,8 @@ impl<T: Serialize + DeserializeOwned + Clone + PartialEq> Versions<T> {
         if self.theirs.is_some() {
             return self.merged(view);
         }
-        self.remarks.push("the other site deleted it, and it is kept: delete it again if that is right".to_owned());
+        self.remarks
+            .push("the first site deleted it, and it is kept: delete it again, by its id, if that is right".to_owned());
         self.ours.clone()
     }
 }
@@ -134,7 +135,7 @@ pub(super) fn merge<T: Mirrored>(
         if !changes.is_empty() {
             versions
                 .remarks
-                .push(format!("the other site was restored, so its values are not taken: {}", changes.join(", ")));
+                .push(format!("the first site was restored, so its values are not taken: {}", changes.join(", ")));
         }
     } else if let Some(parent) = T::parent(&key, record)
         && !super::kinds::is_live(txn, &parent)?
@@ -144,7 +145,7 @@ pub(super) fn merge<T: Mirrored>(
             T::import(txn, &merging.import, &key, None)?;
         } else if is_new {
             versions.remarks.push(format!(
-                "it belongs to {}, which was deleted. The other site had {}",
+                "it belongs to {}, which was deleted. The first site had {}",
                 name_for(txn, parent.id()),
                 show(txn, "", &theirs)
             ));
@@ -206,7 +207,7 @@ fn merge_value(
         *ours = Value::Object(merged);
     } else if !BOOKKEEPING.contains(&name) {
         remarks.push(format!(
-            "both sites changed {}. It is {}, and the other site had {}",
+            "both sites changed {}. It is {}, and the first site had {}",
             name_for(view, name),
             show(view, name, ours),
             show(view, name, theirs)

@@ -73,9 +73,9 @@ pub async fn hand_over(
     }
     let pair = Pair::connect(source, target).await?;
     if pair.target_stands_by() {
-        Box::pin(rounds::run(&pair, options, &|_| Ok(())))
-            .await
-            .context("neither cluster takes changes until this command is repeated")?;
+        Box::pin(rounds::run(&pair, options, &|_| Ok(()))).await.context(
+            "neither cluster takes changes until the hand-over is repeated in the direction in which it began",
+        )?;
         target.client.take_over(TakeOver::default()).await.context(AT_TARGET)?;
     }
     source.note("the target is in charge now, and the source is its standby");

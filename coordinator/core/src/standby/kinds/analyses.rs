@@ -169,7 +169,9 @@ impl Mirrored for Pipelines {
                 .get_record::<Materials>(&pipeline.package)?
                 .is_none_or(|file| file.is_deleted() || file.package_of.as_ref() != Some(id))
         {
-            versions.remarks.push("its package was deleted or used otherwise here: install it again".to_owned());
+            versions
+                .remarks
+                .push("its package was deleted or used otherwise at the standby: install it again".to_owned());
             return Ok(None);
         }
         if let Some(title) = merged.as_ref().and_then(PipelineRecord::title) {

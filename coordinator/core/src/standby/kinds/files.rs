@@ -113,7 +113,7 @@ impl Mirrored for Materials {
             && MaterialRecord::from_portable(theirs.clone()).hold_reason(import.at).is_some()
         {
             remarks.push(
-                "it was deleted here, but the other site put it on hold. It is back, without its earlier notes"
+                "it was deleted at the standby, but the first site put it on hold. It is back, without its earlier notes"
                     .to_owned(),
             );
             versions.common = None;
@@ -216,7 +216,7 @@ fn keep_own_place(view: &dyn StateReader, versions: &mut Versions<PortableFile>)
     let own = place_of(view, ours);
     let other = place_of(view, theirs);
     if own != other {
-        remarks.push(format!("both sites moved it. It is in {own}, and the other site had it in {other}"));
+        remarks.push(format!("both sites moved it. It is in {own}, and the first site had it in {other}"));
     }
     for part in [DescriptionPart::Place, DescriptionPart::Trash, DescriptionPart::Expiry] {
         theirs.description.copy_part(part, &common.description);
@@ -265,16 +265,17 @@ fn fit_into_place(
             file.description.terms.case = None;
             file.description.owner = None;
             versions.remarks.push(format!(
-                "the other site put it into {}, which was deleted here. Only administrators see it",
+                "the first site put it into {}, which was deleted at the standby. Only administrators see it",
                 name_for(txn, case.as_str())
             ));
         } else if file.description.origin.is_none() {
             cases::mark_unread(txn, &case)?;
             if was_closed_only_here(txn, &case)? {
                 cases::reopen(txn, &case)?;
-                versions
-                    .remarks
-                    .push(format!("{} was closed here without it, and is open again", name_for(txn, case.as_str())));
+                versions.remarks.push(format!(
+                    "{} was closed at the standby without it, and is open again",
+                    name_for(txn, case.as_str())
+                ));
             }
         }
     }

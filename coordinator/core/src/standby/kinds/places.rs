@@ -140,7 +140,7 @@ impl Mirrored for Cases {
     ) -> Result<Option<PortableCase>, ApplyError> {
         let Some(mut case) = versions.merged_without_deletion(txn) else { return Ok(None) };
         if txn.get_record::<Teams>(&case.team)?.is_none() {
-            versions.remarks.push("the other site opened it in a team that was deleted here".to_owned());
+            versions.remarks.push("the first site opened it in a team that was deleted at the standby".to_owned());
             return Ok(None);
         }
         let keeps_number = versions.ours.as_ref().is_some_and(|ours| ours.name == case.name);
@@ -199,7 +199,7 @@ impl Mirrored for Announcements {
                 && other != *id
             {
                 versions.remarks.push(format!(
-                    "'{}' is announced here for {}, so this was not taken: {}",
+                    "'{}' is announced at the standby for {}, so this was not taken: {}",
                     slide.barcode,
                     name_for(txn, other.as_str()),
                     serde_json::json!(versions.theirs)
