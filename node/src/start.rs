@@ -221,6 +221,7 @@ pub(crate) fn open(
         clone_limit: BandwidthLimit::default(),
         archive_limit: Arc::default(),
         inventory_outdated: AtomicBool::new(false),
+        is_standby: AtomicBool::new(false),
         unreported_failures: Mutex::default(),
         report_combiner: CallCombiner::default(),
         client,

@@ -363,6 +363,7 @@ impl Agent {
             base: MarkedHeartbeatResponse { response, last_change, awaits_review, bandwidth }, added, ..
         } = self.node.store.client.with_deadline(CALL_TIMEOUT).full_heartbeat(id, &marked).await?;
         self.witness.remember(last_change);
+        self.node.store.is_standby.store(added.is_standby, Ordering::Relaxed);
         self.node.store.clone_limit.set(bandwidth.clones);
         self.node.store.archive_limit.set(bandwidth.archives);
         if !self.node.transfers.awaits_review.swap(awaits_review, Ordering::Relaxed) && awaits_review {

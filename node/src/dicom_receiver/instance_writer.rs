@@ -18,7 +18,7 @@ use std::{
     fs::{self, File},
     io, mem,
     path::PathBuf,
-    sync::Arc,
+    sync::{Arc, atomic::Ordering},
 };
 use tokio::task::{JoinHandle, spawn_blocking};
 
@@ -117,6 +117,9 @@ impl InstanceWriter {
 
     async fn create(&mut self) -> Result<PartialFile, Refusal> {
         let series = self.read_start();
+        if self.inbox.store.is_standby.load(Ordering::Relaxed) {
+            return Err(Refusal(Refusal::OUT_OF_RESOURCES, "this cluster is a standby: send to the first site".into()));
+        }
         match self.class.as_str() {
             SLIDE_CLASS => drop(self.inbox.arriving.lock().insert(self.path.clone(), series)),
             "" => return Err(Refusal(Refusal::CANNOT_UNDERSTAND, "it is not a DICOM file".into())),

@@ -32,6 +32,8 @@ pub(crate) struct ReplicaStore {
     pub(crate) archive_limit: Arc<BandwidthLimit>,
     /// Set when the disk differs from the cluster state, so that the inventory is reported again.
     pub(crate) inventory_outdated: AtomicBool,
+    /// Whether the cluster refused changes at the last heartbeat.
+    pub(crate) is_standby: AtomicBool,
     /// Failed replicas that have not been reported yet.
     pub(crate) unreported_failures: Mutex<HashSet<MaterialId>>,
     pub(crate) report_combiner: CallCombiner<(MaterialId, ReplicaReport), Result<(), ClientError>>,

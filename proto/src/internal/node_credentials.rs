@@ -76,6 +76,8 @@ pub struct HeartbeatAdditions {
     pub keys_digest: Option<String>,
     /// Whether nodes still have to call each other with the secret, because some are of an earlier version.
     pub has_earlier_nodes: bool,
+    /// Whether the cluster refuses changes, so that a node must not acknowledge DICOM instances.
+    pub is_standby: bool,
 }
 
 /// The later fields of [`NodeIdentity`](super::NodeIdentity).

@@ -15,6 +15,7 @@ use crate::{
         placement::room::assigned_bytes,
         recovery::{commands::RecoveryCommand, descriptions, review},
         retention::idle_expiry,
+        standby::records::is_standby,
         state::reader::TableReader as _,
     },
     http::{App, Shared},
@@ -95,8 +96,11 @@ pub(in crate::http) async fn heartbeat(
         applied: *app.group.applied().borrow(),
         outdated_descriptions,
     };
-    let added =
-        HeartbeatAdditions { keys_digest: app.keys_digest(), has_earlier_nodes: app.auth.signs_for_earlier_servers() };
+    let added = HeartbeatAdditions {
+        keys_digest: app.keys_digest(),
+        has_earlier_nodes: app.auth.signs_for_earlier_servers(),
+        is_standby: app.read_state(is_standby)?,
+    };
     Ok(axum::Json(Extended::new(MarkedHeartbeatResponse { response, last_change, awaits_review, bandwidth }, added)))
 }
 
