@@ -3,9 +3,10 @@
 import shutil
 
 import pytest
-from scanner_room import slide
+from scanner_room import levels, slide
 from servers import eventually
 from test_arrivals import points
+from test_dicom_in import send
 from test_identities import restore
 from test_lost_cases import recover
 from test_worklist import PASSWORD
@@ -196,3 +197,24 @@ def test_records_do_not_travel_unencrypted(pair):
         "cluster", "replicate", "--all", "--to", "http://annex.invalid", "--to-token", second.token
     )
     assert (status, "only over TLS" in printed) == (4, True)
+
+
+def test_a_standby_refuses_dicom_and_a_series_that_both_sites_continue_is_listed(pair):
+    first, second = pair
+    fine, middle, coarse = levels("S26-00001")
+
+    def level_counts(site):
+        slides = [site.request(f"/v1/materials/{file['id']}/slide").json() for file in site.named("S26-00001")]
+        return [len(slide.get("levels", [])) for slide in slides]
+
+    assert send(first, fine) == [0]
+    eventually(lambda: level_counts(first) == [1])
+    first.replicate(second)
+    eventually(lambda: send(second, fine) == [0xA700])
+    second.run("cluster", "take-over")
+    eventually(lambda: send(second, middle) == [0])
+    assert send(first, coarse) == [0]
+    eventually(lambda: level_counts(first) == level_counts(second) == [2])
+    second.replicate(first, "--all --hand-over")
+    assert level_counts(first) == [2, 2]
+    assert "instances of this DICOM series" in str(first.conflicts())

@@ -30,6 +30,9 @@ use microtome_proto::{
 };
 use std::collections::BTreeMap;
 
+/// A sender that always uses the same UIDs has any number of slides in a series.
+const RIVALS_MAX: usize = 100;
+
 mirror_as_stored!(
     PendingIntake,
     |id| "The intake of {id}",
@@ -122,6 +125,14 @@ impl Mirrored for Materials {
         let Some(mut file) = versions.merged(txn) else { return Ok(None) };
         keep_protection(import.at, versions, &mut file);
         fit_into_place(txn, id, versions, &mut file)?;
+        if versions.ours.is_none()
+            && let Some(other) = rival_of_series(txn, &file)?
+        {
+            versions.remarks.push(format!(
+                "both sites received instances of this DICOM series, so it and {other} may each lack some. Send the whole \
+                 series again, and delete the smaller slide"
+            ));
+        }
         Ok(Some(file))
     }
 }
@@ -185,6 +196,23 @@ fn has_new_work(view: &dyn StateReader, id: &MaterialId) -> bool {
         let prefix = [vec![tag], key_encoding::material(id)].concat();
         view.scan_keys::<CommonRecords>(&prefix, None).next().is_some()
     })
+}
+
+/// Finds a slide with other bytes that was made of the same DICOM series since the take-over.
+fn rival_of_series(view: &dyn StateReader, file: &PortableFile) -> Result<Option<MaterialId>, StateError> {
+    let Some(series) = &file.findings.dicom else { return Ok(None) };
+    for key in view.scan_keys::<MaterialsBySeries>(&key_encoding::text(&series.uid), None).take(RIVALS_MAX) {
+        let (_, id) = key?;
+        let is_new = view.get_record::<CommonRecords>(&stored_key::<Materials>(&id))? == Some(None);
+        if is_new
+            && let Some(other) = view.get_record::<Materials>(&id)?
+            && other.is_mirrored()
+            && other.blake3 != MaterialRecord::from_portable(file.clone()).blake3
+        {
+            return Ok(Some(id));
+        }
+    }
+    Ok(None)
 }
 
 /// Whether it is the output of a run that was unfinished at the take-over, and so is done here again.
