@@ -90,12 +90,15 @@ pub struct PortableNote {
     /// Its text.
     pub text: String,
     /// The author's user name, if they have an account.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub author: Option<String>,
     /// Their display name at the time.
     pub signature: String,
     /// The annotation that it is about.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub annotation: Option<String>,
     /// The name of the user who is asked.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub to: Option<String>,
     /// Whether they have neither answered nor dismissed it.
     pub is_waiting: bool,
