@@ -119,6 +119,12 @@ pub(crate) fn leave_as_it_is() -> Call { Call::new(Method::DELETE, "/v1/cluster/
 /// Moves replicas until nodes are equally full.
 pub(crate) fn rebalance() -> Call { Call::new(Method::POST, "/v1/cluster/rebalance") }
 
+/// Lists what two sites have changed in different ways.
+pub(crate) fn list_conflicts() -> Call { Call::new(Method::GET, "/v1/conflicts") }
+
+/// Takes a conflict off the list.
+pub(crate) fn dismiss_conflict(id: impl Display) -> Call { Call::new(Method::DELETE, format!("/v1/conflicts/{id}", id = segment(id))) }
+
 /// Adds a running coordinator that has an empty data folder.
 pub(crate) fn add_coordinator(body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::POST, "/v1/coordinators").json(body) }
 
@@ -127,6 +133,12 @@ pub(crate) fn remove_coordinator(id: impl Display) -> Call { Call::new(Method::D
 
 /// Finds the copies of another site's file.
 pub(crate) fn find_copies() -> Call { Call::new(Method::GET, "/v1/copies") }
+
+/// Lists what has changed in a space or team.
+pub(crate) fn list_scope_changes() -> Call { Call::new(Method::GET, "/v1/copies/changes") }
+
+/// Stores notes, annotations and runs from another site.
+pub(crate) fn copy_work(body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::POST, "/v1/copies/work").json(body) }
 
 /// Streams changes.
 pub(crate) fn listen() -> Call { Call::new(Method::GET, "/v1/events") }
@@ -223,6 +235,9 @@ pub(crate) fn follow_original(id: impl Display, body: &impl Serialize) -> Result
 
 /// Protects a material against deletion, or releases it.
 pub(crate) fn hold_material(id: impl Display, body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::PATCH, format!("/v1/materials/{id}/hold", id = segment(id))).json(body) }
+
+/// Lets the bytes of such a file be sent again.
+pub(crate) fn refill_material(id: impl Display) -> Call { Call::new(Method::POST, format!("/v1/materials/{id}/refill", id = segment(id))) }
 
 /// Takes a material out of the trash.
 pub(crate) fn restore_material(id: impl Display) -> Call { Call::new(Method::POST, format!("/v1/materials/{id}/restore", id = segment(id))) }
@@ -416,6 +431,24 @@ pub(crate) fn list_files_of_space(space: impl Display) -> Call { Call::new(Metho
 /// Gives a file another key.
 pub(crate) fn rename_file(space: impl Display, body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::POST, format!("/v1/spaces/{space}/renames", space = segment(space))).json(body) }
 
+/// Shows how this cluster relates to another.
+pub(crate) fn show_standby() -> Call { Call::new(Method::GET, "/v1/standby") }
+
+/// Makes this cluster a standby.
+pub(crate) fn stand_by(body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::PUT, "/v1/standby").json(body) }
+
+/// Lists the files whose bytes cannot be read.
+pub(crate) fn list_missing_files() -> Call { Call::new(Method::GET, "/v1/standby/missing") }
+
+/// Reads the records that another cluster lacks.
+pub(crate) fn read_records() -> Call { Call::new(Method::GET, "/v1/standby/records") }
+
+/// Mirrors or merges a page of another cluster's records.
+pub(crate) fn take_records() -> Call { Call::new(Method::POST, "/v1/standby/records") }
+
+/// Puts a standby in charge.
+pub(crate) fn take_over(body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::POST, "/v1/standby/take-over").json(body) }
+
 /// Lists the caller's teams, a page at a time.
 pub(crate) fn list_teams() -> Call { Call::new(Method::GET, "/v1/teams") }
 
@@ -481,24 +514,3 @@ pub(crate) fn create_user_token(id: impl Display, body: &impl Serialize) -> Resu
 
 /// Shows the secret that signs the webhooks to an address.
 pub(crate) fn show_webhook_secret(body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::POST, "/v1/webhook-secrets").json(body) }
-
-pub(crate) fn show_standby() -> Call { Call::new(Method::GET, "/v1/standby") }
-
-pub(crate) fn stand_by(body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::PUT, "/v1/standby").json(body) }
-
-pub(crate) fn take_over(body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::POST, "/v1/standby/take-over").json(body) }
-
-pub(crate) fn read_records() -> Call { Call::new(Method::GET, "/v1/standby/records") }
-
-pub(crate) fn take_records() -> Call { Call::new(Method::POST, "/v1/standby/records") }
-
-pub(crate) fn list_missing_files() -> Call { Call::new(Method::GET, "/v1/standby/missing") }
-
-pub(crate) fn refill_material(id: impl Display) -> Call { Call::new(Method::POST, format!("/v1/materials/{id}/refill", id = segment(id))) }
-
-pub(crate) fn list_conflicts() -> Call { Call::new(Method::GET, "/v1/conflicts") }
-
-pub(crate) fn dismiss_conflict(id: impl Display) -> Call { Call::new(Method::DELETE, format!("/v1/conflicts/{id}", id = segment(id))) }
-
-pub(crate) fn list_scope_changes() -> Call { Call::new(Method::GET, "/v1/copies/changes") }
-pub(crate) fn copy_work(body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::POST, "/v1/copies/work").json(body) }
