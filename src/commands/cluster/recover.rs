@@ -9,6 +9,7 @@ use comfy_table::Cell;
 use microtome_client::transfer::failure::{FailureKind, ItemsFailed};
 use microtome_proto::{
     MaterialId, NodeId,
+    page::PageQuery,
     recovery::{RECOVERY_PAGE_MAX, Recover, RecoveryPage, UnknownMaterial},
 };
 use serde::Serialize;
@@ -69,6 +70,8 @@ pub(crate) async fn run(context: &Context, options: RecoverArgs) -> anyhow::Resu
     }
     if context.terminal.json {
         context.terminal.document(&report)?;
+    } else if context.client.nodes(&PageQuery::default()).await?.items.is_empty() {
+        note("no node has registered, so nothing was looked at: start the nodes, and see 'microtome status'");
     } else {
         report.show(context)?;
     }
