@@ -154,12 +154,16 @@ def test_a_restored_first_site_takes_nothing_from_the_standby(pair, takes_over):
     first.run("cluster", "backup", "nightly")
     material = first.scan("a.svs", "--case", "S26-12")
     first.run("cases", "notes", "S26-12", "--add", "after the backup")
+    first.draw("reader", material, 1)
     first.replicate(second)
     restore(first, "nightly")
     assert "was restored" in first.replicate(second, "--all --accept-restore", status=4)
     recover(first, [material])
     eventually(lambda: first.says("cluster", "review", "--end")[0] == 0)
     first.run("cases", "notes", "S26-12", "--add", "after the restore")
+    first.log_in()
+    first.draw("reader", material, 2)
+    first.run("materials", "hold", material, "--legal", "Claim 19")
     assert "gone back in time" in first.replicate(second, status=4)
     assert second.notes("S26-12") == ["after the backup"]
     if takes_over:
@@ -170,6 +174,8 @@ def test_a_restored_first_site_takes_nothing_from_the_standby(pair, takes_over):
     assert "files copied" not in first.replicate(second)
     for site in pair:
         assert site.notes("S26-12") == ["after the backup"] * takes_over + ["after the restore"]
+        assert sorted(points(site, material)) == [[1, 0]] * takes_over + [[2, 0]]
+        assert site.get(f"materials/{material}")["legal_hold"] == "Claim 19"
         assert site.content(material) == slide("a.svs")
 
 

@@ -137,6 +137,15 @@ pub(super) fn merge<T: Mirrored>(
                 .remarks
                 .push(format!("the first site was restored, so its values are not taken: {}", changes.join(", ")));
         }
+        if let Some(ours) = &versions.ours
+            && let Some(theirs) = &versions.theirs
+            && let Some(protected) = T::with_protection_of(ours, theirs, merging.import.at)
+        {
+            versions
+                .remarks
+                .push("the first site's hold or policy is taken all the same, because it is stronger".to_owned());
+            T::import(txn, &merging.import, &key, Some(protected))?;
+        }
     } else if let Some(parent) = T::parent(&key, record)
         && !super::kinds::is_live(txn, &parent)?
     {
@@ -151,6 +160,10 @@ pub(super) fn merge<T: Mirrored>(
             ));
         }
     } else {
+        if merging.has_gone_back && versions.ours.is_some() {
+            // Its author has seen the backup's version, which may be older than the common one.
+            versions.common = None;
+        }
         let merged = T::merge(txn, &merging.import, &key, &mut versions)?;
         if merged != versions.ours {
             T::import(txn, &merging.import, &key, merged)?;

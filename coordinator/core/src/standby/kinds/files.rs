@@ -87,6 +87,19 @@ impl Mirrored for Materials {
         format!("The file {} [{id}]", file.description.name)
     }
 
+    fn with_protection_of(ours: &PortableFile, theirs: &PortableFile, at: Timestamp) -> Option<PortableFile> {
+        let mut versions =
+            Versions { common: Some(ours.clone()), ours: None, theirs: Some(theirs.clone()), remarks: Vec::new() };
+        let mut file = ours.clone();
+        keep_protection(at, &mut versions, &mut file);
+        if file.findings.has_key && !ours.findings.has_key {
+            // It leaves the trash, and another file may have its key by now.
+            file.findings.has_key = false;
+            file.description.terms.key = None;
+        }
+        if file == *ours { None } else { Some(file) }
+    }
+
     fn merge(
         txn: &mut StateTransaction<'_>,
         import: &Import,

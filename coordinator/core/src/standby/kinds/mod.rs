@@ -64,6 +64,11 @@ pub(super) trait Mirrored: Table {
         None
     }
 
+    /// Returns `ours` with the hold or policy of a restored site's record, if that is stronger.
+    fn with_protection_of(_ours: &Self::Portable, _theirs: &Self::Portable, _: Timestamp) -> Option<Self::Portable> {
+        None
+    }
+
     /// Returns what is to stand after the other site has changed a record.
     fn merge(
         txn: &mut StateTransaction<'_>,

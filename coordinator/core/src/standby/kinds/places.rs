@@ -26,7 +26,7 @@ use crate::{
     worklist::records::Topic,
 };
 use microtome_proto::{
-    CaseId,
+    CaseId, Timestamp,
     announcement::Announcement,
     portable_case::{PortableCase, distinct_name},
     space::Visibility,
@@ -61,6 +61,15 @@ impl Mirrored for Spaces {
 
     fn title(_: &dyn StateReader, name: &String, _: &SpaceRecord) -> String {
         format!("The space {name}")
+    }
+
+    fn with_protection_of(ours: &SpaceRecord, theirs: &SpaceRecord, _: Timestamp) -> Option<SpaceRecord> {
+        if theirs.settings.hide <= ours.settings.hide {
+            return None;
+        }
+        let mut space = ours.clone();
+        space.settings.hide = theirs.settings.hide;
+        Some(space)
     }
 
     fn merge(
