@@ -119,6 +119,9 @@ impl<'a> Agreement<'a> {
         let is_changed_at_target = common.is_some_and(|common| common != hash(present));
         let difference = format!("its {field} is {wanted} at the source, and {present} at the target");
         if !is_changed_at_source && self.comes_back(field) {
+            // Otherwise the next round would take the new tie for the usual direction.
+            let from = self.replication.target_id.clone();
+            self.agreed.entry(field.to_owned()).or_insert(Agreed { value: hash(wanted), at: Timestamp::now(), from });
             self.leave(&mut outbox.status.changed_at_target, &difference);
         } else if self.terms.only_adds {
             self.withhold(&difference, outbox);

@@ -50,6 +50,9 @@ impl Replication<'_> {
         agreement: &mut Agreement<'_>,
         outbox: &mut Outbox,
     ) -> anyhow::Result<()> {
+        if agreement.terms.only_adds && self.source_lacks_annotations([source, target]).await? {
+            agreement.withhold("the source lacks some of its annotations", outbox);
+        }
         let versions =
             json!({ source.file.id.as_str(): source.annotations, target.file.id.as_str(): target.annotations });
         if source.annotations == Some(0) || (source.annotations.is_some() && agreement.has("annotations", &versions)) {
@@ -98,6 +101,15 @@ impl Replication<'_> {
             self.target.client.change_annotations(copy, &request).await.context(AT_TARGET)?;
         }
         send_work(&self.target.client, &self.options.to, items).await.context(AT_TARGET)
+    }
+
+    async fn source_lacks_annotations(&self, [source, target]: [&ListedFile; 2]) -> anyhow::Result<bool> {
+        if source.annotations.is_none() || target.annotations.unwrap_or(0) == 0 {
+            return Ok(false);
+        }
+        let known = self.source.client.all_annotations(&source.file.id).await?;
+        let present = self.target.client.all_annotations(&target.file.id).await.context(AT_TARGET)?;
+        Ok(present.values().any(|copy| copy.feature.is_some() && !known.contains_key(&copy.id)))
     }
 }
 
