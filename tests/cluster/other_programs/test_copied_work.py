@@ -3,6 +3,7 @@
 import pytest
 from scanner_room import slide
 from servers import eventually
+from test_arrivals import points
 from test_identities import restore
 from test_lost_cases import recover
 from two_sites import sites
@@ -117,13 +118,16 @@ def test_notes_that_a_restore_has_lost_come_back_or_are_listed(pair, copies_back
     first.replicate(second, TEAM)
     second.scan("b.svs", "--case", "S26-12")
     second.run("cases", "notes", "S26-12", "--add", "Recut")
+    second.draw("reader", copy_of(second, "a.svs"), 1)
     second.replicate(first, f"{TEAM} --overwrite")
     first.replicate(second, TEAM)
     files = [file["id"] for file in first.get("materials")["items"]]
     restore(first, "nightly")
     recover(first, files)
     eventually(lambda: first.says("cluster", "review", "--end")[0] == 0)
-    assert "lacks one of its notes" in first.replicate(second, TEAM, status=4)
+    printed = first.replicate(second, TEAM, status=4)
+    assert "lacks one of its notes" in printed
+    assert "lacks some of its annotations" in printed
     if copies_back:
         second.replicate(first, f"{TEAM} --overwrite")
         first.replicate(second, TEAM)
@@ -132,3 +136,28 @@ def test_notes_that_a_restore_has_lost_come_back_or_are_listed(pair, copies_back
         first.replicate(second, f"{TEAM} --accept-restore")
         assert not second.notes("S26-12")
         assert "Recut" in str(second.conflicts())
+
+
+def test_a_copy_leaves_the_trash_with_its_original(pair):
+    first, second = pair
+    material = first.scan("a.svs", "--case", "S26-12")
+    first.replicate(second, TEAM)
+    copy = copy_of(second, "a.svs")
+    second.draw("reader", copy, 1)
+    for action in ["trash", "untrash"]:
+        first.run("materials", action, material)
+        first.replicate(second, f"{TEAM} --delete --force")
+        assert ("trashed_until" in second.get(f"materials/{copy}")) == (action == "trash")
+    assert points(second, copy_of(second, "a.svs")) == [[1, 0]]
+
+
+def test_copying_back_twice_keeps_what_only_the_first_site_has_changed(pair):
+    first, second = pair
+    first.replicate(second, TEAM)
+    first.run("cases", "assign", "S26-12", "reader", "--priority", "urgent")
+    first.run("cluster", "backup", "nightly")
+    restore(first, "nightly")
+    eventually(lambda: first.says("cluster", "review", "--end")[0] == 0)
+    for _ in range(2):
+        second.replicate(first, f"{TEAM} --overwrite")
+        assert first.cases()["S26-12"]["priority"] == "urgent"

@@ -11,7 +11,7 @@ use super::{
 use crate::ClientError;
 use anyhow::Context as _;
 use futures_util::{StreamExt as _, stream};
-use microtome_proto::{Code, MaterialId, arrival::FollowOriginal, material::FullMaterial};
+use microtome_proto::{Code, MaterialId, arrival::FollowOriginal, material::FullMaterial, site::SiteScope};
 use std::mem;
 
 const CONCURRENT_LOOKUPS: usize = 16;
@@ -64,6 +64,10 @@ impl Replication<'_> {
         let mut lookups = lookups.buffered(CONCURRENT_LOOKUPS);
         while let Some((twins, missing)) = lookups.next().await {
             match twins? {
+                Some(Twins { file, copy }) if self.is_trashed_copy(&file, &copy) => {
+                    plan.trashed.push(copy.base.id);
+                    plan.missing.push(missing);
+                }
                 Some(twins) if twins.copy.blake3 == twins.file.blake3 => {
                     plan.add_copy(&twins.file, &twins.copy);
                     self.plan_place(plan, &twins);
@@ -116,11 +120,35 @@ impl Replication<'_> {
             } else {
                 has_original_moved && self.move_after(file, &copy, false).is_some()
             };
-            if is_its_copy && counts {
+            if (is_its_copy && counts) || self.is_trashed_copy(file, &copy) {
                 return Ok(Some(copy));
             }
         }
         Ok(None)
+    }
+
+    fn is_trashed_copy(&self, file: &FullMaterial, copy: &FullMaterial) -> bool {
+        let is_in_scope = match &self.options.to {
+            SiteScope::Space(name) => copy.terms.space.as_ref() == Some(name) && copy.terms.key == file.terms.key,
+            SiteScope::Team(_) => copy.terms.case == file.terms.case,
+        };
+        is_in_scope && copy.trashed_until.is_some() && self.marker.original_of(copy) == Some(file.id.as_str())
+    }
+
+    /// A new copy would lack the work that was done on the old one. Returns whether any has come back.
+    pub(super) async fn untrash_copies(&self, plan: &Plan) -> Result<bool, ClientError> {
+        let mut has_changed = false;
+        for copy in &plan.trashed {
+            match self.target.client.restore_material(copy).await {
+                Ok(_) => has_changed = true,
+                // It has returned with its input, or is sent again.
+                Err(error)
+                    if matches!(error.code(), Some(Code::Conflict | Code::Forbidden | Code::NotFound | Code::Gone)) => {
+                }
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(has_changed)
     }
 
     fn plan_place(&self, plan: &mut Plan, Twins { file, copy }: &Twins) {

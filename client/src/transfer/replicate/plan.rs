@@ -30,6 +30,8 @@ pub(super) struct Plan {
     pub(super) followers: BTreeSet<MaterialId>,
     /// Copies whose original is in another case now.
     pub(super) moves: Vec<Move>,
+    /// Copies of missing files that are in the trash.
+    pub(super) trashed: Vec<MaterialId>,
     /// Copies that people have moved at both sites.
     pub(super) moved_at_both: Vec<MaterialId>,
     /// The number of copies that stay where the target has put them.

@@ -171,7 +171,8 @@ impl Replication<'_> {
         if let Err(error) = self.move_all(&plan, &mut outbox.status).await {
             *outcome = Err(error);
         }
-        if outbox.status.changes.moved + outbox.status.changes.renamed == 0 {
+        let has_untrashed = self.untrash_copies(&plan).await.context(AT_TARGET)?;
+        if !has_untrashed && outbox.status.changes.moved + outbox.status.changes.renamed == 0 {
             return Ok(plan);
         }
         self.refresh_target(sides).await?;
