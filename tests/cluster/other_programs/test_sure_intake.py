@@ -227,9 +227,9 @@ def test_file_takes_what_the_rule_would_also_after_a_restore(tmp_path):
         eventually(lambda: all(any(b"departed" in file.read_bytes() for file in it.glob("*.json")) for it in beside))
         restore(room, "early.backup")
         eventually(lambda: len(recovered(room) or []) == 4)
-        assert [room.intake(it["id"])["case"] for it in sent] == [None] * 3
+        assert [room.intake(it["id"])["case"] for it in sent] == ["S26-00001", WAITING, WAITING]
         room.run("cases", "intake", "lab", "--file")
-        assert [room.intake(it["id"])["case"] for it in sent] == ["S26-00001", None, WAITING]
+        assert [room.intake(it["id"])["case"] for it in sent] == ["S26-00001", WAITING, WAITING]
 
 
 def test_a_restore_does_not_spread_an_outdated_announcement(tmp_path_factory):
@@ -247,10 +247,10 @@ def test_a_restore_does_not_spread_an_outdated_announcement(tmp_path_factory):
         restore(main, "early.backup")
         eventually(lambda: recovered(main))
         main.run("cluster", "review", "--end")
-        main.intake(slide)
-        assert "in another case before the restore" in main.run("cases", "intake", "lab", "--file")
+        main.run("cases", "intake", "lab", "--file")
+        assert main.intake(slide)["case"] == "S26-00091"
         for _ in range(2):
-            assert "1 changes withheld" in main.run(*replicate, "--to-token", annex.token, check=False)
+            assert "2 changes withheld" in main.run(*replicate, "--to-token", annex.token, check=False)
         assert annex.missing("S26-00090") == ["7001"]
 
 
