@@ -19,10 +19,13 @@ pub(super) struct FilePair {
 impl FilePair {
     pub(super) fn new(original: &Material, copy: &Material) -> Self {
         let covered = copy.hold.keep_until.unwrap_or_default().max(Timestamp::now());
-        let patch = PatchHold {
-            keep_until: original.hold.keep_until.filter(|until| *until > covered).map(Some),
-            legal_hold: original.hold.legal_hold.clone().filter(|_| copy.hold.legal_hold.is_none()).map(Some),
-        };
+        let mut patch = PatchHold::default();
+        if original.hold.keep_until > Some(covered) {
+            patch.keep_until = Some(original.hold.keep_until);
+        }
+        if copy.hold.legal_hold.is_none() {
+            patch.legal_hold = original.hold.legal_hold.clone().map(Some);
+        }
         Self {
             original: original.id.clone(),
             copy: copy.id.clone(),

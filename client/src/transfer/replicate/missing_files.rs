@@ -44,7 +44,9 @@ impl Replication<'_> {
         });
         let mut copies = copies.buffer_unordered(self.options.jobs.max(1).into());
         let mut ticks = interval_at(Instant::now() + STATUS_INTERVAL, STATUS_INTERVAL);
-        let (mut done, mut copied, mut restore) = (BTreeSet::new(), Vec::new(), None);
+        let mut done = BTreeSet::new();
+        let mut copied = Vec::new();
+        let mut restore = None;
         while !outcomes.is_cluster_unreachable() {
             let next = tokio::select! {
                 next = copies.next() => next,

@@ -161,7 +161,9 @@ pub(crate) fn write_with_indexes(
         (Some(request), None) => txn.remove::<Requests>(request),
         _ => {}
     }
-    if let Some(before) = before.filter(|_| after.is_none_or(MaterialRecord::is_deleted)) {
+    if let Some(before) = before
+        && after.is_none_or(MaterialRecord::is_deleted)
+    {
         release_key(txn, id, before)?;
     }
     // A log of version 0.6.0 can begin with entries from before this index, and must replay to the same state.
