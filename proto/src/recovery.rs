@@ -9,6 +9,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::ops::Not;
 
+mod as_upload;
 mod versioned_description;
 
 pub use versioned_description::{

@@ -10,8 +10,8 @@ use super::{
 use crate::{Client, ClientError, transfer::failure::Refused};
 use anyhow::{Context as _, bail};
 use microtome_proto::{
-    Code, MaterialId,
-    material::{CreateMaterial, CreateMaterialAdditions, FullMaterial, Material, MaterialState},
+    Code, Extended, MaterialId,
+    material::{FullMaterial, Material, MaterialState},
     site::SiteScope,
 };
 use std::{sync::Arc, time::Duration};
@@ -94,26 +94,15 @@ impl Replication<'_> {
 
     async fn create(&self, plan: &Plan, file: &FullMaterial, refills: Option<&MaterialId>) -> anyhow::Result<Material> {
         let target_space = if let SiteScope::Space(name) = self.options.to.clone() { Some(name) } else { None };
-        let mut request = CreateMaterial {
-            name: file.name.clone(),
-            size: file.size,
-            media_type: Some(file.media_type.clone()),
-            blake3: file.blake3.clone(),
-            population: self.options.population,
-            space: target_space.clone(),
-            case: file.terms.case.clone(),
-            key: file.terms.key.clone(),
+        let Extended { base: mut request, mut added, .. } = file.to_upload();
+        request.population = self.options.population;
+        request.metadata = self.marker.metadata_for(file);
+        request.space.clone_from(&target_space);
+        if let Some(space) = &target_space {
             // Otherwise a token for another space would send the file to the public one.
-            private: target_space.as_ref().map(|name| name != microtome_proto::space::PUBLIC),
-            metadata: self.marker.metadata_for(file),
-            ..CreateMaterial::default()
-        };
-        let mut added = CreateMaterialAdditions::default();
-        added.identity.clone_from(&file.added.identity);
-        added.parts.clone_from(&file.added.parts);
-        if target_space.is_none() {
-            // The name of its folder may speak against its case.
-            added.path = file.added.arrival.as_ref().and_then(|arrival| arrival.path.clone());
+            request.private = Some(space != microtome_proto::space::PUBLIC);
+            // Only in a case can the name of its folder speak against its place.
+            added.path = None;
         }
         added.continues = match refills {
             Some(lost) => Some(lost.clone()),
