@@ -224,3 +224,36 @@ def test_a_standby_refuses_dicom_and_a_series_that_both_sites_continue_is_listed
     second.replicate(first, "--all --hand-over")
     assert level_counts(first) == [2, 2]
     assert "instances of this DICOM series" in str(first.conflicts())
+
+
+def test_a_hand_over_waits_for_an_acknowledged_dicom_series(pair):
+    first, second = pair
+    settings = (first.folder / "cluster.toml").read_text()
+    first.write("cluster.toml", settings.replace('"1s"', '"1h"').encode())
+    first.restart()
+    eventually(lambda: send(first, levels("S26-00001")[0]) == [0])
+    assert "not stored as slides yet: 1" in first.replicate(second, "--all --hand-over", status=4)
+    first.write("cluster.toml", settings.encode())
+    first.restart()
+    eventually(lambda: "still arriving on node n-1: 0" in str(first.get("alerts")))
+    first.replicate(second, "--all --hand-over")
+    assert len(second.named("S26-00001")) == 1
+
+
+def test_a_policy_and_a_revocation_arrive_before_the_file(pair):
+    first, second = pair
+    first.add_space("study", reader="reader", outsider="reader")
+    first.replicate(second)
+    second.log_in()
+    first.add_space("study", reader="reader")
+    first.request("/v1/spaces/study", "PATCH", json={"hide": "identifiers"}).raise_for_status()
+    material = first.scan("Patient.svs", "--space", "study")
+    second.kill(0)
+    with first.following(second):
+        # The bytes cannot have come, because there is no node.
+        eventually(lambda: second.request(f"/v1/materials/{material}").ok)
+        assert second.get("spaces/study")["hide"] == "identifiers"
+        assert not second.by("outsider", f"GET materials/{material}").ok
+        second.start_node(0)
+        eventually(lambda: second.content(material) == slide("Patient.svs"))
+        assert b"Patient" not in second.by("reader", f"GET materials/{material}/file").content

@@ -163,6 +163,19 @@ pub struct Observations {
 }
 
 impl Observations {
+    /// Describes the DICOM series that only this node has, if there are any.
+    pub(crate) fn waiting_series_on(&self, node: &NodeId) -> Option<String> {
+        let count = *self.waiting_series.get(node)?;
+        if count == 0 {
+            return None;
+        }
+        Some(format!("{node} has the only copies of DICOM series that are not stored as slides yet: {count}"))
+    }
+
+    pub fn all_waiting_series(&self) -> impl Iterator<Item = String> {
+        self.waiting_series.keys().filter_map(|node| self.waiting_series_on(node))
+    }
+
     /// Creates the empty observations of a new leader.
     pub fn new(now_ms: u64) -> Self {
         Self { listening: ListeningClock { ms: 0, until_ms: now_ms }, since_ms: now_ms, ..Self::default() }

@@ -112,11 +112,7 @@ fn unaccounted_problem(detail: String) -> Problem {
 }
 
 fn waiting_series_problem(snapshot: &ClusterSnapshot<'_>, node: &NodeId) -> Option<Problem> {
-    let count = *snapshot.observations.waiting_series.get(node)?;
-    if count == 0 {
-        return None;
-    }
-    let detail = format!("{node} has the only copies of DICOM series that are not stored as slides yet: {count}");
+    let detail = snapshot.observations.waiting_series_on(node)?;
     let way_out = "Point its senders at another node and wait: 'microtome status' names series that are stuck. To \
                    remove it now and lose them, add --force (?force=true).";
     Some(Problem { way_out: way_out.to_owned(), ..Problem::new(Code::Conflict, detail) })

@@ -38,6 +38,7 @@ impl ClusterSnapshot<'_> {
     pub fn missing_files(&self, after: Option<&[u8]>, repairs: u64) -> Result<MissingFiles, StateError> {
         let statuses = self.statuses()?;
         let mut page = MissingFiles::default();
+        page.faults.extend(self.observations.all_waiting_series());
         let mut prefixes = BTreeSet::from([vec![NotFullyReplicated::TAG], vec![DamagedCopies::TAG]]);
         for (id, node) in statuses.iter() {
             if node.is_in_maintenance() {

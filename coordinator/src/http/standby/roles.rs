@@ -10,7 +10,7 @@ use crate::{
         state::reader::{StateError, TableReader as _},
         view_context::ClusterSnapshot,
     },
-    http::{Shared, access::RequestActor},
+    http::{App, Shared, access::RequestActor},
 };
 use axum::{Extension, extract::State};
 use microtome_proto::{
@@ -18,6 +18,7 @@ use microtome_proto::{
     standby::{OwnContents, StandBy, StandbyState, TakeOver},
 };
 use microtome_server::extract::Json;
+use std::time::Duration;
 
 pub(super) async fn show(State(app): Shared) -> Result<axum::Json<StandbyState>, Problem> {
     app.group.linearize().await?;
@@ -62,8 +63,23 @@ pub(super) async fn stand_by(
         let detail = format!("{node} may have completed the upload {upload}: start that node, or delete the upload");
         return Err(Problem::new(Code::NotReady, detail));
     }
+    let keeps_its_work = matches!(request.contents, OwnContents::HandedOver | OwnContents::Merged);
+    if keeps_its_work && let Some(waiting) = waiting_series(&app).await? {
+        let detail = format!("{waiting}. Stop its senders, and try again when 'microtome status --verbose' shows none");
+        return Err(Problem::new(Code::Conflict, detail));
+    }
     app.group.propose_by(by, Command::Standby(StandbyCommand::StandBy(request))).await?.into_result()?;
+    if keeps_its_work && app.control.observe(|observed| !observed.waiting_series.is_empty()) {
+        // Nodes take DICOM until their next heartbeat. The next round must know of what has slipped in.
+        tokio::time::sleep(Duration::from_millis(2 * app.config.heartbeat_ms)).await;
+        app.alerts.collect_health().await?;
+    }
     show(State(app)).await
+}
+
+async fn waiting_series(app: &App) -> Result<Option<String>, Problem> {
+    app.alerts.collect_health().await?;
+    Ok(app.control.observe(|observed| observed.all_waiting_series().next()))
 }
 
 /// A node acknowledges an upload even if it cannot tell a coordinator.
