@@ -51,15 +51,22 @@ impl Client {
         }
     }
 
-    /// `GET /v1/copies`. A server of an earlier version knows none.
+    /// `GET /v1/copies`. With `blake3` it adds such files from the trash of `space`, or else of the cases.
+    /// A server of an earlier version knows none.
     ///
     /// # Errors
     /// `forbidden` for a token that only allows uploads.
-    pub async fn copies(&self, identity: &LastingId) -> Result<Vec<FullMaterial>, ClientError> {
-        match self
-            .send_json::<Page<FullMaterial>>(&generated_requests::find_copies().query("identity", Some(identity)))
-            .await
-        {
+    pub async fn copies(
+        &self,
+        identity: &LastingId,
+        blake3: Option<&str>,
+        space: Option<&str>,
+    ) -> Result<Vec<FullMaterial>, ClientError> {
+        let request = generated_requests::find_copies()
+            .query("identity", Some(identity))
+            .query("blake3", blake3)
+            .query("space", space);
+        match self.send_json::<Page<FullMaterial>>(&request).await {
             Err(error) if error.code() == Some(Code::NotFound) => Ok(Vec::new()),
             page => Ok(page?.items),
         }

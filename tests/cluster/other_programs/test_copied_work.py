@@ -138,15 +138,26 @@ def test_notes_that_a_restore_has_lost_come_back_or_are_listed(pair, copies_back
         assert "Recut" in str(second.conflicts())
 
 
-def test_a_copy_leaves_the_trash_with_its_original(pair):
+@pytest.mark.parametrize("history", ["plain", "earlier version", "restored source"])
+def test_a_copy_leaves_the_trash_with_its_original(pair, history):
     first, second = pair
+    first.replicate(second, TEAM)
     material = first.scan("a.svs", "--case", "S26-12")
+    if history == "earlier version":
+        marker = f"replicated_from={first.get('cluster')['id']}/team:{first.cases()['S26-12']['team']}/{material}"
+        second.scan("a.svs", "--case", "S26-12", "--metadata", marker)
     first.replicate(second, TEAM)
     copy = copy_of(second, "a.svs")
     second.draw("reader", copy, 1)
     for action in ["trash", "untrash"]:
         first.run("materials", action, material)
-        first.replicate(second, f"{TEAM} --delete --force")
+        is_restored = (history, action) == ("restored source", "untrash")
+        if is_restored:
+            first.run("cluster", "backup", "nightly")
+            restore(first, "nightly")
+            eventually(lambda: first.content(material) == slide("a.svs"))
+        # A restored source is told that it lacks the annotation.
+        first.replicate(second, f"{TEAM} --delete --force", status=4 if is_restored else 0)
         assert ("trashed_until" in second.get(f"materials/{copy}")) == (action == "trash")
     assert points(second, copy_of(second, "a.svs")) == [[1, 0]]
 

@@ -45,7 +45,7 @@ impl Replication<'_> {
         for ListedFile { file, .. } in sides.target.changed.iter().filter_map(|id| sides.target.files.get(id)) {
             if keys.contains(&file.terms.key)
                 && let Some(identity) = &file.added.identity
-                && self.source.client.copies(identity).await?.is_empty()
+                && self.source.client.copies(identity, None, None).await?.is_empty()
             {
                 let key = file.terms.key.as_deref().unwrap_or_default();
                 self.list_conflict(

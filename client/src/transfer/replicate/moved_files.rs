@@ -110,7 +110,8 @@ impl Replication<'_> {
             }
         }
         let Some(identity) = &file.added.identity else { return Ok(None) };
-        for copy in self.target.client.copies(identity).await? {
+        let space = if let SiteScope::Space(name) = &self.options.to { Some(name.as_str()) } else { None };
+        for copy in self.target.client.copies(identity, file.blake3.as_deref(), space).await? {
             let original = copied_from(&copy).unwrap_or_default();
             let is_its_copy =
                 original == file.id.as_str() || file.added.predecessors.iter().any(|id| id.as_str() == original);

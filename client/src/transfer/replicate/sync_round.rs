@@ -159,7 +159,11 @@ impl Replication<'_> {
     ) -> anyhow::Result<Plan> {
         let mut open = self.open_files(sides);
         if terms.only_adds {
-            return Ok(Plan { outlived: BTreeMap::new(), ..self.compare(sides, open).await? });
+            let mut plan = self.compare(sides, open).await?;
+            if self.untrash_copies(&plan).await.context(AT_TARGET)? {
+                plan = self.compare_anew(sides).await?;
+            }
+            return Ok(Plan { outlived: BTreeMap::new(), ..plan });
         }
         outbox.status.changes.renamed = self.follow_keys(&mut open).await.context(AT_TARGET)?;
         let plan = self.compare(sides, open).await?;
@@ -175,6 +179,10 @@ impl Replication<'_> {
         if !has_untrashed && outbox.status.changes.moved + outbox.status.changes.renamed == 0 {
             return Ok(plan);
         }
+        self.compare_anew(sides).await
+    }
+
+    async fn compare_anew(&self, sides: &mut Sides) -> anyhow::Result<Plan> {
         self.refresh_target(sides).await?;
         let open = self.open_files(sides);
         self.compare(sides, open).await

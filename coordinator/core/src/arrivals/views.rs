@@ -13,7 +13,7 @@ use crate::{
     shares::file_tree::Found,
     spaces::records::FilesByKey,
     state::{
-        catalog::InheritedIdentities,
+        catalog::{InheritedIdentities, MaterialsByHash},
         key_encoding,
         reader::{StateError, StateReader, Table as _, TableReader as _, decode_record},
     },
@@ -100,15 +100,35 @@ impl ClusterSnapshot<'_> {
         Ok(lost)
     }
 
-    /// Returns the copies with an identity that the caller may read.
-    pub fn copies(&self, caller: &Subject, identity: &LastingId) -> Result<Vec<FullMaterial>, StateError> {
-        let mut found = Vec::new();
+    /// Returns the copies with an identity, and the trashed files of a space with a hash, as far as the caller may read them.
+    pub fn copies(
+        &self,
+        caller: &Subject,
+        identity: &LastingId,
+        blake3: Option<&str>,
+        space: Option<&str>,
+    ) -> Result<Vec<FullMaterial>, StateError> {
+        let mut ids = Vec::new();
         for key in self
             .view
             .scan_keys::<InheritedIdentities>(&key_encoding::text(identity.as_str()), None)
             .take(PAGE_ITEMS_MAX as usize)
         {
-            let id = key?.1;
+            ids.push(key?.1);
+        }
+        if let Some(blake3) = blake3 {
+            let prefix = key_encoding::texts(space.unwrap_or_default(), blake3);
+            for key in self.view.scan_keys::<MaterialsByHash>(&prefix, None).take(PAGE_ITEMS_MAX as usize) {
+                let id = key?.2;
+                if !ids.contains(&id)
+                    && self.view.get_record::<Materials>(&id)?.is_some_and(|record| record.trashed_until.is_some())
+                {
+                    ids.push(id);
+                }
+            }
+        }
+        let mut found = Vec::new();
+        for id in ids {
             if let Some(record) = self.view.get_record::<Materials>(&id)?
                 && caller.may(self.view, Action::Read, Resource::Material(&id, &record))?
             {

@@ -30,6 +30,10 @@ use serde_json::json;
 struct CopiesQuery {
     /// The original's identity.
     identity: Option<LastingId>,
+    /// Adds the files in the trash that have this hash, because the copies of earlier versions have their own identity.
+    blake3: Option<String>,
+    /// The space of those files. Without it, they are in cases.
+    space: Option<String>,
 }
 
 pub(super) fn find_route() -> Operation {
@@ -55,7 +59,12 @@ async fn find(
     Query(query): Query<CopiesQuery>,
 ) -> Result<axum::Json<Page<FullMaterial>>, Problem> {
     let items = match query.identity {
-        Some(identity) => app.scan(move |snapshot| snapshot.copies(&subject, &identity)).await?,
+        Some(identity) => {
+            app.scan(move |snapshot| {
+                snapshot.copies(&subject, &identity, query.blake3.as_deref(), query.space.as_deref())
+            })
+            .await?
+        }
         None => Vec::new(),
     };
     Ok(json_for(&client, Page { items, next_cursor: None }))
