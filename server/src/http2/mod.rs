@@ -13,10 +13,7 @@ use hyper::{
     server::conn::http2::Builder,
     service::service_fn,
 };
-use hyper_util::{
-    rt::{TokioExecutor, TokioIo},
-    server::graceful::Watcher,
-};
+use hyper_util::{rt::TokioIo, server::graceful::Watcher};
 use std::{convert::Infallible, error::Error, time::Duration};
 use tokio::io::{AsyncRead, AsyncWrite};
 use watchdog::Watchdog;
@@ -32,7 +29,7 @@ const CONNECTION_WINDOW: u32 = 2 * STREAM_WINDOW;
 const FRAME_LEN_MAX: u32 = 256 << 10;
 const SEND_BUFFER_LEN: usize = 128 << 10;
 
-/// Serves a connection until it ends, or until it is idle or a response is not read for `stall_timeout`.
+/// Serves a connection until it ends, or is idle for `stall_timeout`. A response that is not read for that long is reset.
 pub(crate) async fn serve<F, B>(
     stream: impl AsyncRead + AsyncWrite + Send + Unpin + 'static,
     respond: impl Fn(Request<Incoming>) -> F,
@@ -48,13 +45,13 @@ where
         let exchange = watchdog.begin();
         respond(with_host_header(request)).map_ok(|response| response.map(|body| exchange.watch(body)))
     });
-    let mut builder = Builder::new(TokioExecutor::new());
+    let mut builder = Builder::new(watchdog.clone());
     builder.max_concurrent_streams(STREAMS_MAX).max_pending_accept_reset_streams(EARLY_RESETS_MAX);
     builder.initial_stream_window_size(STREAM_WINDOW).initial_connection_window_size(CONNECTION_WINDOW);
     builder.max_frame_size(FRAME_LEN_MAX).max_send_buf_size(SEND_BUFFER_LEN).max_header_list_size(HEAD_LEN_MAX as u32);
     tokio::select! {
         ended = watcher.watch(builder.serve_connection(TokioIo::new(stream), service)) => ended,
-        () = watchdog.until_stuck(stall_timeout) => Ok(()),
+        () = watchdog.until_idle(stall_timeout) => Ok(()),
     }
 }
 

@@ -52,8 +52,9 @@ async fn slow_handlers_and_readers_keep_a_connection_until_it_is_idle() {
 }
 
 #[tokio::test]
-async fn an_unread_response_ends_a_busy_connection() {
+async fn an_unread_response_is_reset_and_the_others_go_on() {
     let (mut client, _) = connect().await;
-    let _unread = get(&mut client, "/").await.unwrap();
-    assert!(read(get(&mut client, "/"), TIMEOUT / 4).await.is_err());
+    let unread = get(&mut client, "/");
+    assert_eq!(read(get(&mut client, "/"), TIMEOUT / 40).await.unwrap(), 1 << 20);
+    assert!(read(unread, Duration::ZERO).await.unwrap_err().is_reset());
 }
