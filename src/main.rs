@@ -19,6 +19,9 @@ mod user_input;
 use clap::Parser as _;
 use std::{io::Write as _, process::ExitCode, time::Duration};
 
+/// Each disk of a node that hangs can hold a few hundred.
+const BLOCKING_THREADS_MAX: usize = 2_048;
+
 fn main() -> ExitCode {
     // Must run before any thread starts, so that everything after it inherits the sandbox.
     #[cfg(servers)]
@@ -47,7 +50,11 @@ fn main() -> ExitCode {
     if program.is_json() {
         terminal::use_json();
     }
-    let runtime = match tokio::runtime::Builder::new_multi_thread().enable_all().build() {
+    let runtime = match tokio::runtime::Builder::new_multi_thread()
+        .max_blocking_threads(BLOCKING_THREADS_MAX)
+        .enable_all()
+        .build()
+    {
         Ok(runtime) => runtime,
         Err(error) => return failed(&anyhow::Error::new(error).context("cannot start the async runtime")),
     };

@@ -7,7 +7,8 @@ use microtome_proto::{
     internal::{
         CombinedCalls, MarkedHeartbeat, MarkedHeartbeatResponse, S3Call, S3Refusal,
         node_credentials::{
-            AdmissionRequest, Admitted, CredentialRequest, HeartbeatAdditions, NodeCredential, S3Proof, TicketRequest,
+            AdmissionRequest, Admitted, CredentialRequest, HeartbeatAdditions, NodeCredential, NodeNews, S3Proof,
+            TicketRequest,
         },
     },
     token::Bearer,
@@ -37,7 +38,7 @@ impl Client {
     pub async fn full_heartbeat(
         &self,
         node: &NodeId,
-        beat: &MarkedHeartbeat,
+        beat: &Extended<MarkedHeartbeat, NodeNews>,
     ) -> Result<Extended<MarkedHeartbeatResponse, HeartbeatAdditions>, ClientError> {
         self.send_json(&Call::post(format!("/internal/v1/nodes/{node}/heartbeat"), beat)?).await
     }

@@ -1,7 +1,11 @@
 //! Node configuration.
 
 use crate::{
-    archive::ArchiveConfig, dicom_receiver::DicomConfig, error::NodeError, runs::ProgramSettings,
+    archive::ArchiveConfig,
+    dicom_receiver::DicomConfig,
+    error::NodeError,
+    runs::ProgramSettings,
+    storage::{identity::has_credential, roll_call::ask_each},
     transfers::upload_check::CheckConfig,
 };
 use microtome_proto::{
@@ -80,6 +84,8 @@ pub struct FolderOptions {
     pub without_authentication: bool,
     /// The disk that must be mounted. Defaults to the one that the system is configured to mount there, if any.
     pub require_mount: Option<RequireMount>,
+    /// How long a disk may hang before the node goes on without it. Defaults to [`DISK_TIMEOUT`](crate::DISK_TIMEOUT).
+    pub disk_timeout: Option<Duration>,
 }
 
 /// Omits the secret.
@@ -99,10 +105,11 @@ impl fmt::Debug for Config {
 impl FolderOptions {
     /// Whether the node uses authentication even without a secret. Blocks.
     pub fn replace_the_secret(&self, first: &PathBuf) -> bool {
-        let mut folders = [first].into_iter().chain(&self.others);
-        !self.without_authentication
-            && (self.admission_key_file.is_some()
-                || folders.any(|folder| crate::storage::identity::has_credential(folder)))
+        if self.without_authentication || self.admission_key_file.is_some() {
+            return !self.without_authentication;
+        }
+        let folders: Vec<_> = [first].into_iter().chain(&self.others).cloned().collect();
+        ask_each(&folders, has_credential).any(|(_, has_one)| has_one)
     }
 }
 
@@ -179,6 +186,13 @@ impl Config {
     /// Returns all data folders.
     pub fn data_folders(&self) -> Vec<PathBuf> {
         [&self.data_dir].into_iter().chain(&self.folder.others).cloned().collect()
+    }
+
+    pub(crate) fn set_data_folders(&mut self, folders: &[PathBuf]) {
+        if let Some((first, others)) = folders.split_first() {
+            self.data_dir.clone_from(first);
+            self.folder.others = others.to_vec();
+        }
     }
 
     /// Returns `None` if there are several.

@@ -57,7 +57,7 @@ pub(crate) async fn report(checks: &HealthChecks, transfers: &Transfers, tls: &T
 
 fn search_missing_files(store: &ReplicaStore) -> Option<FileSearch> {
     let mut search = FileSearch::default();
-    for disk in store.blobs.disks() {
+    for disk in store.blobs.disks().into_iter().filter(|disk| !disk.layout.latency.is_sick()) {
         for blob in disk.blobs.matching(|_| true) {
             let material = &blob.manifest().replica.material;
             // The replicas on a disk that is merely unmounted must not be given up.
@@ -76,14 +76,20 @@ fn search_missing_files(store: &ReplicaStore) -> Option<FileSearch> {
     Some(search)
 }
 
-/// Returns none for a node with one folder.
+/// Returns none for a node with one folder that is quick enough.
 async fn disk_reports(store: &ReplicaStore) -> Vec<NodeDisk> {
     let (disks, failed) = (store.blobs.disks(), store.folders.failed.lock().clone());
-    if disks.len() + failed.len() == 1 {
+    if disks.len() + failed.len() == 1 && !store.layout.latency.is_sick() {
         return Vec::new();
     }
     let in_use = disks.iter().map(async |disk| {
-        let (health, (replicas, _)) = (disk.check.run().await, disk.blobs.totals());
+        let mut health = disk.check.run().await;
+        if let Some(finding) = disk.layout.latency.finding() {
+            let mut value = health.map(|checked| checked.value).unwrap_or_default();
+            value.fault.get_or_insert(finding);
+            health = Some(Aged { age_ms: 0, value });
+        }
+        let (replicas, _) = disk.blobs.totals();
         let state = if disk.is_draining() {
             DiskState::Draining {
                 transfers: disk.space.reservations(),

@@ -38,6 +38,7 @@ mod start;
 mod storage;
 mod transfers;
 
+pub use agent::disk_care::DISK_TIMEOUT;
 pub use archive::{ArchiveConfig, ArchiveLocation, S3Bucket, age};
 pub use config::{Config, FolderOptions};
 pub use dicom_receiver::{DicomConfig, DicomSender};

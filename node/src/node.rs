@@ -5,6 +5,7 @@ use crate::{
     archive::Archives,
     dicom_receiver::Inbox,
     health::HealthChecks,
+    http::misdirected::OtherHosts,
     pixels::PixelEngine,
     replicas::{scrub::Scrub, store::ReplicaStore, unknown::Recovery},
     runs::RunExecutor,
@@ -56,6 +57,7 @@ pub(crate) struct Node {
     /// Viewings and downloads.
     pub(crate) accesses: Arc<AccessLog>,
     pub(crate) grants: GrantCache,
+    pub(crate) other_hosts: OtherHosts,
     pub(crate) standing: Mutex<Standing>,
     /// Verifies tokens.
     pub(crate) auth: Auth,

@@ -28,10 +28,11 @@ use crate::{
         disk_set::Blobs,
         incoming::IncomingReplica,
         read_activity::ReadActivity,
+        roll_call::RollCall,
     },
     transfers::{Transfers, clone::Clones, upload::Uploads, upload_check::UploadChecker},
 };
-use futures_util::future::BoxFuture;
+use futures_util::future::{BoxFuture, join_all};
 use microtome_client::{BandwidthLimit, Client, TlsConfig};
 use microtome_proto::{internal::node_credentials::UNPROTECTED_LABEL, protocol::PROTOCOL};
 use microtome_server::{
@@ -43,13 +44,14 @@ use parking_lot::Mutex;
 use std::{
     io,
     net::SocketAddr,
+    path::PathBuf,
     sync::{
         Arc,
         atomic::{AtomicBool, AtomicU32, AtomicU64},
     },
     time::{Duration, Instant},
 };
-use tokio::{runtime::Handle, sync::oneshot};
+use tokio::{runtime::Handle, sync::oneshot, time::timeout};
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 /// File descriptors per open replica: the data file and the leaves.
@@ -58,6 +60,8 @@ const FILES_PER_REPLICA: u64 = 2;
 const OPEN_REPLICAS: (u64, u64) = (16, 8192);
 /// Time that uploads, clones and runs get at shutdown to persist their progress.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(15);
+/// The same after the home has failed, where some tasks may never end.
+const RESTART_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Runs a node until `stop` is cancelled. Sends the bound address to `ready` once it listens. The node serves its
 /// replicas even if no coordinator is reachable.
@@ -76,11 +80,37 @@ pub fn run(
     Box::pin(run_unboxed(config, stop, ready))
 }
 
+/// Starts again in the same process when the home is gone, because a thread that waits for a disk keeps `exec` from ending it.
 async fn run_unboxed(
-    config: Config,
+    mut config: Config,
     stop: CancellationToken,
     ready: oneshot::Sender<SocketAddr>,
 ) -> Result<(), NodeError> {
+    let mut ready = Some(ready);
+    let mut hanging = Vec::new();
+    loop {
+        match Box::pin(run_with_one_home(config.clone(), &stop, ready.take(), &mut hanging)).await {
+            Err(gone @ NodeError::HomeGone(_)) => tracing::warn!("{gone}"),
+            ended => return ended,
+        }
+        if let Some(listed) = config.folder.reloads.as_mut().map(|reloads| reloads.borrow_and_update().clone()) {
+            config.set_data_folders(&listed);
+        }
+    }
+}
+
+/// `hanging` has the former home, if there is no use in trying it.
+async fn run_with_one_home(
+    mut config: Config,
+    stop: &CancellationToken,
+    ready: Option<oneshot::Sender<SocketAddr>>,
+    hanging: &mut Vec<PathBuf>,
+) -> Result<(), NodeError> {
+    let folders = config.data_folders();
+    let known = std::mem::take(hanging);
+    let listed = tokio::task::spawn_blocking(move || RollCall::for_start(&folders, known)).await;
+    let listed = listed.map_err(|error| NodeError::Config(error.to_string()))?;
+    config.set_data_folders(&listed.answering);
     config.check()?;
 
     let listener = listen(&config.listen).await?;
@@ -94,7 +124,7 @@ async fn run_unboxed(
     let stop = stop.child_token();
     let _stopped = stop.clone().drop_guard();
     let (owned, token) = (config.clone(), stop.clone());
-    let opened = tokio::task::spawn_blocking(move || open(&owned, url, auth, tls, token)).await;
+    let opened = tokio::task::spawn_blocking(move || open(&owned, &listed, url, auth, tls, token)).await;
     // The folders stay locked until this function returns.
     let (node, interrupted, _lock) = opened.map_err(|error| folder_error(io::Error::other(error)))??;
     let admission = Admission::resume(&node, &config)?;
@@ -112,14 +142,16 @@ async fn run_unboxed(
     node.store.tasks.spawn(node.tls.clone().watch_files(stop.clone()));
     node.store.tasks.spawn(background_repair::run(Arc::clone(&node.store)));
     node.store.tasks.spawn(surplus::remove_duplicates(Arc::clone(&node.store)));
-    node.store.tasks.spawn(journal_flush::run(Arc::clone(&node.store)));
+
     node.store.tasks.spawn(access_log::report(Arc::clone(&node.accesses), Arc::clone(&node.store)));
     node.store.tasks.spawn(scrub::run(Arc::clone(&node.scrub), scrub_settings(&config)));
     node.store.tasks.spawn(scrub::expire_checksums(Arc::clone(&node.store)));
     node.store.tasks.spawn(Arc::clone(&node.runs).clean_up());
     node.store.empty_trash();
 
-    let _ = ready.send(address);
+    if let Some(ready) = ready {
+        let _ = ready.send(address);
+    }
     tracing::info!(%address, url = node.store.url, data_dir = %config.data_dir.display(), "node is listening");
     let mut labels = config.all_labels();
     if !node.auth.is_on() && node.store.identity.key().is_some() {
@@ -143,19 +175,31 @@ async fn run_unboxed(
     let ended = async {
         let ended = tokio::select! {
             ended = agent => ended,
-            restart = Box::pin(disk_care::run(&node, config.folder.reloads.clone())) => Err(restart),
+            restart = Box::pin(disk_care::run(&node, &config.folder)) => Err(restart),
         };
         stop.cancel();
         ended
     };
     let ((), ended) = tokio::join!(serving, ended);
+    if node.store.layout.latency.hangs() {
+        hanging.push(node.store.layout.root().to_owned());
+    }
+    shut_down(node).await;
+    ended
+}
+
+async fn shut_down(node: Arc<Node>) {
     node.store.tasks.close();
-    if tokio::time::timeout(SHUTDOWN_TIMEOUT, node.store.tasks.wait()).await.is_err() {
+    let is_home_usable = !node.store.layout.is_detached() && !node.store.layout.latency.hangs();
+    let patience = if is_home_usable { SHUTDOWN_TIMEOUT } else { RESTART_TIMEOUT };
+    if timeout(patience, node.store.tasks.wait()).await.is_err() {
         tracing::warn!("some tasks did not finish before the shutdown timeout; they resume at the next start");
     }
-    journal_flush::flush(&node.store, |_| true).await;
-    if node.store.layout.is_detached() {
-        return ended;
+    let disks = node.store.blobs.disks().into_iter().filter(|disk| !disk.layout.latency.hangs());
+    // The next start replays a journal that is left.
+    let _ = timeout(SHUTDOWN_TIMEOUT, join_all(disks.map(journal_flush::flush))).await;
+    if !is_home_usable {
+        return;
     }
     // The server has stopped, so no further reads can occur.
     let saved =
@@ -164,12 +208,12 @@ async fn run_unboxed(
     if let Err(error) = saved {
         tracing::warn!(%error, "cannot save read activity; idle materials on this node will expire later");
     }
-    ended
 }
 
 /// Opens the data folders. Blocks.
 pub(crate) fn open(
     config: &Config,
+    listed: &RollCall,
     url: String,
     auth: Auth,
     tls: Tls,
@@ -186,8 +230,7 @@ pub(crate) fn open(
     let open_max = (raise_open_files_max() / 4 / FILES_PER_REPLICA).clamp(min, max);
     let blobs = Blobs::new(open_max as usize, config.reserve_bytes, damage);
     let folders = DataFolders::new(config.folder.require_mount.clone());
-    let OpenedFolders { identity, home, interrupted } =
-        folders.open(&config.data_folders(), config.folder.new_identity, &blobs)?;
+    let OpenedFolders { identity, home, interrupted } = folders.open(listed, config.folder.new_identity, &blobs)?;
     let (layout, space) = (home.layout.clone(), Arc::clone(&home.space));
     let folder = |cause: io::Error| NodeError::Folder { folder: home.layout.root().to_owned(), cause };
     if auth.is_on() {
@@ -255,6 +298,7 @@ pub(crate) fn open(
         health: HealthChecks::new(&home, scrub_settings(config)),
         scrub: Arc::new(Scrub::open(&store)),
         accesses: Arc::default(),
+        other_hosts: Default::default(),
         grants: GrantCache::new(&store.client),
         auth,
         tls,
@@ -273,11 +317,14 @@ fn scrub_settings(config: &Config) -> scrub::ScrubSettings {
     scrub::ScrubSettings { bytes_per_s: config.scrub_bytes_per_s, interval: config.scrub_every }
 }
 
-/// Unlocks the data folders, although a task may still refer to the node.
+/// Unlocks the data folders, although a task may still refer to the node. It can publish and discard nothing there any more.
 pub(crate) struct UnlockOnDrop(Arc<ReplicaStore>);
 
 impl Drop for UnlockOnDrop {
     fn drop(&mut self) {
-        self.0.blobs.disks().iter().for_each(|disk| disk.unlock());
+        for disk in self.0.blobs.disks() {
+            disk.layout.mark_detached();
+            disk.unlock();
+        }
     }
 }

@@ -1,19 +1,23 @@
 //! `microtome coordinators serve` and `microtome nodes serve`: run a server until it receives a stop signal.
 
 use crate::{
-    config::{ConfigError, ConfigFlags, ConfigLayers, unreachable_loopback},
+    config::{ConfigError, ConfigFlags, ConfigLayers, NODE_DATA_DIR, unreachable_loopback},
     terminal::{Terminal, log_fields::LogFields},
     user_input::values::parse_pair,
 };
 use anyhow::Context as _;
 use clap::{Args, ValueEnum};
 use microtome_coordinator::{Config as CoordinatorConfig, SPANS, TraceLayer, set_private_umask};
-use microtome_node::NodeError;
 use microtome_proto::CoordinatorId;
-use std::{env, io, net::SocketAddr, os::unix::process::CommandExt as _, path::PathBuf, process::Command};
+use std::{
+    env, io,
+    net::SocketAddr,
+    path::{Path, PathBuf},
+};
 use tokio::{
     signal::unix::{SignalKind, signal},
     sync::{oneshot, watch},
+    task::block_in_place,
 };
 use tokio_util::sync::CancellationToken;
 use tracing_subscriber::{EnvFilter, layer::SubscriberExt as _, util::SubscriberInitExt as _};
@@ -119,6 +123,7 @@ pub(crate) async fn coordinator(terminal: Terminal, options: CoordinatorArgs) ->
             "even number of coordinators: more than half must run, so one fewer would tolerate as many failures"
         );
     }
+    ignore_hangups()?;
     let (name, url) = (format!("coordinator {}", config.id), config.url.clone());
     log_warnings(&layers);
     let (ready, listening) = oneshot::channel();
@@ -145,8 +150,11 @@ pub(crate) async fn node(terminal: Terminal, options: NodeArgs) -> anyhow::Resul
         ..options.common.into_flags()
     };
     let mut config = layers.node(&flags)?;
-    config.folder.reloads =
-        (file.is_some() || !config.folder.others.is_empty()).then(|| reload_on_hangup(file, flags)).transpose()?;
+    config.folder.reloads = if file.is_some() || !config.folder.others.is_empty() {
+        Some(reload_on_hangup(file, flags, config.data_dir.clone())?)
+    } else {
+        None
+    };
     if let Some((address, coordinator)) = unreachable_loopback(&config) {
         tracing::warn!(
             address,
@@ -160,21 +168,25 @@ pub(crate) async fn node(terminal: Terminal, options: NodeArgs) -> anyhow::Resul
     let (ready, listening) = oneshot::channel();
     let served = microtome_node::run(config, stop_on_signal()?, ready);
     let (served, ()) = tokio::join!(served, announce(terminal, "node", url, listening));
-    if let Err(gone @ NodeError::HomeGone(_)) = &served {
-        tracing::warn!("{gone}");
-        // An upgrade may have replaced the file.
-        let program = env::current_exe().ok().filter(|path| path.exists()).unwrap_or_else(|| "/proc/self/exe".into());
-        return Err(Command::new(program).args(env::args_os().skip(1)).exec()).context("cannot start the node again");
-    }
+
     served.context("node")
 }
 
 /// Reads the list of data folders again on SIGHUP.
-fn reload_on_hangup(file: Option<PathBuf>, flags: ConfigFlags) -> io::Result<watch::Receiver<Vec<PathBuf>>> {
+fn reload_on_hangup(
+    file: Option<PathBuf>,
+    flags: ConfigFlags,
+    first: PathBuf,
+) -> io::Result<watch::Receiver<Vec<PathBuf>>> {
     let (mut hangup, (folders, reloads)) = (signal(SignalKind::hangup())?, watch::channel(Vec::new()));
     tokio::spawn(async move {
         while hangup.recv().await.is_some() {
-            match ConfigLayers::load(file.as_deref()).and_then(|layers| layers.node(&flags)) {
+            match block_in_place(|| ConfigLayers::load(file.as_deref())?.node(&flags)) {
+                Ok(config) if config.data_dir == Path::new(NODE_DATA_DIR) && config.data_dir != first => {
+                    tracing::error!(
+                        "cannot reload the configuration, because it has no data_dir under [node]; nothing has changed"
+                    );
+                }
                 Ok(config) => {
                     tracing::info!(folders = ?config.data_folders(), "reloaded data_dir; other settings need a restart");
                     folders.send_replace(config.data_folders());
@@ -184,6 +196,17 @@ fn reload_on_hangup(file: Option<PathBuf>, flags: ConfigFlags) -> io::Result<wat
         }
     });
     Ok(reloads)
+}
+
+/// Operators reload all servers of a machine at once.
+fn ignore_hangups() -> io::Result<()> {
+    let mut hangup = signal(SignalKind::hangup())?;
+    tokio::spawn(async move {
+        while hangup.recv().await.is_some() {
+            tracing::info!("a coordinator reloads nothing on SIGHUP: changed settings need a restart");
+        }
+    });
+    Ok(())
 }
 
 impl ServerArgs {

@@ -181,6 +181,7 @@ pub(crate) struct NodeSection {
     pub(crate) runs_max: ConfigValue<usize>,
     pub(crate) scrub_rate: ConfigValue<Size>,
     pub(crate) scrub_every: ConfigValue<ConfigDuration>,
+    pub(crate) disk_timeout: ConfigValue<ConfigDuration>,
     pub(crate) coordinators: ConfigValue<Vec<String>>,
 }
 

@@ -239,5 +239,8 @@ impl ConfigLayers {
     }
 }
 
+/// A node's data folder, unless another is set.
+pub(crate) const NODE_DATA_DIR: &str = "microtome-data/node";
+
 #[cfg(test)]
 mod tests;

@@ -26,7 +26,7 @@ impl ConfigLayers {
             &node.data_dir,
             flags.data_dir.as_deref(),
             "NODE_DATA_DIR",
-            FolderList::One("microtome-data/node".to_owned()),
+            FolderList::One(super::NODE_DATA_DIR.to_owned()),
         )?;
         let folders = data_dir.folders()?;
         let require_mount = self.get(&node.require_mount, None, "NODE_REQUIRE_MOUNT")?;
@@ -44,7 +44,13 @@ impl ConfigLayers {
         let scrub_every = self.get_or(&node.scrub_every, None, "NODE_SCRUB_EVERY", ConfigDuration(SCRUB_INTERVAL))?;
         let admission_key_file =
             self.get(&node.admission_key_file, flags.admission_key_file.as_deref(), "NODE_ADMISSION_KEY_FILE")?;
+        let disk_timeout =
+            self.get_or(&node.disk_timeout, None, "NODE_DISK_TIMEOUT", ConfigDuration(microtome_node::DISK_TIMEOUT))?;
+        if disk_timeout.value.0 < Duration::from_secs(10) {
+            return Err(disk_timeout.invalid("disk_timeout must be at least 10 seconds"));
+        }
         let folder = FolderOptions {
+            disk_timeout: Some(disk_timeout.value.0),
             others: folders[1..].to_vec(),
             reloads: None,
             new_identity: flags.new_identity,

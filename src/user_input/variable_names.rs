@@ -77,6 +77,7 @@ pub(crate) const VARIABLES: &[&str] = &[
     "NODE_RUNS_MAX",
     "NODE_SCRUB_RATE",
     "NODE_SCRUB_EVERY",
+    "NODE_DISK_TIMEOUT",
     "NODE_COORDINATORS",
     "CHECKS_PROGRAM",
     "CHECKS_REFUSE_ON",

@@ -3,7 +3,7 @@
 use super::{App, leader_forwarding::ENTRY_COORDINATOR};
 use crate::core::{nodes::records::Nodes, state::reader::TableReader as _};
 use axum::http::{Extensions, HeaderMap, HeaderValue, header};
-use microtome_proto::{node::Lifecycle, proxy};
+use microtome_proto::{NodeId, Problem, internal::node_credentials::ServerUrls, node::Lifecycle, proxy};
 use microtome_server::{ClientAddresses, Proxied, Scheme, forwarded_headers::is_plain_host};
 use parking_lot::Mutex;
 use std::{
@@ -64,6 +64,23 @@ impl App {
     pub(super) fn public_urls_of<'a>(&self, servers: impl IntoIterator<Item = &'a String>) -> BTreeMap<String, String> {
         let public = self.public_urls();
         servers.into_iter().filter_map(|url| Some((url.clone(), public.get(url)?.clone()))).collect()
+    }
+
+    pub(super) fn server_urls(&self, asking: &NodeId) -> Result<ServerUrls, Problem> {
+        let mut urls = ServerUrls { leading_here: self.group.urls(), of_other_nodes: Vec::new() };
+        let nodes: Vec<_> = self.read_state(|view| view.scan_records::<Nodes>(&[], None).collect())?;
+        for (id, record) in nodes {
+            if id == *asking {
+                urls.leading_here.push(record.url);
+            } else if record.lifecycle == Lifecycle::Member {
+                urls.of_other_nodes.push(record.url);
+            }
+        }
+        for list in [&mut urls.leading_here, &mut urls.of_other_nodes] {
+            list.extend(self.public_urls_of(&*list).into_values());
+        }
+        urls.leading_here.push(self.web_url());
+        Ok(urls)
     }
 
     /// Returns the address mapping for a request's client. Servers keep using internal URLs.

@@ -183,7 +183,8 @@ impl Admission {
         self.renewed_at = Instant::now();
         let node = Arc::clone(&self.node);
         // A node with a full disk keeps working. Its key gets it a new credential after a restart.
-        if let Err(error) = blocking(move || node.store.identity.store_credential(stored)).await {
+        if let Err(error) = super::write_briefly(&self.node, move || node.store.identity.store_credential(stored)).await
+        {
             tracing::warn!(%error, "cannot store the node's credential; will retry with the next one");
         }
         Ok(())

@@ -1,11 +1,13 @@
 //! Adds, checks and drains the disks of a running node.
 
+use super::disk_watch::{self, CHECK_INTERVAL};
 use crate::{
+    FolderOptions,
     error::NodeError,
     node::Node,
     replicas::store::ReplicaStore,
     spawn_helpers::blocking,
-    storage::{data_folders, disk, disk_set::Disk},
+    storage::{data_folders, disk, disk::latency::HANG, disk_set::Disk},
     transfers::delete::abort_on_detached_disks,
 };
 use futures_util::future::join_all;
@@ -21,50 +23,60 @@ use tokio::{
     time::{sleep, timeout},
 };
 
-const CHECK_INTERVAL: Duration = Duration::from_secs(2);
+/// Judging the disks touches none of them.
+const JUDGE_INTERVAL: Duration = Duration::from_millis(500);
 /// The kernel takes 30 s to give up one command.
-const HANG_MAX: Duration = Duration::from_secs(120);
+pub const DISK_TIMEOUT: Duration = Duration::from_secs(120);
 /// After a round in which a replica could not be moved.
 const DRAIN_RETRY_DELAY: Duration = Duration::from_secs(10);
 
 /// Returns when the node has to start again with another home.
-pub(crate) async fn run(node: &Arc<Node>, mut reloads: Option<watch::Receiver<Vec<PathBuf>>>) -> NodeError {
+pub(crate) async fn run(node: &Arc<Node>, options: &FolderOptions) -> NodeError {
     let store = &node.store;
     store.tasks.spawn(drain(Arc::clone(store)));
+    if let Some(reloads) = options.reloads.clone() {
+        store.tasks.spawn(store.stop.clone().run_until_cancelled_owned(follow_reloads(Arc::clone(store), reloads)));
+    }
+    let mut watched = Vec::new();
     loop {
-        tokio::select! {
-        () = sleep(CHECK_INTERVAL) => {}
-        Some(listed) = next_list(&mut reloads) => {
-        let owner = Arc::clone(store);
-        if let Err(error) = blocking(move || owner.folders.reload(&listed, &owner.identity, &owner.blobs)).await {
-        tracing::error!(%error, "cannot record the new list of data folders");
+        let disks = store.blobs.disks();
+        for new in disks.iter().filter(|disk| !watched.iter().any(|known| Arc::ptr_eq(known, disk))) {
+            store.tasks.spawn(disk_watch::run(Arc::clone(store), Arc::clone(new)));
         }
+        watched = disks;
+        give_up_failed(node, &watched, options.disk_timeout.unwrap_or(DISK_TIMEOUT)).await;
+        if store.layout.is_detached() || release_drained(node).await {
+            return NodeError::HomeGone(store.layout.root().to_owned());
+        }
+        sleep(JUDGE_INTERVAL).await;
+    }
+}
+
+async fn follow_reloads(store: Arc<ReplicaStore>, mut reloads: watch::Receiver<Vec<PathBuf>>) {
+    while reloads.changed().await.is_ok() {
+        let listed = reloads.borrow_and_update().clone();
+        let owner = Arc::clone(&store);
+        let Ok(known) = blocking(move || Ok(owner.folders.reload(&listed, &owner.identity, &owner.blobs))).await else {
+            continue;
+        };
         store.inventory_outdated.store(true, Ordering::Relaxed);
-        }
-        }
-        if let disks @ [_, _, ..] = &store.blobs.disks()[..] {
-            give_up_failed(node, disks).await;
-            if store.layout.is_detached() || release_drained(node).await {
-                return NodeError::HomeGone(store.layout.root().to_owned());
-            }
+        let owner = Arc::clone(&store);
+        if let Ok(Err(error)) = timeout(CHECK_INTERVAL, blocking(move || owner.identity.store_folders(known))).await {
+            tracing::error!(%error, "cannot record the new list of data folders");
         }
     }
 }
 
-async fn next_list(reloads: &mut Option<watch::Receiver<Vec<PathBuf>>>) -> Option<Vec<PathBuf>> {
-    let reloads = reloads.as_mut()?;
-    reloads.changed().await.ok()?;
-    Some(reloads.borrow_and_update().clone())
-}
-
-async fn give_up_failed(node: &Arc<Node>, disks: &[Arc<Disk>]) {
-    let failures = join_all(disks.iter().map(|disk| failure(Arc::clone(&node.store), Arc::clone(disk)))).await;
-    // With no disk to go on with, the node serves what it still can, and its health report names the fault.
-    if !disks.iter().zip(&failures).any(|(disk, failure)| failure.is_none() && !disk.is_draining()) {
-        return;
-    }
+async fn give_up_failed(node: &Arc<Node>, disks: &[Arc<Disk>], hang_max: Duration) {
+    let failures: Vec<_> = disks.iter().map(|disk| failure(disk, hang_max)).collect();
     for (disk, cause) in disks.iter().cloned().zip(failures) {
-        let (Some(cause), store) = (cause, Arc::clone(&node.store)) else { continue };
+        let Some(cause) = cause else { continue };
+        // With no disk to go on with, the node serves what it still can, and its health report names the fault.
+        let others = disks.iter().filter(|other| !Arc::ptr_eq(other, &disk));
+        if !join_all(others.map(works)).await.contains(&true) {
+            return;
+        }
+        let store = Arc::clone(&node.store);
         let detach = tokio::task::spawn_blocking(move || store.folders.give_up(&disk, cause, &store.blobs));
         // Closing its files may hang.
         let _ = timeout(CHECK_INTERVAL, detach).await;
@@ -73,15 +85,25 @@ async fn give_up_failed(node: &Arc<Node>, disks: &[Arc<Disk>]) {
     }
 }
 
-async fn failure(store: Arc<ReplicaStore>, disk: Arc<Disk>) -> Option<String> {
-    let check = blocking(move || match disk.check.failure() {
-        None if !store.is_home(&disk) => {
-            data_folders::mirror_home(&store.layout, &store.identity, &disk.layout).map(|()| None)
-        }
-        failure => Ok(failure),
-    });
-    let hangs = |_| Some(format!("has not finished a write in {} s", HANG_MAX.as_secs()));
-    timeout(HANG_MAX, check).await.map_or_else(hangs, Result::unwrap_or_default)
+fn failure(disk: &Disk, hang_max: Duration) -> Option<String> {
+    let latency = &disk.layout.latency;
+    let was_sick = latency.is_sick();
+    let finding = latency.finding();
+    if let Some(finding) = &finding
+        && !was_sick
+    {
+        tracing::warn!("the data folder {} {finding}", disk.layout.root().display());
+    }
+    if latency.longest_wait() >= hang_max { finding } else { disk.fault.lock().clone() }
+}
+
+/// Asks afresh, because the disks of one controller fail together.
+async fn works(disk: &Arc<Disk>) -> bool {
+    if disk.is_draining() || disk.layout.is_detached() || disk.layout.latency.hangs() || disk.fault.lock().is_some() {
+        return false;
+    }
+    let check = Arc::clone(&disk.check);
+    matches!(timeout(CHECK_INTERVAL, blocking(move || Ok(check.failure()))).await, Ok(Ok(None)))
 }
 
 /// Returns whether the home is drained and idle.
@@ -96,7 +118,11 @@ async fn release_drained(node: &Node) -> bool {
         let store = Arc::clone(&node.store);
         if store.is_home(&disk) {
             is_home_drained = true;
-        } else if let Err(error) = blocking(move || data_folders::release(&disk, &store.identity, &store.blobs)).await {
+        } else if !disk.layout.latency.hangs()
+            && !store.layout.latency.hangs()
+            && let Ok(Err(error)) =
+                timeout(HANG, blocking(move || data_folders::release(&disk, &store.identity, &store.blobs))).await
+        {
             tracing::warn!(%error, "cannot release a drained data folder");
         }
     }

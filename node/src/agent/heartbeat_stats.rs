@@ -1,31 +1,68 @@
 //! Collects the node statistics sent with each heartbeat.
 
 use super::gauges::{self, LastReport};
-use crate::{node::Node, storage::disk_set::Blobs};
-use microtome_proto::{node::NodeReport, protocol::PROTOCOL};
+use crate::{
+    node::Node,
+    storage::disk_set::{Blobs, Disk},
+};
+use futures_util::future::join_all;
+use microtome_proto::{
+    internal::node_credentials::{NodeNews, ServerUrls},
+    node::NodeReport,
+    protocol::PROTOCOL,
+};
 use parking_lot::Mutex;
 use std::{
     collections::BTreeSet,
     sync::{Arc, atomic::Ordering},
+    time::{Duration, Instant},
 };
 use sysinfo::System;
+
+/// A disk that takes longer to tell its free space is reported with the last figures.
+const SPACE_WAIT: Duration = Duration::from_millis(100);
+/// Time between two questions for the other nodes' addresses. It grows with their number, as the answer does.
+const URLS_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Samples system statistics. CPU usage is averaged since the previous sample.
 pub(super) struct StatsReporter {
     node: Arc<Node>,
     system: Arc<Mutex<System>>,
     last_report: LastReport,
+    asked_for_urls: Option<Instant>,
+    other_urls: usize,
 }
 
 impl StatsReporter {
     pub(super) fn new(node: Arc<Node>) -> Self {
         let last_report = LastReport::default();
         gauges::register(&node, Arc::clone(&last_report));
-        Self { node, system: Arc::new(Mutex::new(System::new())), last_report }
+        Self { node, system: Arc::new(Mutex::new(System::new())), last_report, asked_for_urls: None, other_urls: 0 }
+    }
+
+    pub(super) fn news(&mut self) -> NodeNews {
+        let disks = self.node.store.blobs.disks();
+        let mut news =
+            NodeNews { has_sick_disk: disks.iter().any(|disk| disk.layout.latency.is_sick()), ..NodeNews::default() };
+        if disks.len() > 1 {
+            news.file_size_max = disks.iter().filter(|disk| !disk.is_draining()).map(|disk| disk.space.room()).max();
+        }
+        let interval = URLS_INTERVAL * (1 + self.other_urls as u32 / 4);
+        if self.asked_for_urls.is_none_or(|at| at.elapsed() >= interval) {
+            self.asked_for_urls = Some(Instant::now());
+            news.wants_urls = true;
+        }
+        news
+    }
+
+    pub(super) fn take_urls(&mut self, urls: &ServerUrls) {
+        self.other_urls = urls.of_other_nodes.len();
+        self.node.other_hosts.set(urls);
     }
 
     /// Returns the current report. Unavailable values are zero.
     pub(super) async fn report(&self) -> NodeReport {
+        join_all(self.node.store.blobs.disks().iter().map(refresh_space)).await;
         let (node, system) = (Arc::clone(&self.node), Arc::clone(&self.system));
         let sampling = tokio::task::spawn_blocking(move || sample(&node, &mut system.lock()));
         let report = sampling.await.unwrap_or_default();
@@ -59,6 +96,17 @@ fn sample(node: &Node, system: &mut System) -> NodeReport {
     }
 }
 
+async fn refresh_space(disk: &Arc<Disk>) {
+    let space = Arc::clone(&disk.space);
+    let refresh = move || {
+        if let Err(error) = space.refresh() {
+            tracing::warn!(%error, "cannot determine the free space of a data folder");
+        }
+        None
+    };
+    disk.space_probe.run_within(SPACE_WAIT, refresh).await;
+}
+
 /// Adds up the disks that take new data. A file system counts once.
 fn disk_figures(blobs: &Blobs) -> NodeReport {
     let (mut sum, mut counted) = (NodeReport { disk_full: true, ..NodeReport::default() }, BTreeSet::new());
@@ -66,13 +114,9 @@ fn disk_figures(blobs: &Blobs) -> NodeReport {
         if disk.is_draining() {
             sum.disk_promised += disk.blobs.totals().1;
         } else if counted.insert(disk.space.file_system.clone()) {
-            match disk.space.refresh() {
-                Ok(usage) => {
-                    sum.disk_total += usage.total;
-                    sum.disk_free += usage.free;
-                }
-                Err(error) => tracing::warn!(%error, "cannot determine the free space of a data folder"),
-            }
+            let usage = disk.space.last_usage();
+            sum.disk_total += usage.total;
+            sum.disk_free += usage.free;
             sum.disk_reserve = sum.disk_reserve.saturating_add(disk.space.reserve());
             sum.disk_promised = sum.disk_promised.saturating_add(disk.space.reserved_for_transfers());
             sum.disk_full &= disk.space.is_full();

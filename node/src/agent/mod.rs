@@ -10,8 +10,10 @@
 pub(crate) mod admission;
 mod clock;
 pub(crate) mod disk_care;
+mod disk_watch;
 mod gauges;
 mod heartbeat_stats;
+mod inventory;
 mod orders;
 mod restore_witness;
 
@@ -21,20 +23,21 @@ use microtome_client::ClientError;
 use microtome_proto::{
     Code, Extended, Generation, MaterialId, NodeId, Problem, Timestamp,
     internal::{
-        Heartbeat, HeartbeatResponse, Inventory, InventoryEntry, MarkedHeartbeat, MarkedHeartbeatResponse, Register,
-        Registered, node_credentials::Standing,
+        Heartbeat, HeartbeatResponse, MarkedHeartbeat, MarkedHeartbeatResponse, Register, Registered,
+        node_credentials::Standing,
     },
-    limits::{DAMAGED_MAX, INVENTORY_PAGE_SENT},
+    limits::DAMAGED_MAX,
     protocol::{self, PROTOCOL},
 };
-use orders::{DeleteScope, OrderDispatcher};
+use orders::OrderDispatcher;
 use restore_witness::RestoreWitness;
 use std::{
-    collections::{BTreeMap, BTreeSet, HashMap},
+    collections::BTreeMap,
+    io,
     sync::{Arc, atomic::Ordering},
     time::Duration,
 };
-use tokio::time::{Instant, MissedTickBehavior};
+use tokio::time::{Instant, MissedTickBehavior, timeout};
 
 /// Deadline of one call. Failed calls are retried indefinitely.
 const CALL_TIMEOUT: Duration = Duration::from_secs(5);
@@ -45,6 +48,9 @@ const RETRY_DELAY_MIN: Duration = Duration::from_millis(500);
 const RETRY_DELAY_MAX: Duration = Duration::from_secs(1);
 /// Limits on the heartbeat interval that a coordinator may set.
 const HEARTBEAT_RANGE: (Duration, Duration) = (Duration::from_millis(20), Duration::from_secs(60));
+
+/// The longest that a disk can delay a heartbeat.
+const DISK_WAIT: Duration = Duration::from_millis(500);
 
 /// Configuration needed for registration.
 pub(crate) struct RegistrationInfo {
@@ -147,8 +153,12 @@ impl Agent {
                 }
                 Ok(registered) => {
                     let (node, response) = (Arc::clone(&self.node), registered.clone());
-                    blocking(move || node.store.identity.store_registration(&response)).await.map_err(|cause| {
-                        NodeError::Folder { folder: self.node.store.layout.root().to_owned(), cause }
+                    let is_known = node.store.id().as_ref() == Some(&response.node);
+                    let store = move || node.store.identity.store_registration(&response);
+                    let stored = if is_known { write_briefly(&self.node, store).await } else { blocking(store).await };
+                    stored.map_err(|cause| NodeError::Folder {
+                        folder: self.node.store.layout.root().to_owned(),
+                        cause,
                     })?;
                     self.update_coordinators(&registered.coordinators).await;
                     tracing::info!(node = %registered.node, cluster = %registered.cluster, "registered");
@@ -189,76 +199,6 @@ impl Agent {
             tokio::time::sleep(delay).await;
             delay = (delay * 2).min(RETRY_DELAY_MAX);
         }
-    }
-
-    /// Reports the inventory page by page.
-    async fn report_inventory(&mut self, id: &NodeId) -> Result<(), ClientError> {
-        let coordinators = self.node.store.client.with_deadline(CALL_TIMEOUT);
-        let count = Some(coordinators.begin_inventory(id).await?.count);
-        // List transfers first, so that an upload that completes in between is reported twice instead of never.
-        let mut incoming = self.incoming();
-        let held = self.inventory();
-        let mut pages = held.chunks(INVENTORY_PAGE_SENT).peekable();
-        let mut after = None;
-        let mut unknown = BTreeSet::new();
-        loop {
-            let page = pages.next().unwrap_or_default();
-            let last = pages.peek().is_none();
-            if last {
-                incoming.extend(self.incoming());
-            }
-            let reported = if last { incoming.clone().into_iter().collect() } else { Vec::new() };
-            let inventory = Inventory { after: after.take(), held: page.to_vec(), last, incoming: reported, count };
-            after = page.last().map(|held| held.material.clone());
-            let reconciled = coordinators.inventory(id, &inventory).await?;
-            let reported: HashMap<_, _> = page.iter().map(|held| (&held.material, held)).collect();
-            for material in reconciled.drop {
-                let (generation, scope) = match (reported.get(&material), incoming.get(&material)) {
-                    (Some(held), _) => (held.generation, DeleteScope::All { blake3: Some(held.blake3.clone()) }),
-                    (None, Some(&generation)) => (generation, DeleteScope::Incomplete { keeps_upload: false }),
-                    (None, None) => continue,
-                };
-                tracing::info!(%material, "deleting replica: it is surplus or its material was deleted");
-                self.orders.delete(material, generation, scope);
-            }
-            for material in reconciled.misnamed {
-                if let Some(held) = reported.get(&material) {
-                    self.rename_misnamed(material, held.blake3.clone()).await;
-                }
-            }
-            unknown.extend(reconciled.unknown);
-            self.node.recovery.add_outdated_descriptions(reconciled.outdated_descriptions);
-            if last {
-                self.node.recovery.set_unknown(unknown);
-                self.inventory_due = false;
-                return Ok(());
-            }
-        }
-    }
-
-    /// Moves a replica whose id belongs to another material to a new id, and schedules another inventory.
-    async fn rename_misnamed(&self, material: MaterialId, blake3: String) {
-        let (node, id) = (Arc::clone(&self.node), material.clone());
-        match blocking(move || node.store.blobs.rename_misnamed(&id, &blake3)).await {
-            Ok(_) => self.node.store.inventory_outdated.store(true, Ordering::Relaxed),
-            Err(error) => {
-                tracing::warn!(%material, %error, "cannot rename replica whose id belongs to another material");
-            }
-        }
-    }
-
-    /// Lists complete replicas, except those being deleted. The deletions are read first: none can start in between,
-    /// and one that finishes in between has already removed its replica.
-    fn inventory(&self) -> Vec<InventoryEntry> {
-        let deleting = self.orders.deleting();
-        let mut inventory = self.node.store.blobs.inventory();
-        inventory.retain(|inventory| !deleting.contains(&inventory.material));
-        inventory
-    }
-
-    fn incoming(&self) -> BTreeMap<MaterialId, Generation> {
-        let all = self.node.transfers.uploads.progress().into_iter().chain(self.node.transfers.clones.progress());
-        all.map(|incoming| (incoming.material, incoming.generation)).collect()
     }
 
     /// Lists damaged replicas.
@@ -316,10 +256,11 @@ impl Agent {
     async fn tick(&mut self, id: &NodeId) -> Result<(), ClientError> {
         self.inventory_due |= self.node.store.inventory_outdated.swap(false, Ordering::Relaxed);
         let mut inventory_result = Ok(());
-        if self.inventory_due {
-            let node = Arc::clone(&self.node);
-            // Blocks the admission of uploads during the inventory.
-            let mut inventory_reported = node.transfers.inventory_reported.write().await;
+        let node = Arc::clone(&self.node);
+        // The lock keeps new uploads out. One that is being admitted may wait for a disk, which the heartbeat must not.
+        if self.inventory_due
+            && let Ok(mut inventory_reported) = timeout(DISK_WAIT, node.transfers.inventory_reported.write()).await
+        {
             inventory_result = self.report_inventory(id).await;
             *inventory_reported = inventory_result.is_ok();
         }
@@ -358,11 +299,15 @@ impl Agent {
             last_change: self.witness.last_change,
             compares_descriptions: self.node.recovery.compares_descriptions(),
         };
+        let marked = Extended::new(marked, self.reporter.news());
         let sent_at = Timestamp::of_machine();
         let Extended {
             base: MarkedHeartbeatResponse { response, last_change, awaits_review, bandwidth }, added, ..
         } = self.node.store.client.with_deadline(CALL_TIMEOUT).full_heartbeat(id, &marked).await?;
         self.witness.remember(last_change);
+        if let Some(urls) = &added.urls {
+            self.reporter.take_urls(urls);
+        }
         self.node.store.is_standby.store(added.is_standby, Ordering::Relaxed);
         self.node.store.clone_limit.set(bandwidth.clones);
         self.node.store.archive_limit.set(bandwidth.archives);
@@ -418,7 +363,7 @@ impl Agent {
             return;
         }
         let (node, urls) = (Arc::clone(&self.node), coordinators.to_vec());
-        let stored = blocking(move || node.store.identity.store_coordinators(&urls)).await;
+        let stored = write_briefly(&self.node, move || node.store.identity.store_coordinators(&urls)).await;
         if let (Err(error), false) = (&stored, self.store_failed) {
             tracing::warn!(%error, "cannot store the coordinator list; will retry with each heartbeat");
         }
@@ -456,6 +401,14 @@ impl Agent {
     }
 }
 
+/// Writes what the node can do without for a while. If the home is slow, the write ends in the background.
+async fn write_briefly(node: &Node, write: impl FnOnce() -> io::Result<()> + Send + 'static) -> io::Result<()> {
+    if node.store.layout.latency.hangs() {
+        return Ok(());
+    }
+    timeout(DISK_WAIT, blocking(write)).await.unwrap_or(Ok(()))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -491,8 +444,15 @@ mod tests {
             folder: Default::default(),
         };
         let url = "http://127.0.0.1:2".to_owned();
-        let (node, _, _lock) =
-            start::open(&config, url, Default::default(), Default::default(), CancellationToken::new()).unwrap();
+        let (node, _, _lock) = start::open(
+            &config,
+            &crate::storage::roll_call::RollCall::for_start(&config.data_folders(), Vec::new()),
+            url,
+            Default::default(),
+            Default::default(),
+            CancellationToken::new(),
+        )
+        .unwrap();
         let replicas = [1, 2].map(|number| publish(&node.store.blobs.disks()[0].blobs, number).inventory_entry());
         let info = RegistrationInfo {
             name: "test".to_owned(),

@@ -3,9 +3,11 @@
 mod access_recording;
 mod active_requests;
 mod archives;
+mod detour;
 mod dicom_store;
 mod dicom_store_report;
 mod file;
+pub(crate) mod misdirected;
 mod pixels;
 mod preconditions;
 mod range;
@@ -31,7 +33,7 @@ use axum::{
     extract::{Request, State},
     http::{StatusCode, header},
     middleware::Next,
-    response::Response,
+    response::{IntoResponse as _, Response},
     routing::{any, get, post},
 };
 use microtome_proto::{
@@ -109,7 +111,18 @@ pub(crate) fn router(node: &Arc<Node>) -> Router {
         Some(_) => Ok(()),
     });
     let api = assemble(&node.auth, &node.tls, &node.metrics, ready, Routes { users, servers, open }, not_found);
-    api.layer(middleware::from_fn_with_state(s3::Frontend::new(node), s3::serve))
+    api.layer(middleware::from_fn_with_state((state(), s3::Frontend::new(node)), before_routing))
+}
+
+async fn before_routing(
+    State((node, frontend)): State<(Arc<Node>, s3::Frontend)>,
+    request: Request,
+    next: Next,
+) -> Response {
+    match node.other_hosts.refusal(&request) {
+        Some(problem) => problem.into_response(),
+        None => s3::serve(frontend, request, next).await,
+    }
 }
 
 /// Lets a coordinator verify that the registered address reaches this process.

@@ -2,6 +2,7 @@
 //!
 //! A redirect carries a token for the material, because clients drop their own credentials when they follow it.
 
+use super::detour;
 use crate::node::Node;
 use axum::{
     extract::{Request, State},
@@ -10,7 +11,7 @@ use axum::{
 };
 use microtome_proto::{Code, MaterialId, Problem, token::material_read};
 use microtome_server::auth::Caller;
-use std::sync::Arc;
+use std::{pin::pin, sync::Arc};
 
 /// Redirects with 307 to another node that has the material.
 pub(crate) async fn redirect_to_replica(node: &Node, id: &MaterialId, uri: &Uri) -> Response {
@@ -76,9 +77,9 @@ pub(super) async fn authorise_with_coordinator<F: Future<Output = Response>>(
     // Preflight requests have no caller.
     let Ok(caller) = Caller::of(request.extensions()).cloned() else { return serve(request).await };
     let read = material_read(request.method(), request.uri().path()).and_then(|id| id.parse::<MaterialId>().ok());
-    match read {
+    match &read {
         Some(id) => {
-            if let Err(problem) = node.grants.require_read(&caller, &id).await {
+            if let Err(problem) = node.grants.require_read(&caller, id).await {
                 return problem.into_response();
             }
         }
@@ -86,7 +87,12 @@ pub(super) async fn authorise_with_coordinator<F: Future<Output = Response>>(
         None => {}
     }
     let needs_token = node.auth.material_needing_token(&caller, request.method(), request.uri(), request.headers());
-    let mut response = serve(request).await;
+    let uri = request.uri().clone();
+    let local = pin!(serve(request));
+    let mut response = match &read {
+        Some(id) => detour::serve_or_redirect(node, id, &uri, local).await,
+        None => local.await,
+    };
     if let Some(id) = needs_token
         && (response.status() == StatusCode::TEMPORARY_REDIRECT
             || (caller.needs_permission_check() && response.status().is_redirection()))
@@ -107,7 +113,11 @@ async fn add_token(node: &Node, caller: &Caller, id: &MaterialId, response: &mut
 /// 307 to the same path and query at another server.
 fn redirect(base: &str, uri: &Uri) -> Response {
     let path = uri.path_and_query().map_or("/", |path| path.as_str());
-    match HeaderValue::try_from(format!("{base}{path}")) {
+    redirect_to(format!("{base}{path}"))
+}
+
+pub(super) fn redirect_to(url: String) -> Response {
+    match HeaderValue::try_from(url) {
         Ok(location) => {
             let headers = [(header::LOCATION, location), (header::CACHE_CONTROL, HeaderValue::from_static("no-store"))];
             (StatusCode::TEMPORARY_REDIRECT, headers).into_response()

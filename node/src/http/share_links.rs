@@ -1,6 +1,6 @@
 //! `/t/{token}/…`: serves the files behind share links. A coordinator checks the link and resolves its path.
 
-use super::{pixels::links, redirect::redirect_to_coordinator, redirect_to_replica, shared_bytes, slide_files};
+use super::{detour, pixels::links, redirect::redirect_to_coordinator, redirect_to_replica, shared_bytes, slide_files};
 use crate::node::Node;
 use axum::{
     extract::State,
@@ -13,7 +13,7 @@ use microtome_proto::{
     media_type,
 };
 use microtome_server::{extract::Path, folder_index, redacted_errors::redact_response};
-use std::{collections::BTreeSet, sync::Arc};
+use std::{collections::BTreeSet, pin::pin, sync::Arc};
 
 pub(super) async fn serve(
     State(node): State<Arc<Node>>,
@@ -38,16 +38,19 @@ pub(super) async fn serve(
         let detail = format!("'{:.200}' has been replaced: open it or download its reference file again", link.path);
         return Err(Problem::new(Code::PreconditionFailed, detail));
     }
-    let response = match representation {
-        Representation::Bytes => file(&node, &link, &shared, &request).await.into_response(),
-        _ => {
-            Box::pin(links::respond(
-                links::LinkRequest { node: &node, link: &link, shared: &shared, request: &request },
-                representation,
-            ))
-            .await
+    let local = pin!(async {
+        match representation {
+            Representation::Bytes => file(&node, &link, &shared, &request).await.into_response(),
+            _ => {
+                Box::pin(links::respond(
+                    links::LinkRequest { node: &node, link: &link, shared: &shared, request: &request },
+                    representation,
+                ))
+                .await
+            }
         }
-    };
+    });
+    let response = detour::serve_or_redirect(&node, &shared.material, &request.uri, local).await;
     Ok(redact_response(response, &shared).await)
 }
 

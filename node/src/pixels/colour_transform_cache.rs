@@ -23,12 +23,13 @@ impl TransformCache {
     pub(crate) async fn get(&self, opened: &Arc<OpenedSlide>, disk: &BlockingPool) -> Result<Option<ToSrgb>, Problem> {
         let create = async {
             let opened = Arc::clone(opened);
+            let latency = opened.disk();
             let create = move || {
                 let profile = opened.slide.icc_profile();
                 let transform = profile.and_then(|profile| profile.map(|profile| ToSrgb::new(&profile)).transpose());
                 transform.map_err(|error| opened.problem(&error))
             };
-            disk.run(create).await?
+            disk.run(latency, create).await?
         };
         let transform = self.0.try_get_with_by_ref(&opened.cache_key(), create).await;
         transform.map_err(|problem| Problem::clone(&problem))
@@ -38,5 +39,5 @@ impl TransformCache {
 /// Returns the slide's embedded ICC profile.
 pub(crate) async fn profile(opened: &Arc<OpenedSlide>, disk: &BlockingPool) -> Result<Option<Vec<u8>>, Problem> {
     let opened = Arc::clone(opened);
-    disk.run(move || opened.slide.icc_profile().map_err(|error| opened.problem(&error))).await?
+    disk.run(opened.disk(), move || opened.slide.icc_profile().map_err(|error| opened.problem(&error))).await?
 }

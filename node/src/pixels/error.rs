@@ -17,6 +17,7 @@ pub(crate) fn problem(material: &MaterialId, error: &SlideError) -> Problem {
             io::ErrorKind::UnexpectedEof => Code::DamagedSlide,
             // This replica is damaged or was just deleted. Another one may be intact.
             io::ErrorKind::InvalidData | io::ErrorKind::NotFound => Code::Unavailable,
+            io::ErrorKind::ResourceBusy => Code::TooManyRequests,
             _ => Code::Internal,
         },
     };

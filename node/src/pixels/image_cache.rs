@@ -141,6 +141,7 @@ impl ImageCache {
         let key = (opened.cache_key(), image, to_srgb.is_some());
         let render = async {
             let (opened, image, rendered) = (Arc::clone(opened), key.1.clone(), self.rendered.clone());
+            let latency = opened.disk();
             let render = move || match image.render(&opened, to_srgb.as_ref()) {
                 // Boxing drops spare capacity, which the cache would not account for.
                 Ok(bytes) => {
@@ -149,7 +150,7 @@ impl ImageCache {
                 }
                 Err(error) => Err(opened.problem(&error)),
             };
-            pool.run(render).await?
+            pool.run(latency, render).await?
         };
         let bytes = self.images.try_get_with_by_ref(&key, render).await;
         bytes.map_err(|problem| Problem::clone(&problem))

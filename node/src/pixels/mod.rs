@@ -187,12 +187,13 @@ impl PixelEngine {
         let read = match read {
             Err(SlideError::Io(error)) if error.kind() == io::ErrorKind::WouldBlock => {
                 let opened = Arc::clone(opened);
+                let latency = opened.disk();
                 let blocking_read = move || {
                     let mut tile = Vec::new();
                     let read = opened.slide.native_tile(opened.source(), level, column, row, &mut tile);
                     read.map(|native| native.then_some(tile))
                 };
-                self.disk.run(blocking_read).await?
+                self.disk.run(latency, blocking_read).await?
             }
             read => read.map(|native| native.then_some(tile)),
         };
@@ -262,14 +263,16 @@ impl PixelEngine {
         read: impl FnOnce(&OpenedSlide) -> Result<T, SlideError> + Send + 'static,
     ) -> Result<T, Problem> {
         let opened = Arc::clone(opened);
-        self.disk.run(move || read(&opened).map_err(|error| opened.problem(&error))).await?
+        self.disk.run(opened.disk(), move || read(&opened).map_err(|error| opened.problem(&error))).await?
     }
 
     /// Renders images that are needed only once, so that they do not displace others from the cache.
     pub(crate) async fn render_once(&self, opened: &Arc<OpenedSlide>, image: ImageSpec) -> Result<Bytes, Problem> {
         let opened = Arc::clone(opened);
         self.processors
-            .run(move || image.render(&opened, None).map(Bytes::from).map_err(|error| opened.problem(&error)))
+            .run(opened.disk(), move || {
+                image.render(&opened, None).map(Bytes::from).map_err(|error| opened.problem(&error))
+            })
             .await?
     }
 

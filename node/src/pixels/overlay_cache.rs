@@ -58,7 +58,12 @@ impl PixelEngine {
                 Slide::open(Arc::clone(&source))
                     .map(|slide| require_tissue(&slide, policy).map(|()| Overlay::new(&source, hidden)))
             };
-            match self.processors.run(create).await?.map_err(|failure| error::problem(id, &failure))?? {
+            match self
+                .processors
+                .run(Arc::clone(&blob.latency), create)
+                .await?
+                .map_err(|failure| error::problem(id, &failure))??
+            {
                 Ok(overlay) => Ok(Ok(overlay)),
                 Err(SlideError::Unsupported(why)) => Ok(Err(why)),
                 Err(failure) => Err(error::problem(id, &failure)),

@@ -12,6 +12,7 @@ use std::{io, sync::Arc};
 impl PixelEngine {
     /// Returns the JPEG previews that the file allows: none if it is not a readable slide.
     pub(crate) async fn previews(&self, blob: Arc<Blob>) -> Result<Vec<(Preview, Vec<u8>)>, Problem> {
+        let latency = Arc::clone(&blob.latency);
         let id = blob.manifest().replica.material.clone();
         let render_all = move || {
             let Some(slide) = skip_if_unreadable(Slide::open(Arc::new(BlockingReader(blob))))? else {
@@ -23,7 +24,7 @@ impl PixelEngine {
             }
             Ok(previews)
         };
-        self.processors.run(render_all).await?.map_err(|error| error::problem(&id, &error))
+        self.processors.run(latency, render_all).await?.map_err(|error| error::problem(&id, &error))
     }
 }
 

@@ -22,7 +22,10 @@ impl PixelEngine {
     /// Fails if this replica cannot be read now, which says nothing about the file.
     pub(crate) async fn inspect(&self, blob: Arc<Blob>) -> Result<Inspection, Problem> {
         let (id, name) = (blob.manifest().replica.material.clone(), blob.name());
-        let read = self.processors.run(move || sample(&Slide::open(Arc::new(BlockingReader(blob)))?)).await?;
+        let read = self
+            .processors
+            .run(Arc::clone(&blob.latency), move || sample(&Slide::open(Arc::new(BlockingReader(blob)))?))
+            .await?;
         // The file itself is a JPEG preview, which opens.
         if read.is_ok() && extension(&name) == "mrxs" {
             let reason = "This is only the preview of a MIRAX slide. Drop it onto the page together with its folder, or use 'microtome put'.";

@@ -40,10 +40,11 @@ impl PixelEngine {
     /// # Errors
     /// Fails if this replica cannot be read now.
     pub(crate) async fn scan_report(&self, blob: Arc<Blob>) -> Result<ScanReport, Problem> {
+        let latency = Arc::clone(&blob.latency);
         let id = blob.manifest().replica.material.clone();
         let read = move || report(&Slide::open(Arc::new(YieldingReader(blob)))?);
         // A file that defeats the check must still reach its case.
-        match self.scan_checker.run(|| panic::catch_unwind(AssertUnwindSafe(read))).await? {
+        match self.scan_checker.run(latency, || panic::catch_unwind(AssertUnwindSafe(read))).await? {
             Ok(Ok(report)) => Ok(report),
             Ok(Err(SlideError::Io(cause))) if cause.kind() != io::ErrorKind::UnexpectedEof => {
                 Err(error::problem(&id, &cause.into()))

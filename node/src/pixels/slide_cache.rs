@@ -1,7 +1,10 @@
 //! Cache of open slides. A slide is opened on first use, and concurrent requests are coalesced.
 
 use super::{error, replica_reader::TileReader, worker_pool::BlockingPool};
-use crate::storage::blobs::{Blob, Urgency};
+use crate::storage::{
+    blobs::{Blob, Urgency},
+    disk::latency::DiskLatency,
+};
 use futures_util::FutureExt as _;
 use microtome_proto::{MaterialId, Problem};
 use microtome_slide::{JpegColor, ReadAt, Selection, Slide, SlideError, deep_zoom::DeepZoom};
@@ -66,6 +69,10 @@ impl OpenedSlide {
 
     pub(crate) fn blob(&self) -> &Arc<Blob> {
         &self.source.0
+    }
+
+    pub(super) fn disk(&self) -> Arc<DiskLatency> {
+        Arc::clone(&self.blob().latency)
     }
 
     /// A blocking reader for the file.
@@ -188,7 +195,7 @@ impl SlideCache {
         }
         let open = async {
             let (blob, selection) = (Arc::clone(blob), selection.clone());
-            disk.run(move || SlideCacheEntry::load(blob, &selection)).await?
+            disk.run(Arc::clone(&blob.latency), move || SlideCacheEntry::load(blob, &selection)).await?
         };
         let entry = self.0.try_get_with_by_ref(key, open).await;
         entry.map_err(|problem| Problem::clone(&problem))?.opened()

@@ -72,6 +72,7 @@ pub(super) async fn render(
         ));
     };
     let opened = Arc::clone(opened);
+    let latency = opened.disk();
     let work = move || {
         let bytes = image.render(&opened, to_srgb.as_ref()).map_err(|error| opened.problem(&error))?;
         // Keep only the budget for the encoded bytes.
@@ -79,7 +80,7 @@ pub(super) async fn render(
         drop(permit.split(surplus));
         Ok(Bytes::from_owner(BudgetedBytes { bytes, _permit: permit }))
     };
-    pool.run(work).await?
+    pool.run(latency, work).await?
 }
 
 fn permits(bytes: u64) -> u32 {

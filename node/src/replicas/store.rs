@@ -61,7 +61,7 @@ impl ReplicaStore {
 
     /// Empties the trash in the background.
     pub(crate) fn empty_trash(&self) {
-        for disk in self.blobs.disks() {
+        for disk in self.blobs.disks().into_iter().filter(|disk| !disk.layout.latency.hangs()) {
             drop(self.tasks.spawn_blocking(move || disk::empty_trash(&disk.layout)));
         }
     }

@@ -3,16 +3,18 @@
 //! The first one that works is the *home*. It has what belongs to no replica, such as the folders of runs.
 
 use super::{
+    blobs::FILE,
     disk::{self, DataLayout, FolderLock},
     disk_set::{Blobs, Disk},
     identity::Identity,
     incoming::IncomingReplica,
+    roll_call::{RollCall, SILENT},
 };
 use crate::error::NodeError;
 use microtome_server::{
     durable_fs,
     health::FolderCheck,
-    mount_check::{RequireMount, missing_mount, resolve},
+    mount_check::{RequireMount, missing_mount},
 };
 use parking_lot::Mutex;
 use std::{
@@ -48,14 +50,19 @@ impl DataFolders {
     /// Opens the folders at a start. One that works is enough.
     pub(crate) fn open(
         &self,
-        listed: &[PathBuf],
+        listed: &RollCall,
         new_identity: bool,
         blobs: &Blobs,
     ) -> Result<OpenedFolders, NodeError> {
-        let listed = resolved(listed);
-        let OpenedFolders { identity, home, mut interrupted } = self.open_home(&listed, new_identity, blobs)?;
-        interrupted.extend(self.attach_listed(&listed, &identity, new_identity, blobs));
-        for folder in identity.folders().iter().filter(|folder| !listed.contains(folder)) {
+        let OpenedFolders { identity, home, mut interrupted } =
+            self.open_home(&listed.answering, new_identity, blobs)?;
+        interrupted.extend(self.attach_listed(listed, &identity, new_identity, blobs));
+        let unlisted: Vec<_> = identity.folders().into_iter().filter(|folder| !listed.has(folder)).collect();
+        let unlisted = RollCall::of(&unlisted, listed);
+        for folder in &unlisted.silent {
+            self.record_failure(folder, SILENT.to_owned());
+        }
+        for folder in &unlisted.answering {
             match self.attach(folder, &identity, false, blobs) {
                 Ok(found) => interrupted.extend(found),
                 Err(cause) => tracing::warn!(
@@ -65,7 +72,11 @@ impl DataFolders {
             }
         }
         let finish = || {
-            drain_unlisted(&listed, &identity, blobs)?;
+            identity.store_folders(drain_unlisted(listed, &identity, blobs))?;
+            for disk in blobs.disks() {
+                // Repeated while the node runs.
+                let _ = identity.copy_to(&disk.layout.identity());
+            }
             without_outdated(interrupted, blobs)
         };
         let interrupted = finish().map_err(in_folder(home.layout.root()))?;
@@ -104,26 +115,49 @@ impl DataFolders {
         Err(first_error.unwrap_or_else(|| NodeError::Config("no data folder is configured".to_owned())))
     }
 
-    /// Follows a new configuration, and tries failed folders again.
-    pub(crate) fn reload(&self, listed: &[PathBuf], identity: &Identity, blobs: &Blobs) -> io::Result<()> {
-        let listed = resolved(listed);
-        self.failed.lock().retain(|folder, _| listed.contains(folder));
-        let interrupted = self.attach_listed(&listed, identity, false, blobs);
+    /// Follows a new configuration, and tries failed folders again. Returns the folders to record. It touches no disk that is in use.
+    pub(crate) fn reload(&self, listed: &[PathBuf], identity: &Identity, blobs: &Blobs) -> BTreeSet<PathBuf> {
+        let in_use = RollCall {
+            answering: blobs.disks().iter().map(|disk| disk.layout.root().to_owned()).collect(),
+            silent: Vec::new(),
+        };
+        let mut listed = RollCall::of(listed, &in_use);
+        self.failed.lock().retain(|folder, _| listed.has(folder));
+        let is_misspelt = |folder: &mut PathBuf| {
+            !in_use.has(folder) && !identity.folders().contains(folder) && !folder.parent().is_some_and(Path::exists)
+        };
+        let misspelt: Vec<_> = listed.answering.extract_if(.., is_misspelt).collect();
+        for folder in &misspelt {
+            self.record_failure(
+                folder,
+                "has no parent folder, so the reload has changed nothing: correct data_dir, or create it".to_owned(),
+            );
+        }
+        if !misspelt.is_empty() {
+            return identity.folders();
+        }
         // They were reported as lost when their disk failed.
-        let discarded = interrupted.iter().try_for_each(IncomingReplica::discard);
-        drain_unlisted(&listed, identity, blobs).and(discarded)
+        if let Err(error) =
+            self.attach_listed(&listed, identity, false, blobs).iter().try_for_each(IncomingReplica::discard)
+        {
+            tracing::warn!(%error, "cannot delete an interrupted transfer");
+        }
+        drain_unlisted(&listed, identity, blobs)
     }
 
     fn attach_listed(
         &self,
-        listed: &[PathBuf],
+        listed: &RollCall,
         identity: &Identity,
         adopts: bool,
         blobs: &Blobs,
     ) -> Vec<IncomingReplica> {
+        for folder in &listed.silent {
+            self.record_failure(folder, SILENT.to_owned());
+        }
         let mut interrupted = Vec::new();
         for folder in
-            resolved(listed).iter().filter(|folder| blobs.disks().iter().all(|disk| disk.layout.root() != *folder))
+            listed.answering.iter().filter(|folder| blobs.disks().iter().all(|disk| disk.layout.root() != *folder))
         {
             match self.attach(folder, identity, adopts, blobs) {
                 Ok(found) => {
@@ -218,25 +252,23 @@ pub(crate) fn mirror_home(home: &DataLayout, identity: &Identity, to: &DataLayou
     }
 }
 
-/// Also records the folders on every disk, so that a start knows which are missing and which are still to be drained.
-fn drain_unlisted(listed: &[PathBuf], identity: &Identity, blobs: &Blobs) -> io::Result<()> {
-    let mut known: BTreeSet<_> = identity.folders().into_iter().filter(|folder| listed.contains(folder)).collect();
+/// Returns the folders to record, so that a start knows which are missing and which are still to be drained.
+fn drain_unlisted(listed: &RollCall, identity: &Identity, blobs: &Blobs) -> BTreeSet<PathBuf> {
+    let mut known: BTreeSet<_> = identity.folders().into_iter().filter(|folder| listed.has(folder)).collect();
     for disk in blobs.disks() {
         let folder = disk.layout.root().to_owned();
-        disk.is_draining.store(!resolved(listed).contains(&folder), Ordering::Relaxed);
+        disk.is_draining.store(!listed.has(&folder), Ordering::Relaxed);
         known.insert(folder);
     }
-    identity.store_folders(known)?;
-    for disk in blobs.disks().iter().filter(|disk| disk.check.is_same_folder()) {
-        // Repeated with each check of the disk.
-        let _ = identity.copy_to(&disk.layout.identity());
-    }
-    Ok(())
+    known
 }
 
 /// A disk that has been away may have transfers that another disk has begun again or finished.
 fn without_outdated(mut interrupted: Vec<IncomingReplica>, blobs: &Blobs) -> io::Result<Vec<IncomingReplica>> {
-    interrupted.sort_by_key(|incoming| Reverse(incoming.spec().replica.generation));
+    // A disk that was too slow for a transfer can have an empty folder of the same generation.
+    interrupted.sort_by_cached_key(|incoming| {
+        (Reverse(incoming.spec().replica.generation), !incoming.folder().join(FILE).exists())
+    });
     let mut seen = BTreeSet::new();
     let (current, outdated): (Vec<_>, _) = interrupted.into_iter().partition(|incoming| {
         let material = &incoming.spec().replica.material;
@@ -281,10 +313,6 @@ fn folder_check(layout: &DataLayout, identity: &Identity) -> Arc<FolderCheck> {
 
 fn refuse_failed(check: &FolderCheck) -> io::Result<()> {
     check.failure().map_or(Ok(()), |fault| Err(io::Error::other(format!("it {fault}"))))
-}
-
-fn resolved(folders: &[PathBuf]) -> Vec<PathBuf> {
-    folders.iter().map(|folder| resolve(folder).unwrap_or_else(|_| folder.clone())).collect()
 }
 
 fn in_folder(folder: &Path) -> impl Fn(io::Error) -> NodeError {

@@ -7,14 +7,16 @@ use super::{
     blobs::{Blob, DiskBlobs, OpenFiles, ReadTracker, RemoveOutcome, RepairContext},
     disk::{DataLayout, DiskSpace, FolderLock, NoSpace, SpaceReservation},
     incoming::IncomingReplica,
+    new_transfer::PATIENCE,
 };
 use microtome_proto::{
     Generation, MaterialId, internal::InventoryEntry, placement::room_less_load, recovery::VersionedDescription,
 };
-use microtome_server::health::FolderCheck;
+use microtome_server::health::{FolderCheck, Probe};
 use parking_lot::{Mutex, RwLock};
 use std::{
     cmp::Reverse,
+    collections::HashSet,
     io,
     sync::{
         Arc,
@@ -31,6 +33,11 @@ pub(crate) struct Disk {
     pub(crate) space: Arc<DiskSpace>,
     pub(crate) blobs: DiskBlobs,
     pub(crate) check: Arc<FolderCheck>,
+    /// What the last check has found.
+    pub(crate) fault: Mutex<Option<String>>,
+    pub(crate) space_probe: Probe<()>,
+    /// The materials whose folders are being created.
+    pub(super) beginning: Mutex<HashSet<MaterialId>>,
     pub(super) is_draining: AtomicBool,
     /// Exclusive while a replica changes over to another disk.
     handover: RwLock<()>,
@@ -47,9 +54,18 @@ impl Disk {
         self.lock.lock().take();
     }
 
+    /// Blocks.
+    pub(super) fn reserve(&self, size: u64) -> Result<SpaceReservation, NoSpace> {
+        let room = self.space.try_reserve(size)?;
+        // Its drain may have begun, and found no reservation.
+        if self.is_draining() { Err(NoSpace::NoDisk) } else { Ok(room) }
+    }
+
     fn rating(&self, size: u64) -> f64 {
-        // A disk that has lost its mount is given up only at its next check.
-        let (true, Ok(usage)) = (self.check.is_same_folder(), self.space.usage()) else { return f64::MIN };
+        if self.layout.latency.is_sick() || self.layout.latency.longest_wait() >= PATIENCE {
+            return f64::MIN;
+        }
+        let usage = self.space.last_usage();
         let taken = self.space.reserve() as f64 + self.space.reserved_for_transfers() as f64 + size as f64;
         room_less_load((usage.free as f64 - taken) / usage.total.max(1) as f64, self.space.reservations() as f64)
     }
@@ -96,6 +112,9 @@ impl Blobs {
             space,
             blobs,
             check,
+            fault: Mutex::default(),
+            space_probe: Probe::new(0),
+            beginning: Mutex::default(),
             is_draining: AtomicBool::new(false),
             handover: RwLock::default(),
             lock: Mutex::new(Some(lock)),
@@ -149,11 +168,11 @@ impl Blobs {
         let layout = incoming.layout();
         let disk =
             self.disks.read().iter().find(|disk| disk.layout.root() == layout.root() && !layout.is_detached()).cloned();
-        disk.ok_or_else(|| io::Error::other(format!("{} is no longer in use", layout.root().display())))
+        disk.ok_or_else(|| layout.detached_error())
     }
 
-    /// Reserves room on the best disk that has it.
-    pub(crate) fn reserve(&self, size: u64) -> Result<(Arc<Disk>, SpaceReservation), NoSpace> {
+    /// Returns the disks that take new data, the best first.
+    pub(super) fn ranked(&self, size: u64) -> Vec<Arc<Disk>> {
         let mut disks: Vec<_> =
             self.disks().into_iter().filter(|disk| !disk.is_draining()).map(|disk| (0.0, disk)).collect();
         if let count @ 2.. = disks.len() {
@@ -161,11 +180,16 @@ impl Blobs {
             disks.iter_mut().for_each(|(rating, disk)| *rating = disk.rating(size));
             disks.sort_by(|a, b| b.0.total_cmp(&a.0));
         }
+        disks.into_iter().map(|(_, disk)| disk).collect()
+    }
+
+    /// Reserves room on the best disk that has it. Blocks.
+    fn reserve(&self, size: u64) -> Result<(Arc<Disk>, SpaceReservation), NoSpace> {
         let mut refusal = None;
-        for (_, disk) in disks {
-            match disk.space.try_reserve(size) {
-                // Its drain may have begun, and found no reservation.
-                Ok(_) if disk.is_draining() => {}
+        for disk in
+            self.ranked(size).into_iter().filter(|disk| !disk.layout.latency.hangs() && disk.check.is_same_folder())
+        {
+            match disk.reserve(size) {
                 Ok(room) => return Ok((disk, room)),
                 Err(error) => refusal = refusal.or(Some(error)),
             }
@@ -198,7 +222,7 @@ impl Blobs {
         if from.blobs.holds(blob) { moved } else { Ok(()) }
     }
 
-    fn find(&self, id: &MaterialId) -> Option<(Arc<Disk>, Arc<Blob>)> {
+    pub(crate) fn find(&self, id: &MaterialId) -> Option<(Arc<Disk>, Arc<Blob>)> {
         let disks = self.disks.read();
         let found = disks.iter().filter_map(|disk| Some((disk, disk.blobs.get(id)?)));
         found
@@ -254,6 +278,7 @@ impl Blobs {
     /// Runs `change` on the replica's disk, where it stays meanwhile. Returns `None` if there is no replica.
     fn change<T>(&self, id: &MaterialId, change: impl FnOnce(&DiskBlobs) -> io::Result<T>) -> io::Result<Option<T>> {
         while let Some((disk, blob)) = self.find(id) {
+            disk.layout.refuse_if_hanging()?;
             let _no_move = disk.handover.read();
             if disk.blobs.holds(&blob) {
                 return change(&disk.blobs).map(Some);

@@ -7,7 +7,7 @@ use microtome_proto::{
     account::Confidential,
     internal::{NodeIdentity, Registered, node_credentials::NodeCredential},
 };
-use parking_lot::RwLock;
+use parking_lot::{RwLock, RwLockUpgradableReadGuard};
 use rand::Rng as _;
 use serde::{Deserialize, Serialize};
 use std::{
@@ -223,11 +223,12 @@ impl Identity {
     }
 
     fn change(&self, change: impl FnOnce(IdentityFile) -> IdentityFile) -> io::Result<()> {
-        let mut stored = self.stored.write();
+        // Readers do not wait for the disk.
+        let stored = self.stored.upgradable_read();
         let new = change(stored.clone());
         if new != *stored {
             store(&self.path, &new)?;
-            *stored = new;
+            *RwLockUpgradableReadGuard::upgrade(stored) = new;
         }
         Ok(())
     }

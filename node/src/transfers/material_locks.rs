@@ -1,26 +1,18 @@
-//! Locks by material, so that the syncs of many small transfers overlap and the file system commits them together.
+//! Locks by material, so that the syncs of many small transfers overlap, and one on a hanging disk holds up no other.
 
 use microtome_proto::MaterialId;
-use std::hash::{BuildHasher as _, RandomState};
-use tokio::sync::{Mutex, MutexGuard};
+use std::{collections::HashMap, sync::Arc};
+use tokio::sync::{Mutex, OwnedMutexGuard};
 
-const LOCKS: usize = 256;
-
-/// Several materials share a lock, so a task must not hold two.
-#[derive(Debug)]
-pub(crate) struct MaterialLocks {
-    locks: Vec<Mutex<()>>,
-    hasher: RandomState,
-}
-
-impl Default for MaterialLocks {
-    fn default() -> Self {
-        Self { locks: (0..LOCKS).map(|_| Mutex::default()).collect(), hasher: RandomState::new() }
-    }
-}
+#[derive(Debug, Default)]
+pub(crate) struct MaterialLocks(parking_lot::Mutex<HashMap<MaterialId, Arc<Mutex<()>>>>);
 
 impl MaterialLocks {
-    pub(crate) async fn lock(&self, id: &MaterialId) -> MutexGuard<'_, ()> {
-        self.locks[self.hasher.hash_one(id) as usize % LOCKS].lock().await
+    pub(crate) fn lock(&self, id: &MaterialId) -> impl Future<Output = OwnedMutexGuard<()>> + use<> {
+        let mut locks = self.0.lock();
+        if locks.len() == locks.capacity() {
+            locks.retain(|_, lock| Arc::strong_count(lock) > 1);
+        }
+        Arc::clone(locks.entry(id.clone()).or_default()).lock_owned()
     }
 }

@@ -78,6 +78,26 @@ pub struct HeartbeatAdditions {
     pub has_earlier_nodes: bool,
     /// Whether the cluster refuses changes, so that a node must not acknowledge DICOM instances.
     pub is_standby: bool,
+    /// If the node has asked for them.
+    pub urls: Option<ServerUrls>,
+}
+
+/// The base URLs of the cluster's servers, as one node sees them.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ServerUrls {
+    /// Its own and those of the coordinators, which pass requests on.
+    pub leading_here: Vec<String>,
+    pub of_other_nodes: Vec<String>,
+}
+
+/// What a node adds to its heartbeat since protocol 9.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct NodeNews {
+    pub has_sick_disk: bool,
+    /// On a node with several disks, the size of the largest file that one of them has room for.
+    pub file_size_max: Option<u64>,
+    pub wants_urls: bool,
 }
 
 /// The later fields of [`NodeIdentity`](super::NodeIdentity).

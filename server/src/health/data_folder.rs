@@ -90,11 +90,19 @@ impl FolderCheck {
         if stat.f_files > 0 && stat.f_favail == 0 {
             return Err(io::Error::new(io::ErrorKind::StorageFull, "its file system has no free inodes"));
         }
-        let mut file =
-            File::options().write(true).create(true).truncate(true).mode(0o600).open(self.path.join(WRITE_PROBE))?;
-        file.write_all(b"Microtome rewrites this file to check the disk.\n")?;
-        file.sync_data()
+        write_probe(&self.path)
     }
+}
+
+/// Writes a few bytes durably into a folder. Blocks.
+///
+/// # Errors
+/// Fails if the folder takes no write.
+pub fn write_probe(folder: &Path) -> io::Result<()> {
+    let mut file =
+        File::options().write(true).create(true).truncate(true).mode(0o600).open(folder.join(WRITE_PROBE))?;
+    file.write_all(b"Microtome rewrites this file to check the disk.\n")?;
+    file.sync_data()
 }
 
 fn device_and_inode(folder: &Path) -> Option<(u64, u64)> {

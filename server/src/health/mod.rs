@@ -8,7 +8,7 @@ use crate::{Auth, Tls};
 use microtome_proto::internal::{HealthReport, ServerHealth};
 use std::sync::Arc;
 
-pub use data_folder::FolderCheck;
+pub use data_folder::{FolderCheck, write_probe};
 pub use probe::Probe;
 
 /// Checks the data folder afresh, and reports on it and on the server's keys.

@@ -28,6 +28,15 @@ impl<T: Clone + Send + 'static> Probe<T> {
 
     /// Returns the result of `check`, or the last one if it takes too long, pauses or gives none.
     pub async fn run(&self, check: impl FnOnce() -> Option<T> + Send + 'static) -> Option<Aged<T>> {
+        self.run_within(WAIT, check).await
+    }
+
+    /// Like [`Self::run`], with another time to wait.
+    pub async fn run_within(
+        &self,
+        wait: Duration,
+        check: impl FnOnce() -> Option<T> + Send + 'static,
+    ) -> Option<Aged<T>> {
         let (last, pause_factor) = (Arc::clone(&self.last), self.pause_factor);
         let refresh = async {
             let mut paused_until = Arc::clone(&self.paused_until).lock_owned().await;
@@ -42,7 +51,7 @@ impl<T: Clone + Send + 'static> Probe<T> {
             })
             .await
         };
-        let _ = tokio::time::timeout(WAIT, refresh).await;
+        let _ = tokio::time::timeout(wait, refresh).await;
         let (started, value) = self.last.lock().clone()?;
         Some(Aged { age_ms: u64::try_from(started.elapsed().as_millis()).unwrap_or(u64::MAX), value })
     }

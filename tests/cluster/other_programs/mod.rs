@@ -179,3 +179,8 @@ fn credentials_outlast_an_upgrade() {
     }
     pytest("test_upgrade.py", &[]);
 }
+
+#[test]
+fn a_sick_disk_holds_up_nothing_else() {
+    pytest("test_sick_disks.py", &["cc"]);
+}

@@ -158,7 +158,7 @@ impl ClusterSnapshot<'_> {
     }
 
     /// Returns the nodes to read a material from, least busy first. If none is up, falls back to briefly unreachable
-    /// nodes, which the client may still reach. Damaged replicas are the last resort. `None` for an unknown or deleted
+    /// nodes, which the client may still reach. Sick disks and damaged replicas are the last resort. `None` for an unknown or deleted
     /// material.
     ///
     /// # Errors
@@ -180,6 +180,9 @@ impl ClusterSnapshot<'_> {
         }
         if holders.iter().any(|status| !status.is_in_maintenance()) {
             holders.retain(|status| !status.is_in_maintenance());
+        }
+        if holders.iter().any(|status| !status.news.has_sick_disk) {
+            holders.retain(|status| !status.news.has_sick_disk);
         }
         holders.sort_by_key(|status| status.load());
         let receiving = record.receiving().and_then(|replica| statuses.get(&replica.node));

@@ -10,7 +10,7 @@ use super::foreign_usage::ForeignUsage;
 use crate::{archive::progress::ArchiveTransfers, retention::reported_reads::ReportedReads};
 use microtome_proto::{
     Generation, MaterialId, NodeId, RunId, Timestamp,
-    internal::{Heartbeat, RunBeat},
+    internal::{Heartbeat, RunBeat, node_credentials::NodeNews},
     node::{Availability, NodeReport},
 };
 use std::collections::{BTreeMap, BTreeSet};
@@ -137,6 +137,7 @@ impl NodeObservation {
 pub struct Observations {
     /// Nodes whose data folder failed its last check.
     pub faulty_disks: BTreeSet<NodeId>,
+    pub node_news: BTreeMap<NodeId, NodeNews>,
     /// Acknowledged DICOM series that are no materials yet, by each node's last report.
     pub waiting_series: BTreeMap<NodeId, usize>,
     pub unsigned: crate::recovery::unsigned::UnsignedDescriptions,

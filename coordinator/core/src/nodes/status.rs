@@ -7,6 +7,7 @@ use super::{
 use crate::state::reader::{StateError, StateReader, TableReader as _};
 use microtome_proto::{
     NodeId, Timestamp,
+    internal::node_credentials::NodeNews,
     node::{Availability, Lifecycle, Scheduling},
 };
 use std::collections::BTreeMap;
@@ -22,6 +23,7 @@ pub struct NodeStatus<'a> {
     pub observation: Option<&'a NodeObservation>,
     /// Whether its data folder takes no write, or is not the right one.
     pub has_faulty_disk: bool,
+    pub news: NodeNews,
 }
 
 impl NodeStatus<'_> {
@@ -169,7 +171,8 @@ impl<'a> NodeStatuses<'a> {
         let observation = observations.observation(&id);
         let (availability, repair_in_ms) = observations.availability_and_repair_delay(observation, now_ms, timing);
         let has_faulty_disk = observations.faulty_disks.contains(&id);
-        self.by_id.insert(id, NodeStatus { record, availability, repair_in_ms, observation, has_faulty_disk });
+        let news = observations.node_news.get(&id).copied().unwrap_or_default();
+        self.by_id.insert(id, NodeStatus { record, availability, repair_in_ms, observation, has_faulty_disk, news });
     }
 
     /// Modifies a node's record locally, for a preview.

@@ -119,7 +119,7 @@ impl Room<'_> {
         if request.absent.contains(node.id) && of_holder.is_some() {
             return of_holder;
         }
-        let is_full = node.report().is_some_and(|report| report.disk_full || self.on(node) < conditions.size);
+        let is_full = node.report().is_some_and(|report| report.disk_full || self.for_one_file(node) < conditions.size);
         let obstacles = [
             (node.status.record.scheduling == Scheduling::Cordoned, NodeObstacle::Cordoned),
             (is_full, NodeObstacle::NoRoom),

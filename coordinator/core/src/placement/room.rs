@@ -23,6 +23,8 @@ use std::collections::BTreeMap;
 const NEARLY_FULL_DIVISOR: u64 = 10;
 /// An upload that has received nothing for this long is no load.
 const IDLE_AFTER_MS: u64 = 10_000;
+/// A sick disk counts as this many transfers, so that its node comes last among equally safe ones.
+const SICK_DISK_LOAD: f64 = 1_000.0;
 
 /// A file system with one or more nodes.
 #[derive(Debug, Clone, Copy, Default)]
@@ -158,6 +160,11 @@ impl<'a> Room<'a> {
         report.map_or(0, |report| self.disk(node).free.saturating_sub(report.disk_reserve))
     }
 
+    /// Returns the size of the largest file that a node has room for. A file lies on one of its disks.
+    pub(crate) fn for_one_file(&self, node: &NodeRoom<'_>) -> u64 {
+        self.on(node).min(node.status.news.file_size_max.unwrap_or(u64::MAX))
+    }
+
     pub(crate) fn is_nearly_full(&self, node: &NodeRoom<'_>) -> bool {
         self.on(node) < self.disk(node).total / NEARLY_FULL_DIVISOR
     }
@@ -186,7 +193,8 @@ impl<'a> Room<'a> {
         let left = if node.status.accepts_work() { self.on(node).saturating_sub(added) } else { 0 };
         let cpu = node.report().map_or(0.0, |report| report.cpu.clamp(0.0, 1.0));
         let room = (left as f64 / self.disk(node).total.max(1) as f64).min(1.0);
-        Location { site: node.site, room, load: node.transfers as f64 + cpu }
+        let sickness = if node.status.news.has_sick_disk { SICK_DISK_LOAD } else { 0.0 };
+        Location { site: node.site, room, load: node.transfers as f64 + cpu + sickness }
     }
 
     /// Returns the locations of replicas on these members.

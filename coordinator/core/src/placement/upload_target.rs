@@ -35,7 +35,7 @@ pub fn candidates(
     let statuses = snapshot.statuses()?;
     let room = Room::load(snapshot.view, &statuses)?;
     let mut scored = Vec::new();
-    for node in room.accepting_work().filter(|node| room.on(node) >= size) {
+    for node in room.accepting_work().filter(|node| room.for_one_file(node) >= size) {
         let candidate = room.candidate(node, size);
         let affinity =
             part_from.map(|sender| upload_affinity::rendezvous_score(sender, node.id, room.disk(node).total));

@@ -3,7 +3,10 @@
 use super::AlertMonitor;
 use crate::{
     control::{node_calls::fetch_json, unreadable},
-    core::{alerts::conditions::LastHealth, state::reader::StateError},
+    core::{
+        alerts::conditions::{LastHealth, RECENT_MS},
+        state::reader::StateError,
+    },
 };
 use futures_util::{StreamExt as _, stream};
 use microtome_proto::{NodeId, Problem, Timestamp, internal::HealthReport};
@@ -99,8 +102,7 @@ fn node_of(server: &str) -> Option<NodeId> {
 
 /// A disk that is merely full is left to the account of room, which every heartbeat renews.
 fn has_faulty_disk(report: &HealthReport) -> bool {
-    report
-        .disk
-        .as_ref()
-        .is_some_and(|disk| disk.value.fault.is_some() && (disk.value.free > 0 || disk.value.total == 0))
+    let Some(disk) = &report.disk else { return false };
+    let hangs = report.disks.len() <= 1 && disk.age_ms > RECENT_MS;
+    hangs || (disk.value.fault.is_some() && (disk.value.free > 0 || disk.value.total == 0))
 }

@@ -25,7 +25,7 @@ use microtome_proto::{
     Code, Extended, Generation, NodeId, Problem, Timestamp,
     internal::{
         ChangeMark, HeartbeatResponse, MarkedHeartbeat, MarkedHeartbeatResponse, RevokedTokens,
-        node_credentials::HeartbeatAdditions,
+        node_credentials::{HeartbeatAdditions, NodeNews},
     },
     limits::ORDERS_MAX,
 };
@@ -38,8 +38,9 @@ const INCOMING_EVENTS_MAX: usize = 100;
 pub(in crate::http) async fn heartbeat(
     State(app): Shared,
     Path(id): Path<NodeId>,
-    Json(MarkedHeartbeat { heartbeat: beat, last_change, compares_descriptions }): Json<MarkedHeartbeat>,
+    Json(Extended { base: marked, added: news, .. }): Json<Extended<MarkedHeartbeat, NodeNews>>,
 ) -> Result<axum::Json<Extended<MarkedHeartbeatResponse, HeartbeatAdditions>>, Problem> {
+    let MarkedHeartbeat { heartbeat: beat, last_change, compares_descriptions } = marked;
     app.group.linearize_by_lease().await?;
     if app.group.peers().cluster().is_none() {
         app.control.await_registration();
@@ -62,6 +63,7 @@ pub(in crate::http) async fn heartbeat(
     app.control.observe(|observed| {
         observed.heartbeat(&id, now_ms, at, &beat, assigned, &timing);
         observed.set_pending_reads(&id, due);
+        observed.node_news.insert(id.clone(), news);
         if compares_descriptions {
             observed.compares_descriptions(&id);
         }
@@ -100,6 +102,7 @@ pub(in crate::http) async fn heartbeat(
         keys_digest: app.keys_digest(),
         has_earlier_nodes: app.auth.signs_for_earlier_servers(),
         is_standby: app.read_state(is_standby)?,
+        urls: if news.wants_urls { Some(app.server_urls(&id)?) } else { None },
     };
     Ok(axum::Json(Extended::new(MarkedHeartbeatResponse { response, last_change, awaits_review, bandwidth }, added)))
 }

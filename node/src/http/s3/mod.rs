@@ -16,7 +16,7 @@ use super::{active_requests::ActiveRequest, file::NOSNIFF};
 use crate::node::Node;
 use axum::{
     body::Body,
-    extract::{Request, State},
+    extract::Request,
     http::{HeaderValue, Method, StatusCode, header},
     middleware::Next,
     response::{IntoResponse as _, Response},
@@ -59,7 +59,7 @@ impl NameValidation for AnyName {
 }
 
 /// Middleware that serves the requests that are signed for S3.
-pub(super) async fn serve(State(frontend): State<Frontend>, request: Request, next: Next) -> Response {
+pub(super) async fn serve(frontend: Frontend, request: Request, next: Next) -> Response {
     if !is_s3(&request) {
         return next.run(request).await;
     }

@@ -4,7 +4,7 @@ use super::{
     checksums,
     session::{Session, error, time},
 };
-use crate::http::{replica_body, shared_bytes};
+use crate::http::{detour, replica_body, shared_bytes};
 use axum::{
     body::Body,
     http::{HeaderName, header},
@@ -25,7 +25,7 @@ use s3s::{
     },
     s3_error,
 };
-use std::{collections::BTreeMap, ops::Range};
+use std::{collections::BTreeMap, ops::Range, sync::Arc};
 
 /// `If-Match`, `If-None-Match`, `If-Modified-Since` and `If-Unmodified-Since`.
 pub(super) type Preconditions = (Option<ETagCondition>, Option<ETagCondition>, Option<Timestamp>, Option<Timestamp>);
@@ -113,9 +113,10 @@ impl Session {
         if range.is_empty() {
             return Ok(Body::empty());
         }
-        let body = match self.local_body(shared, range.clone()).await {
+        let client = self.node.store.client_with(added.ticket);
+        let body = match Box::pin(self.quickest_body(&client, shared, &range)).await {
             Err(problem) if problem.code == Code::Unavailable => {
-                self.remote_body(&self.node.store.client_with(added.ticket), shared, range, problem).await
+                self.remote_body(&client, shared, range, problem).await
             }
             body => body,
         };
@@ -133,13 +134,23 @@ impl Session {
         }))
     }
 
-    async fn local_body(&self, shared: &SharedMaterial, range: Range<u64>) -> Result<Body, Problem> {
+    /// Reads the local replica, or another one if its disk is slow.
+    async fn quickest_body(
+        &self,
+        client: &Client,
+        shared: &SharedMaterial,
+        range: &Range<u64>,
+    ) -> Result<Body, Problem> {
         let unavailable =
             || Problem::new(Code::Unavailable, format!("no intact replica of {} is reachable", shared.material));
         // Not a clone in progress, whose reads fail when it completes.
         let blob = self.node.store.blobs.get(&shared.material).ok_or_else(unavailable)?;
-        let overlay = self.node.pixels.overlay(&blob, shared.hide).await?;
-        replica_body::shared_body(blob, overlay, range).await.map_err(|_| unavailable())
+        let local = async {
+            let overlay = self.node.pixels.overlay(&blob, shared.hide).await?;
+            replica_body::shared_body(Arc::clone(&blob), overlay, range.clone()).await.map_err(|_| unavailable())
+        };
+        let elsewhere = || async { self.remote_body(client, shared, range.clone(), unavailable()).await.ok().map(Ok) };
+        detour::first_of(&blob.latency, local, elsewhere).await
     }
 
     /// Returns `failure` if no other node has the object.

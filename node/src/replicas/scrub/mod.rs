@@ -126,8 +126,8 @@ async fn round(scrub: &Scrub, throttle: &mut ScrubThrottle) {
     // Replicas added from now on wait for the next round.
     let rest = scrub.progress.lock().remaining(scrub.store.blobs.ids());
     for (id, from) in rest {
-        let Some(blob) = scrub.store.blobs.get(&id) else { continue };
-        if let Err(error) = walk(scrub, &blob, from, throttle).await {
+        let Some((disk, blob)) = scrub.store.blobs.find(&id) else { continue };
+        if let Some(Err(error)) = disk.layout.while_attached(walk(scrub, &blob, from, throttle)).await {
             background_repair::handle_failed_repair(&scrub.store, Arc::clone(&blob), &error).await;
         }
         let mut progress = scrub.progress.lock();

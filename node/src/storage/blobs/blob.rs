@@ -9,7 +9,7 @@ use super::{
     repair::DamageList,
     small_read_cache::PAGE_LEN,
 };
-use crate::storage::disk::RightOfWay;
+use crate::storage::disk::{RightOfWay, latency::DiskLatency};
 use microtome_proto::MaterialId;
 use parking_lot::RwLock;
 use rustix::io::Errno;
@@ -48,6 +48,7 @@ pub(crate) struct Blob {
     slot: Arc<OpenFileSlot>,
     open_files: Arc<OpenFiles>,
     right_of_way: Arc<RightOfWay>,
+    pub(crate) latency: Arc<DiskLatency>,
     pub(super) repair_context: RepairContext,
     pub(super) damage_list: DamageList,
     /// See [`ReadTracker`](super::ReadTracker).
@@ -65,6 +66,7 @@ impl Blob {
         folder: PathBuf,
         open_files: Arc<OpenFiles>,
         right_of_way: Arc<RightOfWay>,
+        latency: Arc<DiskLatency>,
         repair_context: RepairContext,
     ) -> Option<Self> {
         let root = manifest.root()?;
@@ -79,6 +81,7 @@ impl Blob {
             slot,
             open_files,
             right_of_way,
+            latency,
             moved_to: OnceLock::new(),
             repair_context,
             damage_list,
@@ -150,7 +153,9 @@ impl Blob {
             from_memory => return from_memory,
         }
         let mut read = || {
+            let timed = self.latency.admit_read()?;
             reader.opened.read_around(&(offset..offset + buf.len().max(1) as u64));
+            drop(timed);
             self.read_exact_at(buf, offset)
         };
         if urgency == Urgency::Viewer {
@@ -182,6 +187,7 @@ impl Blob {
     fn read_verified(&self, buf: &mut [u8], offset: u64) -> io::Result<()> {
         let groups = self.groups(buf.len(), offset)?;
         let read = self.opened().and_then(|opened| {
+            let _timed = self.latency.admit_read()?;
             if opened.read_cached(buf, offset) {
                 Ok(())
             } else {
@@ -207,6 +213,10 @@ impl Blob {
     /// Returns a non-blocking reader, or `None` if the files are not open. Counts as a read for idle expiry.
     pub(crate) fn non_blocking(&self) -> Option<NonBlockingReader<'_>> {
         self.record_read();
+        // Finding out what is in memory can itself take a read of the file system's tables.
+        if self.latency.is_sick() {
+            return None;
+        }
         Some(NonBlockingReader { blob: self, opened: self.open_files.get(&self.slot)? })
     }
 
@@ -227,6 +237,10 @@ impl Blob {
     }
 
     pub(super) fn opened(&self) -> io::Result<Arc<OpenReplica>> {
+        if let Some(opened) = self.open_files.get(&self.slot) {
+            return Ok(opened);
+        }
+        let _timed = self.latency.admit_read()?;
         let here = self.open_files.get_or_open(&self.slot, &self.folder, self.len(), &self.root);
         here.or_else(|error| self.moved_to.get().map_or(Err(error), |moved| moved.opened()))
     }

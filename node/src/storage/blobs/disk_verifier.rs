@@ -8,6 +8,7 @@ use super::{
 use crate::storage::disk::{
     aligned_buffer::{ALIGNMENT, AlignedBuffer},
     direct,
+    latency::Access,
 };
 use std::{fs::File, io, ops::Range, os::unix::fs::FileExt as _, sync::Arc};
 
@@ -38,6 +39,7 @@ impl DiskVerifier {
     /// `InvalidData` if the hash tree is damaged.
     pub(crate) fn damaged_groups(&mut self, groups: Range<u64>) -> io::Result<Vec<u64>> {
         self.blob.give_way();
+        let _timed = self.blob.latency.time(Access::Read);
         let size = self.blob.len();
         let leaves = self.proof.leaves(groups.clone())?;
         let start = groups.start * GROUP_LEN;

@@ -10,7 +10,7 @@ use super::{
     Blob, DiskBlobs, FILE, LEAVES, MANIFEST, Manifest, hash_tree,
     journal_file::{self, JournalWriter},
 };
-use crate::storage::disk;
+use crate::storage::{disk, disk::latency::Access};
 use microtome_proto::MaterialId;
 use microtome_server::durable_fs;
 use parking_lot::{Mutex, RwLockWriteGuard};
@@ -118,6 +118,7 @@ impl DiskBlobs {
         leaves: &[hash_tree::Leaf],
     ) -> io::Result<Option<Arc<Blob>>> {
         let (_shared, id) = (self.moving.read(), &manifest.replica.material);
+        let _timed = self.layout.latency.time(Access::Write);
         if self.get(id).is_some() || !self.journal.append(&self.layout.journal(), &manifest, data)? {
             return Ok(None);
         }

@@ -49,9 +49,11 @@ pub(crate) use replica_spec::ReplicaSpec;
 pub(crate) use uncached_reader::UncachedReader;
 
 use super::disk::{self, DataLayout, RightOfWay};
+use crate::storage::disk::latency::Access;
 use journal::ReplicaJournal;
 use microtome_proto::{Generation, MaterialId, recovery::VersionedDescription};
 use parking_lot::RwLock;
+use rand::seq::IteratorRandom as _;
 use std::{collections::HashMap, io, path::Path, sync::Arc};
 
 /// Name of the data file in a replica's folder.
@@ -134,6 +136,13 @@ impl DiskBlobs {
 
     pub(crate) fn matching(&self, filter: impl Fn(&Blob) -> bool) -> Vec<Arc<Blob>> {
         self.replicas.read().values().filter(|blob| filter(blob)).cloned().collect()
+    }
+
+    /// Reads a random part of a replica from the disk itself, so that its speed is known while nobody uses it. Blocks.
+    pub(crate) fn sample_read(&self) {
+        let Some(blob) = self.replicas.read().values().choose(&mut rand::rng()).cloned() else { return };
+        let _timed = self.layout.latency.time(Access::Read);
+        disk::direct::read_sample(&blob.folder().join(FILE), rand::random_range(0..blob.len().max(1)));
     }
 
     /// Turns the folder `from` in `incoming/` into a replica. Its file, leaves and spine must be complete and durable. Blocks.
@@ -254,6 +263,10 @@ impl DiskBlobs {
     }
 
     fn insert(&self, manifest: Manifest, folder: &Path) -> io::Result<Arc<Blob>> {
+        // A write that has hung must not be acknowledged once the node has given its disk up.
+        if self.layout.is_detached() {
+            return Err(self.layout.detached_error());
+        }
         let id = manifest.replica.material.clone();
         let blob = Arc::new(self.blob(manifest, folder).map_err(io::Error::other)?);
         self.replicas.write().insert(id, Arc::clone(&blob));
@@ -270,6 +283,7 @@ impl DiskBlobs {
             folder.to_owned(),
             Arc::clone(&self.open_files),
             Arc::clone(&self.right_of_way),
+            Arc::clone(&self.layout.latency),
             self.repair_context.clone(),
         )
         .ok_or_else(|| "the manifest has no valid BLAKE3 hash".to_owned())

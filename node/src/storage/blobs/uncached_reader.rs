@@ -47,6 +47,7 @@ impl UncachedReader {
         let (Some(direct), true) = (&self.direct, is_group_aligned && len > 0) else { return Ok(false) };
         let groups = self.blob.groups(len, offset)?;
         let opened = self.blob.opened()?;
+        let _timed = self.blob.latency.admit_read()?;
         let leaves = opened.proof.leaves(groups.clone())?;
         // Groups start at aligned offsets, but the length must be aligned too.
         let buffer = memory.prefix_mut(len.next_multiple_of(ALIGNMENT));

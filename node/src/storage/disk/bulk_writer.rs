@@ -3,9 +3,13 @@
 //! Uses direct I/O where that suits the disk. Otherwise writes go through the page cache, which merges them into larger
 //! requests, and the pages are dropped once they are durable.
 
-use super::{aligned_buffer::ALIGNMENT, direct};
+use super::{
+    aligned_buffer::ALIGNMENT,
+    direct,
+    latency::{Access, DiskLatency},
+};
 use rustix::fs::{Advice, fadvise};
-use std::{fs::File, io, num::NonZeroU64, os::unix::fs::FileExt as _, path::Path};
+use std::{fs::File, io, num::NonZeroU64, os::unix::fs::FileExt as _, path::Path, sync::Arc};
 
 /// Buffered writes start writeback in steps of this size.
 const WRITEBACK_STEP: u64 = 8 << 20;
@@ -22,6 +26,7 @@ pub(crate) struct BulkWriter {
     file: File,
     /// The same file opened for direct I/O, if applicable.
     direct: Option<File>,
+    latency: Arc<DiskLatency>,
 }
 
 impl BulkWriter {
@@ -29,7 +34,11 @@ impl BulkWriter {
     pub(crate) fn new(file: File, path: &Path, len: u64) -> Self {
         let is_direct = len >= DIRECT_WRITE_MIN && direct::suits_direct_writes(&file);
         let direct = is_direct.then(|| direct::open(File::options().write(true), path));
-        Self { file, direct: direct.flatten() }
+        Self { file, direct: direct.flatten(), latency: Arc::default() }
+    }
+
+    pub(crate) fn timed_by(self, latency: &Arc<DiskLatency>) -> Self {
+        Self { latency: Arc::clone(latency), ..self }
     }
 
     /// Whether writes use direct I/O.
@@ -45,6 +54,7 @@ impl BulkWriter {
     /// Writes `bytes` at `offset`. They must be a prefix of an [`AlignedBuffer`](super::aligned_buffer::AlignedBuffer).
     /// Blocks.
     pub(crate) fn write_at(&self, bytes: &[u8], offset: u64) -> io::Result<()> {
+        let _timed = self.latency.time(Access::Write);
         let is_aligned = offset.is_multiple_of(ALIGNMENT as u64) && bytes.len().is_multiple_of(ALIGNMENT);
         if let Some(direct) = self.direct.as_ref().filter(|_| is_aligned) {
             match direct.write_all_at(bytes, offset) {
@@ -74,6 +84,7 @@ impl BulkWriter {
 
     /// Makes all written data durable. Blocks.
     pub(crate) fn sync(&self) -> io::Result<()> {
+        let _timed = self.latency.time(Access::Write);
         self.file.sync_data()?;
         if self.file.metadata()?.len() >= LARGE_FILE_MIN {
             // Only a hint.

@@ -1,11 +1,11 @@
 //! Direct I/O, where the file system supports it. A 25 GB file that is read or written once would otherwise evict
 //! frequently read tiles from the page cache. It also saves a copy.
 
-use super::aligned_buffer::PIECE_BYTES;
+use super::aligned_buffer::{AlignedBuffer, PIECE_BYTES};
 use rustix::fs::{OFlags, major, minor};
 use std::{
     fs::{File, OpenOptions},
-    os::unix::fs::{MetadataExt as _, OpenOptionsExt as _},
+    os::unix::fs::{FileExt as _, MetadataExt as _, OpenOptionsExt as _},
     path::Path,
 };
 
@@ -30,6 +30,13 @@ pub(crate) fn suits_direct_writes(file: &File) -> bool {
 /// Whether the buffer size is a multiple of the disk's optimal I/O size. 0 means no preference.
 fn divides_buffer_size(optimal: u64) -> bool {
     optimal == 0 || PIECE_BYTES.is_multiple_of(optimal)
+}
+
+/// Reads as much as a tile has around `offset`, only for the time that it takes. Errors are left to real reads and the scrub.
+pub(crate) fn read_sample(path: &Path, offset: u64) {
+    const LEN: usize = 32 << 10;
+    let Some(file) = open(File::options().read(true), path).or_else(|| File::open(path).ok()) else { return };
+    let _ = file.read_at(AlignedBuffer::default().prefix_mut(LEN), offset - offset % LEN as u64);
 }
 
 #[cfg(test)]

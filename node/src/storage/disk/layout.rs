@@ -1,16 +1,17 @@
 //! Paths in a node's data folder.
 
-use super::group_sync::GroupSync;
+use super::{
+    group_sync::GroupSync,
+    latency::{Access, DiskLatency},
+};
 use microtome_proto::MaterialId;
 use microtome_server::{durable_fs::sync_folder, private_folders::private_folder};
 use std::{
     fs, io,
     path::{Path, PathBuf},
-    sync::{
-        Arc,
-        atomic::{AtomicBool, Ordering},
-    },
+    sync::Arc,
 };
+use tokio_util::sync::CancellationToken;
 
 /// The layout of a data folder:
 ///
@@ -37,7 +38,8 @@ pub(crate) struct DataLayout {
     root: PathBuf,
     incoming_sync: Arc<GroupSync>,
     materials_sync: Arc<GroupSync>,
-    is_detached: Arc<AtomicBool>,
+    detached: CancellationToken,
+    pub(crate) latency: Arc<DiskLatency>,
 }
 
 /// The file with the node's identity.
@@ -75,7 +77,8 @@ impl DataLayout {
             root: root.canonicalize()?,
             incoming_sync: Arc::default(),
             materials_sync: Arc::default(),
-            is_detached: Arc::default(),
+            detached: CancellationToken::new(),
+            latency: Arc::default(),
         })
     }
 
@@ -86,11 +89,13 @@ impl DataLayout {
 
     /// Makes the entries of `incoming/` durable. Blocks.
     pub(crate) fn sync_incoming(&self) -> io::Result<()> {
+        let _timed = self.latency.time(Access::Write);
         self.incoming_sync.sync(&self.incoming())
     }
 
     /// Makes the entries of `materials/` durable. Blocks.
     pub(crate) fn sync_materials(&self) -> io::Result<()> {
+        let _timed = self.latency.time(Access::Write);
         self.materials_sync.sync(&self.materials())
     }
 
@@ -168,11 +173,28 @@ impl DataLayout {
 
     /// Whether the node no longer uses the folder, because it has failed or was drained.
     pub(crate) fn is_detached(&self) -> bool {
-        self.is_detached.load(Ordering::Relaxed)
+        self.detached.is_cancelled()
     }
 
     pub(crate) fn mark_detached(&self) {
-        self.is_detached.store(true, Ordering::Relaxed);
+        self.detached.cancel();
+    }
+
+    /// Waits for work on this disk, but only until the node gives the disk up.
+    pub(crate) async fn while_attached<T>(&self, work: impl Future<Output = T>) -> Option<T> {
+        self.detached.run_until_cancelled(work).await
+    }
+
+    pub(crate) fn detached_error(&self) -> io::Error {
+        io::Error::other(format!("{} is no longer in use", self.root.display()))
+    }
+
+    /// Fails if further work would only queue up behind a read or write that does not end.
+    pub(crate) fn refuse_if_hanging(&self) -> io::Result<()> {
+        if self.latency.hangs() {
+            return Err(io::Error::new(io::ErrorKind::ResourceBusy, format!("{} hangs", self.root.display())));
+        }
+        Ok(())
     }
 
     /// The scrub's progress file.

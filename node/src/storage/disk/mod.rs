@@ -8,6 +8,7 @@ mod bulk_writer;
 pub(crate) mod direct;
 mod error;
 mod group_sync;
+pub(crate) mod latency;
 mod layout;
 mod lock;
 mod page_cache;

@@ -36,7 +36,7 @@ const FULL_COOLDOWN: Duration = Duration::from_secs(10);
 /// `statfs` types of the file systems whose `fallocate` does not guarantee space: btrfs, ZFS, bcachefs.
 const COPY_ON_WRITE: [u64; 3] = [0x9123_683e, 0x2fc1_2fc1, 0xca45_1a4e];
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct DiskUsage {
     /// Size of the file system in bytes.
     pub(crate) total: u64,
@@ -82,6 +82,7 @@ pub(crate) struct DiskSpace {
     /// Shared by the folders of one file system.
     reserved: Arc<Mutex<u64>>,
     reservations: AtomicUsize,
+    last_usage: Mutex<DiskUsage>,
     full: AtomicBool,
     /// When a write last failed for lack of space.
     write_failed_at: Mutex<Option<Instant>>,
@@ -101,6 +102,7 @@ impl DiskSpace {
             file_system,
             reserved: shared.map(|other| Arc::clone(&other.reserved)).unwrap_or_default(),
             reservations: AtomicUsize::new(0),
+            last_usage: Mutex::default(),
             full: AtomicBool::new(false),
             write_failed_at: Mutex::default(),
         };
@@ -125,7 +127,7 @@ impl DiskSpace {
     /// Marks the disk as full after a failed write. It may still report free space if inodes or a quota are exhausted.
     pub(crate) fn mark_full(&self) {
         *self.write_failed_at.lock() = Some(Instant::now());
-        self.set_full(true, self.usage().map_or(0, |usage| usage.free));
+        self.set_full(true, self.last_usage().free);
     }
 
     /// Whether another process has filled the disk. No new data is accepted then.
@@ -151,10 +153,22 @@ impl DiskSpace {
 
     pub(crate) fn usage(&self) -> io::Result<DiskUsage> {
         let stat = statvfs(&self.folder)?;
-        Ok(DiskUsage {
+        let usage = DiskUsage {
             total: stat.f_blocks.saturating_mul(stat.f_frsize),
             free: stat.f_bavail.saturating_mul(stat.f_frsize),
-        })
+        };
+        *self.last_usage.lock() = usage;
+        Ok(usage)
+    }
+
+    /// Never waits for the disk.
+    pub(crate) fn last_usage(&self) -> DiskUsage {
+        *self.last_usage.lock()
+    }
+
+    /// Returns the size of the largest file that fitted at the last look.
+    pub(crate) fn room(&self) -> u64 {
+        self.last_usage().free.saturating_sub(self.reserve).saturating_sub(self.reserved_for_transfers())
     }
 
     /// Bytes kept free for deletions and repairs.
@@ -180,9 +194,15 @@ impl DiskSpace {
 
     /// Adds `bytes` to the reserved total if they are available.
     fn take(&self, bytes: u64) -> Result<(), NoSpace> {
-        let mut promised = self.reserved.lock();
+        // Heartbeats need the lock, so the disk is asked without it. What is written meanwhile must still count.
+        let promised_before = self.reserved_for_transfers();
         let free = self.refresh().map_err(|error| NoSpace::Unknown(self.folder.clone(), error))?.free;
-        let available = if self.is_full() { 0 } else { free.saturating_sub(self.reserve).saturating_sub(*promised) };
+        let mut promised = self.reserved.lock();
+        let available = if self.is_full() {
+            0
+        } else {
+            free.saturating_sub(self.reserve).saturating_sub(promised_before.max(*promised))
+        };
         if bytes > available {
             let (promised, reserve) = (*promised, self.reserve);
             return Err(NoSpace::Full { requested: bytes, available, free, promised, reserve });

@@ -219,7 +219,7 @@ impl IncomingReplica {
     /// Opens the data file for writing. Blocks.
     pub(crate) fn open_writer(&self) -> io::Result<BulkWriter> {
         let len = if self.is_size_deferred() { 0 } else { self.size() };
-        Ok(BulkWriter::new(self.open_file(FILE)?, &self.folder.join(FILE), len))
+        Ok(BulkWriter::new(self.open_file(FILE)?, &self.folder.join(FILE), len).timed_by(&self.layout.latency))
     }
 
     /// Whether the file is preallocated. Small files grow as they are written.

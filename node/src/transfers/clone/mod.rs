@@ -18,8 +18,9 @@ use crate::{
     spawn_helpers::blocking,
     storage::{
         blobs::{Blob, ReceivedRanges, ReplicaSpec},
-        disk::{NoSpace, SpaceReservation},
+        disk::SpaceReservation,
         incoming::{IncomingReplica, TransferSpec},
+        new_transfer::NoPlace,
     },
 };
 use durable_ranges::DurableRanges;
@@ -87,7 +88,7 @@ enum CloneError {
     #[error("no source can deliver the missing data; last error: {0}")]
     Sources(String),
     #[error(transparent)]
-    NoSpace(#[from] NoSpace),
+    NoPlace(#[from] NoPlace),
     #[error("the disk failed: {0}")]
     Disk(#[from] io::Error),
 }
@@ -205,7 +206,7 @@ impl Clones {
                     tracing::debug!(%error, "clone stalled; will retry");
                 }
             }
-            Err(error @ (CloneError::NoSpace(_) | CloneError::Disk(_))) => {
+            Err(error @ (CloneError::NoPlace(_) | CloneError::Disk(_))) => {
                 if matches!(&error, CloneError::Disk(cause) if cause.kind() == io::ErrorKind::StorageFull) {
                     cloning.reservation.space().mark_full();
                 }
@@ -261,15 +262,14 @@ impl Clones {
         if Uploads::abort(transfers, &spec.replica.material, spec.replica.generation).await? {
             tracing::info!(material = %spec.replica.material, "replacing an upload with a clone");
         }
-        let (target, reservation) = transfers.store.blobs.reserve(spec.size)?;
-
-        let incoming = blocking(move || IncomingReplica::create(&target.layout, spec)).await?;
+        let size = spec.size;
+        let (incoming, reservation) = transfers.store.blobs.begin_transfer(spec, size).await?;
         let none = DurableRanges::empty(incoming.spec().size);
         Ok(Some(transfers.clones.insert(CloneTask::new(transfers, incoming, reservation, &none))))
     }
 
     /// Blocks admitting and aborting the material's clone until the guard is dropped.
-    pub(crate) async fn lock_changes(&self, id: &MaterialId) -> tokio::sync::MutexGuard<'_, ()> {
+    pub(crate) async fn lock_changes(&self, id: &MaterialId) -> tokio::sync::OwnedMutexGuard<()> {
         self.changing.lock(id).await
     }
 
@@ -298,7 +298,9 @@ impl Clones {
             clones.remove(&cloning.spec().replica.material);
         }
         cloning.reservation.set_left(0);
-        if let Some(blob) = &cloning.readable {
+        if let Some(blob) = &cloning.readable
+            && !blob.latency.hangs()
+        {
             blob.close();
         }
     }
@@ -341,18 +343,18 @@ impl CloneTask {
 
     /// Waits for a slot, then pulls.
     async fn run(self: &Arc<Self>, transfers: &Arc<Transfers>) -> Result<Arc<Blob>, CloneError> {
-        let _slot = tokio::select! {
+        let slot = tokio::select! {
             () = self.cancel.cancelled() => return Err(CloneError::Cancelled),
             () = transfers.store.stop.cancelled() => return Err(CloneError::Cancelled),
             slot = transfers.clones.slots.acquire() => slot.map_err(io::Error::other)?,
         };
-        pull::pull(transfers, self).await
+        self.incoming.layout().latency.holding(slot, pull::pull(transfers, self)).await
     }
 
     /// Cancels the clone and waits for it to stop.
     async fn abort(&self) {
         self.cancel.cancel();
-        drop(self.busy.lock().await);
+        drop(self.incoming.layout().while_attached(self.busy.lock()).await);
     }
 
     fn set_written(&self, bytes: u64) {

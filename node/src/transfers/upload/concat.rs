@@ -108,7 +108,8 @@ impl Upload {
                 let is_cancelled = move || lease.is_revoked() || owner.store.stop.is_cancelled();
                 let replicas: Vec<_> = parts.iter().map(|id| (id.clone(), transfers.store.blobs.get(id))).collect();
                 let work = spawn_blocking(move || concatenate(&upload, writer, replicas, is_cancelled));
-                match work.await {
+                // The turn ends before the check, which can be slow.
+                match self.incoming.layout().latency.holding(guard, work).await {
                     Ok((writer, result)) => {
                         *state = writer.map_or(WriterState::Unopened, WriterState::Open);
                         result
@@ -125,8 +126,6 @@ impl Upload {
         let id = &self.spec().replica.material;
         let result = match result {
             Ok(()) => {
-                // The check can be slow and must not delay other concatenations.
-                drop(guard);
                 return self.complete_concatenation(transfers, &mut state).await;
             }
             Err(error) => error,

@@ -34,13 +34,11 @@ pub(crate) use checksum::DeclaredChecksum;
 pub(crate) use state::Upload;
 
 use super::Transfers;
-use crate::{
-    spawn_helpers::blocking,
-    storage::{
-        blobs::ReplicaSpec,
-        disk::{self, NoSpace},
-        incoming::{IncomingReplica, TransferSpec},
-    },
+use crate::storage::{
+    blobs::ReplicaSpec,
+    disk::{self, NoSpace},
+    incoming::{IncomingReplica, TransferSpec},
+    new_transfer::NoPlace,
 };
 use microtome_proto::{
     Code, Generation, MaterialId, Problem,
@@ -179,14 +177,16 @@ impl Uploads {
         // Without a size, require enough space for one checkpoint.
         let is_deferred = reserve.size == SIZE_DEFERRED;
         let size = if is_deferred { CHECKPOINT_BYTES } else { reserve.size };
-        let (target, reservation) = transfers.store.blobs.reserve(size).map_err(|error| no_space(&error))?;
+        let material = reserve.material.clone();
+        let begun = transfers.store.blobs.begin_transfer(TransferSpec::upload(reserve), size).await;
+        let (created, reservation) = begun.map_err(|refusal| match refusal {
+            NoPlace::Full(error) => no_space(&error),
+            NoPlace::Disk(error) => disk::problem(&error),
+            NoPlace::Hangs => Problem::new(Code::NotReady, refusal.to_string()),
+        })?;
         if is_deferred {
             reservation.set_left(0);
         }
-
-        let material = reserve.material.clone();
-        let created = blocking(move || IncomingReplica::create(&target.layout, TransferSpec::upload(reserve))).await;
-        let created = created.map_err(|error| disk::problem(&error))?;
         let upload = Arc::new(Upload::new(created, reservation, Duration::ZERO));
         transfers.uploads.uploads.write().insert(material, Arc::clone(&upload));
         if upload.size() == 0 {
@@ -240,6 +240,11 @@ impl Uploads {
             upload.leases.revoke_current();
             if let Ok(state) = tokio::time::timeout(REVOKE_INTERVAL, upload.state.lock()).await {
                 break state;
+            }
+            // Its writer may never return.
+            if upload.incoming.layout().is_detached() {
+                upload.unregister(transfers);
+                return Ok(true);
             }
         };
         if matches!(*state, WriterState::Ended) {

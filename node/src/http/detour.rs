@@ -1,0 +1,79 @@
+//! Sends readers round a slow disk, to another replica.
+
+use super::redirect::redirect_to;
+use crate::{
+    node::Node,
+    storage::disk::latency::{DiskLatency, LAG},
+};
+use axum::{http::Uri, response::Response};
+use microtome_proto::MaterialId;
+use std::{future::pending, time::Duration};
+use tokio::time::sleep;
+
+/// Names the nodes that have sent the reader on, so that the last replica answers however slow it is.
+const PARAMETER: &str = "slow=";
+/// Locations are cached for this long.
+const RETRY_DELAY: Duration = Duration::from_secs(1);
+
+/// Returns the response of `local`, or a redirect if that waits for the disk and another node has the material.
+pub(super) async fn serve_or_redirect(
+    node: &Node,
+    id: &MaterialId,
+    uri: &Uri,
+    local: impl Future<Output = Response>,
+) -> Response {
+    let Some(blob) = node.store.blobs.get(id) else { return local.await };
+    first_of(&blob.latency, local, || Box::pin(redirect(node, id, uri))).await
+}
+
+/// Also asks `elsewhere` once the disk is overdue, and returns the first result.
+pub(super) async fn first_of<T, F: Future<Output = Option<T>>>(
+    disk: &DiskLatency,
+    local: impl Future<Output = T>,
+    elsewhere: impl FnOnce() -> F,
+) -> T {
+    let has_no_other = tokio::sync::Notify::new();
+    let local = async {
+        // A read cannot be called back, and would keep a sick disk from those who have no choice.
+        if disk.is_sick() {
+            let _ = tokio::time::timeout(LAG, has_no_other.notified()).await;
+        }
+        local.await
+    };
+    let elsewhere = async {
+        disk.until_overdue().await;
+        if let Some(found) = elsewhere().await {
+            return found;
+        }
+        has_no_other.notify_one();
+        pending().await
+    };
+    tokio::select! {
+        biased;
+        done = local => done,
+        done = elsewhere => done,
+    }
+}
+
+async fn redirect(node: &Node, id: &MaterialId, uri: &Uri) -> Option<Response> {
+    let pairs = uri.query().unwrap_or_default().split('&').filter(|pair| !pair.is_empty());
+    let passed = pairs.clone().find_map(|pair| pair.strip_prefix(PARAMETER)).unwrap_or_default();
+    let own = mark(&node.store.url);
+    if passed.contains(&own) {
+        return None;
+    }
+    let holders = loop {
+        match &*node.store.locator.locate(id).await {
+            Ok(located) => break located.holders.clone(),
+            Err(_) => sleep(RETRY_DELAY).await,
+        }
+    };
+    let parameter = format!("{PARAMETER}{passed}{own}");
+    let holder = holders.iter().find(|url| !parameter.contains(&mark(url)))?;
+    let query: Vec<_> = pairs.filter(|pair| !pair.starts_with(PARAMETER)).chain([parameter.as_str()]).collect();
+    Some(redirect_to(format!("{holder}{}?{}", uri.path(), query.join("&"))))
+}
+
+fn mark(url: &str) -> String {
+    blake3::hash(url.as_bytes()).to_hex()[..8].to_owned()
+}
