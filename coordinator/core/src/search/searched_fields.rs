@@ -38,6 +38,7 @@ struct StoredMaterial<'a> {
 #[derive(Default, Deserialize)]
 struct StoredPlace {
     space: Option<String>,
+    key: Option<String>,
     case: Option<CaseId>,
 }
 
@@ -57,7 +58,7 @@ struct StoredContent<'a> {
 pub struct SearchedFields {
     pub(super) material: IndexedMaterial,
     pub(super) place: Place,
-    /// Folded name and barcode.
+    /// Folded name, barcodes and key.
     pub(super) text: String,
     pub(super) is_listed: bool,
 }
@@ -92,6 +93,7 @@ impl SearchedFields {
                 .and_then(|content| content.barcode)
                 .into_iter()
                 .chain(scan.codes.into_iter().map(|(_, code)| code))
+                .chain(stored.terms.key.filter(|key| *key != stored.name))
                 .fold(search_form(&stored.name), |text, code| text + "\n" + &search_form(&code)),
             is_listed: stored.deleted_at.is_none() && !is_partial && !is_replaced && stored.package_of.is_none(),
         })

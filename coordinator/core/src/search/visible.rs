@@ -7,12 +7,12 @@ use super::{
 use crate::{
     access::{Action, Place, Resource, Subject},
     accounts::{
-        owners::{owner_name, subject_name},
-        records::CaseRecord,
+        owners::{owner_name, subject_name, user_of},
+        records::{CaseRecord, Users},
     },
-    state::reader::{StateError, StateReader},
+    state::reader::{StateError, StateReader, TableReader as _},
 };
-use microtome_proto::CaseId;
+use microtome_proto::{CaseId, material::Owner};
 use std::collections::{BTreeMap, btree_map::Entry};
 
 pub struct VisibleIndex<'a> {
@@ -52,9 +52,7 @@ impl<'a> VisibleIndex<'a> {
                 Entry::Occupied(answer) => *answer.get(),
                 Entry::Vacant(answer) => {
                     let (space, owner) = whole.senders[group.sender].clone();
-                    cached(&mut senders[group.sender], || {
-                        Ok(search_form(&owner_name(view, owner.as_ref())?.unwrap_or_default()))
-                    })?;
+                    cached(&mut senders[group.sender], || searched_names(view, owner.as_ref()))?;
                     let place = Place { case: case.map(|(id, _)| id.clone()), space, owner };
                     let may = |action| caller.may(view, action, Resource::FilesIn(&place));
                     *answer.insert((may(Action::Read)?, may(Action::Delete)?))
@@ -94,4 +92,16 @@ fn cached<T>(slot: &mut Option<T>, load: impl FnOnce() -> Result<T, StateError>)
         Some(value) => Ok(value),
         None => Ok(slot.insert(load()?)),
     }
+}
+
+/// Returns an uploader's name, and in a second line the display name.
+fn searched_names(view: &dyn StateReader, owner: Option<&Owner>) -> Result<String, StateError> {
+    let mut names = owner_name(view, owner)?.unwrap_or_default();
+    if let Some(owner) = owner
+        && let Some(id) = user_of(view, owner)?
+        && let Some(user) = view.get_record::<Users>(&id)?
+    {
+        names.extend(user.display_name.map(|name| format!("\n{name}")));
+    }
+    Ok(search_form(&names))
 }
