@@ -12,7 +12,7 @@ use crate::{
     nodes::status::NodeStatus,
     outcome::Outcome,
     recovery::records::ChangedSinceBackup,
-    replicas::records::NotFullyReplicated,
+    replicas::records::{NotFullyReplicated, ReplicasByNode},
     results::dependents::Dependents,
     retention::records::MaterialsByExpiry,
     schedules::records::Schedules,
@@ -22,6 +22,7 @@ use crate::{
     },
     spaces::records::Spaces,
     state::{
+        key_encoding,
         reader::{StateError, StateReader, TableReader as _},
         transaction::StateTransaction,
     },
@@ -33,6 +34,7 @@ use microtome_proto::{
     review::{RestoreState, Review, ReviewSection},
     space::Visibility,
 };
+use std::collections::BTreeSet;
 
 const LISTED_MAX: usize = 1_000;
 
@@ -106,9 +108,17 @@ impl ClusterSnapshot<'_> {
         let changed = self.list(view.scan_keys::<ChangedSinceBackup>(&[], None), |id, _| {
             Ok(view.get_record::<ChangedSinceBackup>(id)?.map(|changes| changes.join("; ")))
         })?;
-        let missing = self.list(view.scan_keys::<NotFullyReplicated>(&[], None), |_, record| {
-            let is_missing =
-                record.belongs_on_nodes() && record.readable().next().is_none() && record.verified_archive().is_none();
+        // The last replica of a file stays on record when its node is removed.
+        let mut doubtful = view.scan_keys::<NotFullyReplicated>(&[], None).collect::<Result<BTreeSet<_>, _>>()?;
+        for (node, _) in statuses.iter().filter(|(_, status)| !status.is_member()) {
+            for key in view.scan_keys::<ReplicasByNode>(&key_encoding::node(node), None) {
+                doubtful.insert(key?.1);
+            }
+        }
+        let missing = self.list(doubtful.into_iter().map(Ok), |_, record| {
+            let is_missing = record.belongs_on_nodes()
+                && !record.readable().any(|replica| statuses.is(&replica.node, |node| node.is_member()))
+                && record.verified_archive().is_none();
             Ok(is_missing.then(|| "no replica".to_owned()))
         })?;
         let due =
@@ -140,7 +150,7 @@ impl ClusterSnapshot<'_> {
                 "missing",
                 false,
                 missing,
-                "Files that were deleted or archived since the backup. Run 'microtome cluster recover --archive NAME', and 'microtome rm' for the rest",
+                "Files that were deleted or archived since the backup, or whose nodes were removed. Run 'microtome cluster recover --archive NAME', and 'microtome rm' for the rest",
             ),
             (
                 "due",
