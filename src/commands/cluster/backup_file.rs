@@ -23,6 +23,9 @@ impl BackupFile {
         File::open(path)
             .and_then(|file| file.take(HEADER_LEN_MAX).read_to_end(&mut start))
             .map_err(|error| unreadable(path, &error))?;
+        if start.trim_ascii_start().starts_with(b"-----BEGIN AGE ENCRYPTED FILE-----") {
+            anyhow::bail!("{} has the armour of 'age --armor': decrypt it with 'age --decrypt' first", path.display());
+        }
         if !start.starts_with(MAGIC.as_bytes()) {
             return Self::open_with(path, None);
         }
