@@ -35,6 +35,16 @@ pub(crate) struct Terminal {
 }
 
 impl Terminal {
+    /// Asks whether to go on, if a person is there to answer.
+    pub(crate) fn goes_on(self) -> io::Result<bool> {
+        if self.json || !io::stdin().is_terminal() {
+            return Ok(true);
+        }
+        note("go on? [y/N]");
+        let answer = io::stdin().lines().next().transpose()?.unwrap_or_default();
+        Ok(answer.starts_with(['y', 'Y']))
+    }
+
     /// Prints one line. Line breaks in it are escaped.
     pub(crate) fn line(&self, text: &str) -> anyhow::Result<()> {
         print(&one_line(text))

@@ -4,11 +4,11 @@ use super::arguments::names;
 use crate::{
     commands::{
         Context,
+        arguments::lifetime::{self, Lifetime},
         intake::{missing_slides, note_mismatches, warn_of_free_number},
         materials::{daily_verbs, find},
     },
     terminal::time,
-    user_input::values::parse_duration,
 };
 use clap::{Args, Subcommand};
 use comfy_table::Cell;
@@ -21,7 +21,6 @@ use microtome_proto::{
     note::CreateNote,
     worklist::{CasePriority, PatchAssignment},
 };
-use std::time::Duration;
 
 /// Lists, creates, updates and deletes cases.
 #[derive(Debug, Subcommand)]
@@ -120,12 +119,12 @@ pub(crate) struct AddCaseArgs {
     /// Description of the case
     #[arg(long, value_name = "TEXT", default_value = "")]
     description: String,
-    /// Delete materials after this time, such as 90s, 30m, 12h or 7d
-    #[arg(long, value_name = "TIME", value_parser = parse_duration)]
-    expires_in: Option<Duration>,
+    /// Delete materials after this time, such as 90s, 30min, 12h, 7d or 6mo
+    #[arg(long, value_name = "TIME")]
+    expires_in: Option<Lifetime>,
     /// Delete materials that have not been read for this time
-    #[arg(long, value_name = "TIME", value_parser = parse_duration)]
-    idle_expires_in: Option<Duration>,
+    #[arg(long, value_name = "TIME")]
+    idle_expires_in: Option<Lifetime>,
 }
 
 pub(crate) async fn run(context: &Context, command: CasesCommand) -> anyhow::Result<()> {
@@ -137,8 +136,8 @@ pub(crate) async fn run(context: &Context, command: CasesCommand) -> anyhow::Res
                 team: names::team(context, &team).await?,
                 name,
                 description,
-                expires_in_s: expires_in.map(|time| time.as_secs()),
-                idle_expires_in_s: idle_expires_in.map(|time| time.as_secs()),
+                expires_in_s: lifetime::confirmed(context, expires_in)?.map(|time| time.as_secs()),
+                idle_expires_in_s: lifetime::confirmed(context, idle_expires_in)?.map(|time| time.as_secs()),
             };
             print_case(context, &client.create_case(&request).await?)
         }
@@ -249,7 +248,7 @@ fn print_case(context: &Context, case: &Case) -> anyhow::Result<()> {
     if context.terminal.json {
         return context.terminal.document(case);
     }
-    let seconds = |seconds: Option<u64>| seconds.map(|seconds| format!("{seconds} s"));
+
     let mut pairs = vec![
         ("case", case.id.to_string()),
         ("name", case.name.clone()),
@@ -258,7 +257,7 @@ fn print_case(context: &Context, case: &Case) -> anyhow::Result<()> {
         ("since", time(case.created_at)),
     ];
     pairs.extend(Some(case.description.clone()).filter(|text| !text.is_empty()).map(|text| ("about", text)));
-    pairs.extend(seconds(case.expires_in_s).map(|text| ("materials expire after", text)));
-    pairs.extend(seconds(case.idle_expires_in_s).map(|text| ("idle expiry", text)));
+    pairs.extend(case.expires_in_s.map(|seconds| ("expiry", lifetime::after_arrival(seconds))));
+    pairs.extend(case.idle_expires_in_s.map(|seconds| ("idle expiry", lifetime::after_last_read(seconds))));
     context.terminal.pairs(&pairs)
 }

@@ -27,11 +27,7 @@ pub(crate) async fn confirm_mismatches(context: &Context, case: &CaseId, query: 
     for Mismatch { name, reading } in &found {
         note(&format!("{name} seems to belong to {}: it will be marked", reading.accession));
     }
-    if !found.is_empty() && std::io::IsTerminal::is_terminal(&std::io::stdin()) && !context.terminal.json {
-        note("go on? [y/N]");
-        let answer = std::io::stdin().lines().next().transpose()?.unwrap_or_default();
-        anyhow::ensure!(answer.starts_with(['y', 'Y']), "nothing was filed");
-    }
+    anyhow::ensure!(found.is_empty() || context.terminal.goes_on()?, "nothing was filed");
     Ok(())
 }
 

@@ -124,7 +124,7 @@ pub(crate) struct ServiceTokenArgs {
     /// Description of the token's purpose
     #[arg(long, value_name = "TEXT")]
     label: String,
-    /// Token lifetime, such as 90s, 30m, 12h or 7d
+    /// Token lifetime, such as 90s, 30min, 12h, 7d or 6mo
     #[arg(long, value_name = "TIME", default_value = "90d", value_parser = parse_duration)]
     expires_in: Duration,
 }

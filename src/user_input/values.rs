@@ -60,21 +60,46 @@ impl TryFrom<String> for ConfigDuration {
     }
 }
 
-/// Parses a duration such as `90s`, `30m`, `12h`, `7d` or `10y`.
+/// The seconds of each unit, its name and its short forms, the longest first. Months and years are never shorter than the
+/// calendar's, because retention periods are minimums.
+const UNITS: [(u64, &str, &[&str]); 7] = [
+    (366 * DAY_S, "year", &["y"]),
+    (31 * DAY_S, "month", &["mo"]),
+    (7 * DAY_S, "week", &["w"]),
+    (DAY_S, "day", &["d"]),
+    (3_600, "hour", &["h"]),
+    (60, "minute", &["min", "m"]),
+    (1, "second", &["s", "sec"]),
+];
+const DAY_S: u64 = 86_400;
+
+/// Parses a duration such as `90s`, `30min`, `12h`, `7d`, `6mo` or `10 years`.
 pub(crate) fn parse_duration(text: &str) -> Result<Duration, String> {
-    let invalid = || format!("'{text}' is not a valid duration: expected a value such as 90s, 30m, 12h, 7d or 10y");
-    let (number, unit) = text.split_at_checked(text.len().saturating_sub(1)).ok_or_else(invalid)?;
-    let seconds = match unit {
-        "s" => 1,
-        "m" => 60,
-        "h" => 3600,
-        "d" => 86_400,
-        // Never shorter than a calendar year, because retention periods are minimums.
-        "y" => 366 * 86_400,
-        _ => return Err(invalid()),
+    let invalid = || {
+        format!("'{text}' is not a valid duration: expected a value such as 90s, 30min, 12h, 7d, 6mo (months) or 10y")
     };
-    let number: u64 = number.parse().map_err(|_| invalid())?;
-    number.checked_mul(seconds).map(Duration::from_secs).ok_or_else(invalid)
+    let (number, unit) = text.split_at(text.find(char::is_alphabetic).ok_or_else(invalid)?);
+    let number: u64 = number.trim().parse().map_err(|_| invalid())?;
+    if unit == "M" {
+        return Err(format!(
+            "'{text}' is not a valid duration: write {number}mo for months, or {number}min for minutes"
+        ));
+    }
+    let unit = unit.to_lowercase();
+    let is_named = |(_, name, short): &&(u64, &str, &[&str])| {
+        short.contains(&unit.as_str()) || unit.strip_suffix('s').unwrap_or(&unit) == *name
+    };
+    let (seconds, ..) = UNITS.iter().find(is_named).ok_or_else(invalid)?;
+    number.checked_mul(*seconds).map(Duration::from_secs).ok_or_else(invalid)
+}
+
+/// Says a period in the largest unit that fits it exactly.
+pub(crate) fn period_in_words(seconds: u64) -> String {
+    let fits = |(len, ..): &&(u64, &str, &[&str])| seconds >= *len && seconds.is_multiple_of(*len);
+    let Some((len, name, _)) = UNITS.iter().find(fits) else { return "0 seconds".to_owned() };
+    let plural = if seconds == *len { "" } else { "s" };
+    let days = if *len > 7 * DAY_S { format!(" ({} days)", seconds / DAY_S) } else { String::new() };
+    format!("{} {name}{plural}{days}", seconds / len)
 }
 
 /// Reads `key=value`.
@@ -95,7 +120,16 @@ mod tests {
         assert_eq!("4096".parse(), Ok(Size(4096)));
         assert!("ten".parse::<Size>().is_err());
         assert_eq!(parse_duration("12h"), Ok(Duration::from_secs(43_200)));
-        for text in ["", "h", "12", "12 hours", "-1h", "é", "99999999999999999999d"] {
+        for (text, words) in [
+            ("6m", "6 minutes"),
+            ("6mo", "6 months (186 days)"),
+            ("1 Month", "1 month (31 days)"),
+            ("90s", "90 seconds"),
+            ("10y", "10 years (3660 days)"),
+        ] {
+            assert_eq!(period_in_words(parse_duration(text).unwrap().as_secs()), words);
+        }
+        for text in ["", "h", "12", "6M", "6ms", "1,5h", "-1h", "é", "99999999999999999999d"] {
             assert!(parse_duration(text).is_err(), "{text}");
         }
     }

@@ -1,6 +1,7 @@
 //! Values that several commands take.
 
 pub(super) mod dates;
+pub(crate) mod lifetime;
 pub(super) mod names;
 pub(super) mod password_input;
 #[cfg(unix)]

@@ -1,7 +1,13 @@
 //! The options that `put` and `materials import` share.
 
 use super::names;
-use crate::{commands::Context, user_input::values::parse_duration};
+use crate::{
+    commands::{
+        Context,
+        arguments::lifetime::{self, Lifetime},
+    },
+    terminal::note,
+};
 use clap::Args;
 use microtome_client::transfer::{
     IgnoreRule,
@@ -11,7 +17,6 @@ use microtome_proto::limits::POPULATION_MAX;
 use std::{
     path::{Path, PathBuf},
     sync::Arc,
-    time::Duration,
 };
 
 /// Replication, expiry and placement of uploaded files.
@@ -20,12 +25,12 @@ pub(crate) struct StorageArgs {
     /// Number of replicas; defaults to the cluster's setting. Raises that of files that are already stored
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=i64::from(POPULATION_MAX)))]
     population: Option<u32>,
-    /// Delete the files after this time, even if they are in use, such as 30m, 12h or 7d
-    #[arg(long, value_name = "TIME", value_parser = parse_duration)]
-    expires_in: Option<Duration>,
+    /// Delete the files after this time, even if they are in use, such as 30min, 12h, 7d or 6mo
+    #[arg(long, value_name = "TIME")]
+    expires_in: Option<Lifetime>,
     /// Delete the files once they have not been read for this time
-    #[arg(long, value_name = "TIME", value_parser = parse_duration)]
-    idle: Option<Duration>,
+    #[arg(long, value_name = "TIME")]
+    idle: Option<Lifetime>,
     /// Case to add the files to
     #[arg(long, value_name = "CASE")]
     case: Option<String>,
@@ -52,6 +57,16 @@ fn parse_pair(text: &str) -> Result<(String, String), String> {
 impl StorageArgs {
     pub(crate) async fn resolve(self, context: &Context) -> anyhow::Result<StorageOptions> {
         let Self { population, expires_in, idle, case, node, zone, label, metadata } = self;
+        let expires_in = lifetime::confirmed(context, expires_in)?;
+        let idle = lifetime::confirmed(context, idle)?;
+        if !context.terminal.json {
+            if let Some(period) = expires_in {
+                note(&lifetime::after_arrival(period.as_secs()));
+            }
+            if let Some(period) = idle {
+                note(&lifetime::after_last_read(period.as_secs()));
+            }
+        }
         let case = names::optional(context, case.as_deref(), names::case).await?;
         Ok(StorageOptions { population, expires_in, idle, case, node, zone, label, metadata })
     }

@@ -57,7 +57,7 @@ pub(crate) struct ReplicateArgs {
     /// Show what is missing and the delay, and change nothing
     #[arg(long, conflicts_with_all = ["follow", "delete", "overwrite"])]
     status: bool,
-    /// Longest acceptable delay, such as 30m or 4h, for --status and for 'microtome status' [default there: 26h, or 1h
+    /// Longest acceptable delay, such as 30min or 4h, for --status and for 'microtome status' [default there: 26h, or 1h
     /// with --follow]
     #[arg(long, value_name = "TIME", value_parser = parse_duration)]
     max_delay: Option<Duration>,

@@ -56,7 +56,7 @@ pub(crate) struct TokenArgs {
     /// Material that a viewer token is limited to
     #[arg(long, value_name = "ID", conflicts_with = "space")]
     material: Option<MaterialId>,
-    /// Token lifetime, such as 90s, 30m, 12h or 7d
+    /// Token lifetime, such as 90s, 30min, 12h, 7d or 6mo
     #[arg(long, alias = "for", value_name = "TIME", default_value = "12h", value_parser = parse_duration)]
     expires_in: Duration,
     /// Name of the token's holder, shown in server logs [default: the role]

@@ -22,7 +22,7 @@ pub(crate) enum KeysCommand {
         /// What the key is for
         #[arg(long, value_name = "TEXT")]
         label: Option<String>,
-        /// How long it admits nodes, such as 30m or 90d
+        /// How long it admits nodes, such as 30min or 90d
         #[arg(long, value_name = "TIME", default_value = "1h", value_parser = parse_duration)]
         expires_in: Duration,
     },

@@ -15,7 +15,7 @@ use std::time::Duration;
 pub(crate) struct MaintenanceArgs {
     /// Node ID, or node name if it is unique
     node: String,
-    /// Maximum duration, such as 30m, 2h or 1d
+    /// Maximum duration, such as 30min, 2h or 1d
     #[arg(long = "for", value_name = "TIME", value_parser = parse_duration, required_unless_present = "end")]
     lasts: Option<Duration>,
     /// End the maintenance now

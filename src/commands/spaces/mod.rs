@@ -4,8 +4,9 @@ mod export;
 
 use super::{Context, arguments::names};
 use crate::{
+    commands::arguments::lifetime::{self, Lifetime},
     terminal::{name_of, note, size, time},
-    user_input::values::{Size, parse_duration},
+    user_input::values::Size,
 };
 use clap::{Args, Subcommand, ValueEnum};
 use comfy_table::Cell;
@@ -16,7 +17,6 @@ use microtome_proto::{
     redaction::Redaction,
     space::{PatchSpace, Space, SpaceRole, Visibility},
 };
-use std::time::Duration;
 
 /// Manages spaces, their permissions and their quotas.
 #[derive(Debug, Subcommand)]
@@ -76,12 +76,12 @@ pub(crate) struct SetSpaceArgs {
     /// Maximum total size per owner, or 'none'
     #[arg(long, value_name = "SIZE", value_parser = or_none::<Size>)]
     quota_per_owner: Option<OptionalLimit<Size>>,
-    /// Delete materials after this time, such as 30m, 12h or 7d, or 'none'
-    #[arg(long, value_name = "TIME", value_parser = span_or_none)]
-    expires_in: Option<OptionalLimit<Duration>>,
+    /// Delete materials after this time, such as 30min, 12h, 7d or 6mo, or 'none'
+    #[arg(long, value_name = "TIME", value_parser = or_none::<Lifetime>)]
+    expires_in: Option<OptionalLimit<Lifetime>>,
     /// Delete materials that have not been read for this time, or 'none'
-    #[arg(long, value_name = "TIME", value_parser = span_or_none)]
-    idle_expires_in: Option<OptionalLimit<Duration>>,
+    #[arg(long, value_name = "TIME", value_parser = or_none::<Lifetime>)]
+    idle_expires_in: Option<OptionalLimit<Lifetime>>,
     /// URL path at which a previous system served the files, such as /v1/AUTH_lab/reports; requests below it are routed
     /// to this space; 'none' clears the list
     #[arg(long = "former-address", value_name = "PATH")]
@@ -97,10 +97,6 @@ struct OptionalLimit<T>(Option<T>);
 
 fn or_none<T: std::str::FromStr>(text: &str) -> Result<OptionalLimit<T>, T::Err> {
     if text == "none" { Ok(OptionalLimit(None)) } else { text.parse().map(|value| OptionalLimit(Some(value))) }
-}
-
-fn span_or_none(text: &str) -> Result<OptionalLimit<Duration>, String> {
-    if text == "none" { Ok(OptionalLimit(None)) } else { parse_duration(text).map(|value| OptionalLimit(Some(value))) }
 }
 
 fn parse_pipeline_limits(text: &str) -> Result<OptionalLimit<PipelineLimits>, String> {
@@ -153,15 +149,17 @@ impl SetSpaceArgs {
             VisibilityArg::Anonymous => Visibility::Anonymous,
         });
         let bytes = |limit: Option<OptionalLimit<Size>>| limit.map(|limit| limit.0.map(|size| size.0));
-        let seconds = |limit: Option<OptionalLimit<Duration>>| limit.map(|limit| limit.0.map(|span| span.as_secs()));
+        let seconds = |limit: OptionalLimit<Lifetime>| {
+            anyhow::Ok(lifetime::confirmed(context, limit.0)?.map(|span| span.as_secs()))
+        };
         let mut patch = PatchSpace {
             visibility,
             hide: self.hide,
             pipelines: self.pipelines.map(|limits| limits.0),
             quota_bytes: bytes(self.quota),
             quota_bytes_per_owner: bytes(self.quota_per_owner),
-            expires_in_s: seconds(self.expires_in),
-            idle_expires_in_s: seconds(self.idle_expires_in),
+            expires_in_s: self.expires_in.map(seconds).transpose()?,
+            idle_expires_in_s: self.idle_expires_in.map(seconds).transpose()?,
             former_addresses: (!self.former_addresses.is_empty())
                 .then(|| self.former_addresses.iter().filter(|address| *address != "none").cloned().collect()),
             ..PatchSpace::default()
@@ -214,8 +212,8 @@ fn print_space(context: &Context, space: &Space) -> anyhow::Result<()> {
         ("quota", bytes(settings.quota_bytes)),
         ("quota per owner", bytes(settings.quota_bytes_per_owner)),
     ];
-    pairs.extend(settings.expires_in_s.map(|seconds| ("expires in", format!("{seconds} s"))));
-    pairs.extend(settings.idle_expires_in_s.map(|seconds| ("idle expiry", format!("{seconds} s"))));
+    pairs.extend(settings.expires_in_s.map(|seconds| ("expiry", lifetime::after_arrival(seconds))));
+    pairs.extend(settings.idle_expires_in_s.map(|seconds| ("idle expiry", lifetime::after_last_read(seconds))));
     pairs.extend(settings.former_addresses.iter().map(|address| ("former address", address.clone())));
     pairs.extend((!settings.hide.is_nothing()).then(|| ("hides", settings.hide.to_string())));
     pairs.extend(settings.hide_from.iter().map(|(member, hide)| ("hides from", format!("{member}  {hide}"))));
@@ -236,6 +234,6 @@ mod tests {
         assert!(["user:u-7", "user:u-7=boss"].iter().all(|text| parse_member(text).is_err()));
         assert_eq!(or_none::<Size>("10 GiB").unwrap().0, Some(Size(10 << 30)));
         assert!(or_none::<Size>("none").unwrap().0.is_none() && or_none::<Size>("much").is_err());
-        assert_eq!(span_or_none("7d").unwrap().0, Some(Duration::from_secs(7 * 86_400)));
+        assert_eq!(or_none::<Lifetime>("7d").unwrap().0, "1w".parse().ok());
     }
 }
