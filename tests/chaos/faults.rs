@@ -1,5 +1,6 @@
 //! Seeded injection of temporary faults.
 
+use super::{COORDINATORS, disks::Disks};
 use crate::{
     chaos::{
         load::Load,
@@ -29,6 +30,8 @@ enum Fault {
     Cut(Cut),
     /// Clock offset in seconds.
     Clock(usize, i64),
+    /// Delay of each read and write in milliseconds.
+    Disk(usize, u32),
 }
 
 /// Leaders killed per scenario. More than one, so that a restarted coordinator can become leader.
@@ -41,6 +44,7 @@ pub struct Faults<'a> {
     rng: StdRng,
     network: Option<&'a Network>,
     clocks: Option<&'a Clocks>,
+    disks: Option<Disks>,
     active: Vec<(Instant, Fault)>,
     /// The one node on which each material is corrupted, so that an intact replica remains.
     damaged: BTreeMap<MaterialId, usize>,
@@ -63,9 +67,9 @@ fn server(cluster: &mut Cluster, nth: usize) -> &mut Server {
 }
 
 impl<'a> Faults<'a> {
-    pub fn new(seed: u64, network: Option<&'a Network>, clocks: Option<&'a Clocks>) -> Self {
+    pub fn new(seed: u64, network: Option<&'a Network>, clocks: Option<&'a Clocks>, disks: Option<Disks>) -> Self {
         let rng = StdRng::seed_from_u64(seed);
-        Self { rng, network, clocks, active: Vec::new(), damaged: BTreeMap::new(), counts: BTreeMap::new() }
+        Self { rng, network, clocks, disks, active: Vec::new(), damaged: BTreeMap::new(), counts: BTreeMap::new() }
     }
 
     /// Injects faults for a while. Leaders are killed regardless of the seed.
@@ -111,7 +115,7 @@ impl<'a> Faults<'a> {
         let servers = cluster.coordinators.len() + cluster.nodes.len();
         let nth = self.rng.random_range(0..servers);
         let other = self.rng.random_range(0..servers);
-        let fault = match self.rng.random_range(0..13) {
+        let fault = match self.rng.random_range(0..17) {
             0..3 => Fault::Killed(nth),
             3 | 4 => Fault::Stopped(nth),
             5 | 6 => return self.corrupt_byte(cluster, load),
@@ -122,6 +126,10 @@ impl<'a> Faults<'a> {
             10 if self.network.is_some() => Fault::Cut(Cut::OneWay(nth, other)),
             11 if self.network.is_some() => Fault::Cut(Cut::Slow(nth)),
             12 if self.network.is_some() => Fault::Cut(Cut::Lossy(nth)),
+            13.. if self.disks.is_some() => Fault::Disk(
+                COORDINATORS + nth % cluster.nodes.len(),
+                if self.rng.random_bool(0.5) { 1_500 } else { u32::MAX },
+            ),
             _ => return self.corrupt_byte(cluster, load),
         };
         if self.allows(cluster, fault) {
@@ -138,6 +146,7 @@ impl<'a> Faults<'a> {
             Fault::Killed(nth)
             | Fault::Stopped(nth)
             | Fault::Clock(nth, _)
+            | Fault::Disk(nth, _)
             | Fault::Cut(Cut::Host(nth) | Cut::Slow(nth) | Cut::Lossy(nth)) => vec![nth],
             Fault::Cut(Cut::OneWay(from, to)) => vec![from, to],
         };
@@ -171,6 +180,10 @@ impl<'a> Faults<'a> {
                     Cut::Lossy(_) => "links made lossy",
                 }
             }
+            Fault::Disk(nth, delay_ms) => {
+                self.disks.as_ref().expect("disks").delay(nth - COORDINATORS, &server(cluster, nth).data_dir, delay_ms);
+                if delay_ms == u32::MAX { "disks hung" } else { "disks made slow" }
+            }
             Fault::Clock(nth, seconds) => {
                 self.clocks.expect("skewable clocks").set(nth, seconds);
                 if seconds > 0 { "clocks put forward" } else { "clocks put back" }
@@ -185,6 +198,7 @@ impl<'a> Faults<'a> {
             Fault::Killed(nth) => server(cluster, nth).start(),
             Fault::Stopped(nth) => server(cluster, nth).signal("CONT"),
             Fault::Cut(cut) => self.network.expect("a network").restore(cut),
+            Fault::Disk(nth, _) => self.disks.as_ref().expect("disks").heal(nth - COORDINATORS),
             Fault::Clock(nth, _) => self.clocks.expect("skewable clocks").set(nth, 0),
         }
     }

@@ -9,6 +9,7 @@
 //! A seed fixes the faults and their order. Their exact timing depends on the machine.
 
 mod administrators;
+mod disks;
 mod faults;
 mod final_checks;
 mod invariants;
@@ -47,12 +48,13 @@ fn seeds(default: &[u64]) -> Vec<u64> {
 
 async fn run_scenario(seed: u64, mut specs: Vec<ServerSpec>, network: Option<&Network>) {
     let clocks = Clocks::new(&mut specs);
+    let disks = disks::Disks::new(&mut specs[COORDINATORS..]);
     let (coordinators, nodes) = specs.split_at(COORDINATORS);
     let mut cluster = Cluster::start_at(coordinators, nodes, Some(SECRET)).await;
     let registers = Registers::start(&cluster, SECRET, seed).await;
     let runs = Runs::start(&cluster, SECRET).await;
     let load = Load::start(&cluster, SECRET, seed);
-    let mut faults = Faults::new(seed, network, clocks.as_ref());
+    let mut faults = Faults::new(seed, network, clocks.as_ref(), disks);
     faults.run_for(&mut cluster, &load, seconds()).await;
     faults.end(&mut cluster).await;
     let history = load.stop().await;
@@ -63,7 +65,7 @@ async fn run_scenario(seed: u64, mut specs: Vec<ServerSpec>, network: Option<&Ne
     final_checks::verify(&cluster, SECRET, seed, &history, &faults).await;
 }
 
-/// Killed and frozen processes, disk corruption, and clocks that are off by an hour.
+/// Killed and frozen processes, disks that are corrupt, slow or hang, and clocks that are off by an hour.
 #[tokio::test(flavor = "multi_thread")]
 async fn acknowledged_data_survives_process_faults() {
     for seed in seeds(&[1]) {
