@@ -6,7 +6,7 @@ use microtome_proto::{
     alert::Alerts,
     backup::BackupCheck,
     cluster::{AddCoordinator, Bandwidth, Cluster as ClusterInfo, Coordinator},
-    evidence::AlertsWithEvidence,
+    evidence::{AlertsWithEvidence, Evidence},
     node::{Candidate, Node},
     node_operation::{
         BeginMaintenance, MaintenanceResult, NodeOperationResult, Operation, OperationOptions, RebalanceResult,
@@ -206,6 +206,14 @@ impl Client {
     /// As [`Client::alerts`].
     pub async fn alerts_with_evidence(&self) -> Result<AlertsWithEvidence, ClientError> {
         self.send_json(&generated_requests::list_alerts()).await
+    }
+
+    /// `POST /v1/alerts/test`: sends a test message to each recipient of alerts, and tries each identity provider.
+    ///
+    /// # Errors
+    /// As [`Client::alerts`].
+    pub async fn test_services(&self, forget: bool) -> Result<Vec<Evidence>, ClientError> {
+        self.send_json(&generated_requests::test_services().query("forget", Some(forget))).await
     }
 
     /// `GET /v1/cluster/backup`: streams a backup file, which ends with a hash of its contents.

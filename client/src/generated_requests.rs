@@ -20,6 +20,9 @@ pub(crate) fn end_admission_key(id: impl Display) -> Call { Call::new(Method::DE
 /// Lists the problems that need an administrator.
 pub(crate) fn list_alerts() -> Call { Call::new(Method::GET, "/v1/alerts") }
 
+/// Sends test messages, and tries the identity providers.
+pub(crate) fn test_services() -> Call { Call::new(Method::POST, "/v1/alerts/test") }
+
 /// Finds the caller's uploads that must be sent again.
 pub(crate) fn find_lost_uploads(body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::POST, "/v1/arrivals/lost").json(body) }
 

@@ -1,7 +1,8 @@
 //! Coordinator configuration and its validation.
 
 use crate::{
-    AlertSettings, ArchivePolicy, CoordinatorError, RaftSettings, backup::SavedConfiguration, login::AccountSettings,
+    AlertSettings, ArchivePolicy, CoordinatorError, RaftSettings, backup::SavedConfiguration,
+    control::notifications::NotificationSender, login::AccountSettings, raft::RaftGroup,
 };
 use microtome_proto::{
     CoordinatorId,
@@ -328,6 +329,23 @@ fn check_url(url: &str) -> Result<(), CoordinatorError> {
         return Ok(());
     }
     Err(CoordinatorError::Config(format!("'{url}' is not a valid server address: use http://HOST:PORT")))
+}
+
+impl Config {
+    /// Builds the clients that send messages. A coordinator starts without one that fails, and `status` tells of it.
+    ///
+    /// # Errors
+    /// [`CoordinatorError::Config`].
+    pub fn check_clients(&self) -> Result<(), CoordinatorError> {
+        NotificationSender::new(self, String::new()).defect().cloned().map(CoordinatorError::Config).map_or(Ok(()), Err)
+    }
+
+    /// Returns the address of the web page, with a slash at its end.
+    pub(crate) fn page_url(&self, group: &RaftGroup) -> String {
+        let configured = self.accounts.url.as_ref().or(self.proxy.public_url.as_ref()).cloned();
+        let url = configured.or_else(|| group.peers().url(group.id(), None)).unwrap_or_default();
+        format!("{}/", url.trim_end_matches('/'))
+    }
 }
 
 #[cfg(test)]

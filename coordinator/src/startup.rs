@@ -75,9 +75,10 @@ async fn run_unboxed(
     let passwords = Arc::new(Passwords::new());
     let first_password = config.first_password.clone();
     let proxies = Proxies::new(&config.proxy);
-    let alerts = AlertMonitor::new(Arc::clone(&control), config.clone());
+    let sender = notifications::NotificationSender::new(&config, config.page_url(&group));
+    let alerts = AlertMonitor::new(Arc::clone(&control), config.clone(), auth.clone(), Arc::clone(&sender));
 
-    let cleanup_settings = account_maintenance::AccountCleanup::new(&config);
+    let cleanup_settings = account_maintenance::AccountCleanup::new(&config, &control);
     let metrics = Metrics::default();
     let tracer = Tracer::new(config.traces.as_ref(), "coordinator", &format!("coordinator {id}"), &metrics);
     let app = App::new(
@@ -106,8 +107,8 @@ async fn run_unboxed(
         config.population,
         leading.clone(),
     ));
-    let notifier = tokio::spawn(notifications::send(Arc::clone(&control), Arc::clone(&group), config, leading.clone()));
-    let scheduling = tokio::spawn(schedules::run(Arc::clone(&group), leading.clone()));
+    let notifier = tokio::spawn(notifications::send(Arc::clone(&control), sender, leading.clone()));
+    let scheduling = tokio::spawn(schedules::run(Arc::clone(&control), leading.clone()));
     let inspecting = tokio::spawn(upload_inspections::run(Arc::clone(&control), leading.clone()));
     let first = account_maintenance::ensure_first_user(
         Arc::clone(&group),
@@ -128,7 +129,7 @@ async fn run_unboxed(
     let earlier = tokio::spawn(app.follow_earlier_servers(serving.clone()));
     let keys = tokio::spawn(auth.refresh_keys(serving.clone()));
     let certificates = tokio::spawn(tls.watch_files(serving.clone()));
-    let upgrader = tokio::spawn(protocol_upgrade::raise(Arc::clone(&group), leading.clone()));
+    let upgrader = tokio::spawn(protocol_upgrade::raise(Arc::clone(&control), leading.clone()));
     tracing::info!(coordinator = id, address = %bound, "listening");
     let _ = ready.send(bound);
 

@@ -196,7 +196,8 @@ pub struct CreateSchedule {
     /// The user's name for it.
     #[schemars(length(min = 1, max = NAME_LEN_MAX), regex(pattern = NAME_PATTERN))]
     pub name: String,
-    /// Cron expression in UTC (minute, hour, day of month, month, day of week), such as `30 2 * * 1-5`. Omit this if
+    /// Cron expression (minute, hour, day of month, month, day of week), such as `30 2 * * 1-5`. It is in UTC, unless it
+    /// begins like `CRON_TZ=Europe/Berlin`. Omit this if
     /// `on_arrival` or `after` is set.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     #[schemars(length(min = 9, max = 200))]
@@ -233,7 +234,7 @@ pub struct Schedule {
     pub id: ScheduleId,
     /// The user's name for it.
     pub name: String,
-    /// Cron expression in UTC. Empty if the schedule has another trigger.
+    /// Cron expression, in UTC unless it begins with `CRON_TZ=`. Empty if the schedule has another trigger.
     pub cron: String,
     /// Whether it starts when files arrive in the batch's space.
     #[serde(default, skip_serializing_if = "Not::not")]
@@ -268,4 +269,17 @@ fn is_empty(parameters: &serde_json::Value) -> bool {
 
 fn is_default<T: Default + PartialEq>(value: &T) -> bool {
     *value == T::default()
+}
+
+/// A [`Schedule`] with its later fields.
+pub type FullSchedule = crate::Extended<Schedule, ScheduleAdditions>;
+
+/// The later fields of [`Schedule`].
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+#[non_exhaustive]
+pub struct ScheduleAdditions {
+    /// Why it can start nothing, until somebody removes the cause.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub stopped: Option<String>,
 }

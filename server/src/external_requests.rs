@@ -122,6 +122,7 @@ async fn client(uri: &Uri) -> Result<Client, axum::BoxError> {
     Ok(builder.user_agent(concat!("microtome/", env!("CARGO_PKG_VERSION"))).build()?)
 }
 
-fn root_cause<'a>(error: &'a (dyn Error + 'static)) -> &'a dyn Error {
+/// Returns the innermost error, such as "connection refused".
+pub fn root_cause<'a>(error: &'a (dyn Error + 'static)) -> &'a dyn Error {
     iter::successors(Some(error), |&error| error.source()).last().unwrap_or(error)
 }

@@ -7,13 +7,18 @@ use comfy_table::Cell;
 use microtome_client::transfer::failure::{NotFound, WrongUsage};
 use microtome_proto::{
     MaterialId, ScheduleId,
-    batch::{CreateBatch, CreateSchedule, Missed, Overlap, PatchSchedule, Schedule},
+    batch::{CreateBatch, CreateSchedule, FullSchedule, Missed, Overlap, PatchSchedule},
 };
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum SchedulesCommand {
     /// List schedules
     Ls,
+    /// Show a schedule, and why it has stopped
+    Show {
+        /// Schedule name or ID
+        schedule: String,
+    },
     /// Create a schedule
     Add(Box<AddScheduleArgs>),
     /// Start a schedule's batch now
@@ -43,7 +48,7 @@ const ARRIVAL: &str = "arrival";
 
 #[derive(Debug, Args)]
 pub(crate) struct AddScheduleArgs {
-    /// Trigger: a cron expression in UTC such as '30 2 * * 1-5', 'arrival' for new files in the space, or another
+    /// Trigger: a cron expression such as '30 2 * * 1-5', 'arrival' for new files in the space, or another
     /// schedule's name or ID to start when its batch finishes
     #[arg(value_name = "WHEN")]
     when: String,
@@ -51,6 +56,9 @@ pub(crate) struct AddScheduleArgs {
     pipeline: String,
     /// IDs of the input materials
     ids: Vec<MaterialId>,
+    /// Time zone of the cron expression, such as Europe/Berlin [default: UTC]
+    #[arg(long, value_name = "ZONE")]
+    time_zone: Option<String>,
     /// Use the unprocessed files of this space as inputs
     #[arg(long, value_name = "NAME", conflicts_with = "ids")]
     space: Option<String>,
@@ -95,6 +103,11 @@ pub(crate) async fn run(context: &Context, command: SchedulesCommand) -> anyhow:
     let enabled = |enabled| PatchSchedule { enabled: Some(enabled) };
     let schedule = match command {
         SchedulesCommand::Ls => return list(context).await,
+        SchedulesCommand::Show { schedule } => {
+            let id = names::schedule(context, &schedule).await?;
+            let found = client.schedules_extended().await?.items.into_iter().find(|one| one.id == id);
+            return show(context, &found.ok_or_else(|| NotFound(format!("there is no schedule {id}")))?);
+        }
         SchedulesCommand::Rm { schedule } => {
             client.delete_schedule(&names::schedule(context, &schedule).await?).await?;
             return context.terminal.done(&format!("deleted {schedule}"));
@@ -108,7 +121,7 @@ pub(crate) async fn run(context: &Context, command: SchedulesCommand) -> anyhow:
             client.patch_schedule(&names::schedule(context, &schedule).await?, &enabled(true)).await?
         }
     };
-    show(context, &schedule)
+    show(context, &FullSchedule::new(schedule, Default::default()))
 }
 
 async fn build_request(context: &Context, add: AddScheduleArgs) -> anyhow::Result<CreateSchedule> {
@@ -124,9 +137,15 @@ async fn build_request(context: &Context, add: AddScheduleArgs) -> anyhow::Resul
     let to = add.how.destination();
     let on_arrival = add.when == ARRIVAL;
     let after = if on_arrival { None } else { earlier_schedule(context, &add.when).await? };
+    let cron = match (on_arrival || after.is_some(), add.time_zone) {
+        (true, None) => String::new(),
+        (true, Some(_)) => return Err(WrongUsage("--time-zone needs a cron expression".to_owned()).into()),
+        (false, None) => add.when,
+        (false, Some(zone)) => format!("CRON_TZ={zone} {}", add.when),
+    };
     Ok(CreateSchedule {
         name: add.how.name.unwrap_or_else(|| add.pipeline.clone()),
-        cron: if on_arrival || after.is_some() { String::new() } else { add.when },
+        cron,
         on_arrival,
         after,
         batch: CreateBatch {
@@ -163,16 +182,18 @@ async fn earlier_schedule(context: &Context, when: &str) -> anyhow::Result<Optio
 }
 
 /// Formats the trigger.
-fn trigger(schedule: &Schedule) -> String {
+fn trigger(schedule: &FullSchedule) -> String {
     match (&schedule.after, schedule.on_arrival) {
         (Some(other), _) => format!("after {other}"),
         (None, true) => ARRIVAL.to_owned(),
-        (None, false) => schedule.cron.clone(),
+        (None, false) if schedule.cron.contains('=') => schedule.cron.clone(),
+        (None, false) => format!("{} (UTC)", schedule.cron),
     }
 }
 
-fn next(schedule: &Schedule) -> String {
+fn next(schedule: &FullSchedule) -> String {
     match schedule.next_at {
+        _ if schedule.added.stopped.is_some() => "stopped".to_owned(),
         Some(at) => time(at),
         None if schedule.enabled && schedule.cron.is_empty() => "when triggered".to_owned(),
         None if schedule.enabled => "never again".to_owned(),
@@ -180,7 +201,7 @@ fn next(schedule: &Schedule) -> String {
     }
 }
 
-fn show(context: &Context, schedule: &Schedule) -> anyhow::Result<()> {
+fn show(context: &Context, schedule: &FullSchedule) -> anyhow::Result<()> {
     if context.terminal.json {
         return context.terminal.document(schedule);
     }
@@ -194,11 +215,12 @@ fn show(context: &Context, schedule: &Schedule) -> anyhow::Result<()> {
     ];
     pairs.extend(schedule.last_batch.as_ref().map(|batch| ("last batch", batch.to_string())));
     pairs.extend(schedule.reason.as_ref().map(|reason| ("last time", format!("nothing was started: {reason}"))));
+    pairs.extend(schedule.added.stopped.clone().map(|reason| ("stopped by", reason)));
     context.terminal.pairs(&pairs)
 }
 
 async fn list(context: &Context) -> anyhow::Result<()> {
-    let schedules = context.client.schedules().await?.items;
+    let schedules = context.client.schedules_extended().await?.items;
     if context.terminal.json {
         return context.terminal.document(&schedules);
     }
@@ -206,7 +228,7 @@ async fn list(context: &Context) -> anyhow::Result<()> {
         note("no schedules yet: create one with 'microtome schedules add \"30 2 * * *\" tissue --space NAME'");
         return Ok(());
     }
-    let row = |schedule: &Schedule| {
+    let row = |schedule: &FullSchedule| {
         vec![
             Cell::new(&schedule.id),
             Cell::new(&schedule.name),
@@ -216,6 +238,12 @@ async fn list(context: &Context) -> anyhow::Result<()> {
             Cell::new(schedule.last_batch.as_ref().map_or("–", |batch| batch.as_str())),
         ]
     };
-    let header = ["ID", "NAME", "PIPELINE", "WHEN (UTC)", "NEXT", "LAST BATCH"];
-    context.terminal.table(&header, schedules.iter().map(row).collect(), &[])
+    let header = ["ID", "NAME", "PIPELINE", "WHEN", "NEXT", "LAST BATCH"];
+    context.terminal.table(&header, schedules.iter().map(row).collect(), &[])?;
+    for schedule in &schedules {
+        if let Some(reason) = &schedule.added.stopped {
+            note(&format!("{} has stopped: {reason}", schedule.id));
+        }
+    }
+    Ok(())
 }

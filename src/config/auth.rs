@@ -121,7 +121,22 @@ impl ConfigLayers {
         };
         let address =
             KeysAt::url(&issuer.value).map_err(|_| issuer.invalid("the issuer must be an https:// address"))?;
+        let device_secret = self.confidential(
+            (&section.device_client_secret, "LOGIN_DEVICE_CLIENT_SECRET"),
+            (&section.device_client_secret_file, "LOGIN_DEVICE_CLIENT_SECRET_FILE"),
+        )?;
+        let device_client = text(&section.device_client_id, "LOGIN_DEVICE_CLIENT_ID")?
+            .map(|id| (id, Secret::new(device_secret.map(|secret| secret.value).unwrap_or_default())));
+        for (variable, teams) in
+            [("LOGIN_TEAMS", &section.teams), ("LOGIN_TEAM_ADMINISTRATORS", &section.team_administrators)]
+        {
+            if !teams.is_empty() {
+                self.effective.record_derived(variable, serde_json::json!(teams).to_string(), "[login]");
+            }
+        }
         Ok(Some(microtome_coordinator::LoginProvider {
+            device_client,
+            prompt: text(&section.prompt, "LOGIN_PROMPT")?,
             name: text(&section.name, "LOGIN_NAME")?.unwrap_or_else(|| address.host().unwrap_or_default().to_owned()),
             issuer: issuer.value.trim_end_matches("/.well-known/openid-configuration").to_owned(),
             client_id,

@@ -7,7 +7,7 @@ use std::{
 };
 
 /// Variable names of the settings to redact.
-pub(super) const SECRETS: [&str; 7] = [
+pub(super) const SECRETS: [&str; 8] = [
     "AUTH_SECRET",
     "AUTH_PREVIOUS_SECRET",
     "MESSAGES_SMTP",
@@ -15,6 +15,7 @@ pub(super) const SECRETS: [&str; 7] = [
     "ALERTS_SLACK",
     "ALERTS_TEAMS",
     "LOGIN_CLIENT_SECRET",
+    "LOGIN_DEVICE_CLIENT_SECRET",
 ];
 
 /// A value as the servers use it.

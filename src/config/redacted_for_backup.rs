@@ -44,6 +44,7 @@ fn without_secrets(file: &ConfigFile) -> SavedConfiguration {
         &alerts.slack,
         &alerts.teams,
         &login.client_secret,
+        &login.device_client_secret,
     ];
     let mut secrets: Vec<_> =
         SECRETS.iter().zip(values).filter_map(|(name, value)| Some((name, value.as_ref()?.span()))).collect();
@@ -58,7 +59,13 @@ fn without_secrets(file: &ConfigFile) -> SavedConfiguration {
     left_out.extend(
         files
             .into_iter()
-            .chain([&alerts.webhook_file, &alerts.slack_file, &alerts.teams_file, &login.client_secret_file])
+            .chain([
+                &alerts.webhook_file,
+                &alerts.slack_file,
+                &alerts.teams_file,
+                &login.client_secret_file,
+                &login.device_client_secret_file,
+            ])
             .chain(archives.values().flat_map(ArchiveSection::secret_files))
             .flatten()
             .map(|file| format!("the file {}", file.get_ref())),

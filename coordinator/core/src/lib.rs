@@ -26,6 +26,7 @@ pub mod apply_error;
 pub mod archive;
 pub mod arrivals;
 pub mod audit;
+pub mod background;
 pub mod batches;
 pub mod cluster;
 pub mod command;

@@ -16,6 +16,7 @@ use crate::{
             commands::AccountCommand,
             records::{Invitations, Revoked, SessionsByExpiry, Users},
         },
+        background::records::Job,
         cluster::{
             create_or_restore::{founding, had_users},
             records::Meta,
@@ -165,8 +166,8 @@ pub(crate) struct AccountCleanup {
 }
 
 impl AccountCleanup {
-    pub(crate) fn new(config: &Config) -> Self {
-        Self { accounts: config.accounts.clone(), mailer: AccountMailer::new(&config.messages) }
+    pub(crate) fn new(config: &Config, control: &Control) -> Self {
+        Self { accounts: config.accounts.clone(), mailer: AccountMailer::new(&config.messages, control) }
     }
 }
 
@@ -179,7 +180,7 @@ pub(crate) async fn clean_up(
 ) {
     tokio::join!(
         purge_expired(&control, &group, &stop),
-        removal::remove(&group, &stop),
+        removal::remove(&control, &stop),
         unused_account_reports::report(&control, &group, &cleanup, &stop)
     );
 }
@@ -187,15 +188,13 @@ pub(crate) async fn clean_up(
 /// Purges expired sessions and tokens. Pauses while the clocks disagree, because a revoked token could become valid
 /// again.
 async fn purge_expired(control: &Control, group: &RaftGroup, stop: &CancellationToken) {
-    let mut timer = LeaderTimer::every(CLEANUP_INTERVAL);
-    while timer.tick(group, stop).await {
+    let mut timer = LeaderTimer::every(CLEANUP_INTERVAL, control, Job::upkeep("Removing expired sessions"));
+    while timer.tick(stop).await {
         let can_expire = control.expiry_paused().is_none();
         if !can_expire || !group.read(has_expired_records).unwrap_or(false) {
             continue;
         }
-        if let Err(error) = group.propose(Command::Account(AccountCommand::PruneExpired)).await {
-            tracing::debug!(%error, "cannot purge expired records; will retry");
-        }
+        timer.check(group.propose(Command::Account(AccountCommand::PruneExpired)).await);
     }
 }
 

@@ -13,6 +13,7 @@ use crate::core::{
         files::{is_file_due, next_file},
         records::{AuditFile, EntrySpan, UnfinishedFolders},
     },
+    background::records::{Failure, Job, JobKind},
     command::Command,
     compat::since,
     materials::{records::Materials, spec::MaterialSpec},
@@ -37,20 +38,21 @@ const RETRY_PAUSE_MAX: Duration = Duration::from_secs(60);
 
 pub(crate) async fn run(control: Arc<Control>, entries_max: u64, population: u32, stop: CancellationToken) {
     let complete = async {
-        let mut timer = LeaderTimer::every(POLL_INTERVAL);
-        while timer.tick(&control.group, &stop).await {
-            if let Err(problem) = control.add_due_entries().await {
-                tracing::debug!(%problem, "cannot add to the audit log; will retry");
-            }
+        let mut timer = LeaderTimer::every(POLL_INTERVAL, &control, Job::upkeep("Completing the audit log"));
+        while timer.tick(&stop).await {
+            timer.check(control.add_due_entries().await);
         }
     };
     let shorten = async {
-        let (mut timer, mut pause) = (LeaderTimer::every(POLL_INTERVAL), POLL_INTERVAL);
-        while timer.tick_in_charge(&control.group, &stop).await {
-            let error = control.store_due_file(entries_max, population).await.err().map(|problem| problem.detail);
-            control.observe(|observed| observed.archive_transfers.audit_log_error.clone_from(&error));
-            if let Some(error) = error {
-                tracing::warn!(error, "cannot move the oldest entries of the audit log to a file; will retry");
+        let mut timer = LeaderTimer::every(
+            POLL_INTERVAL,
+            &control,
+            Job::new(JobKind::AuditLog, "", "Moving the oldest entries of the audit log to a file"),
+        );
+        let mut pause = POLL_INTERVAL;
+        while timer.tick_in_charge(&stop).await {
+            if let Err(problem) = control.store_due_file(entries_max, population).await {
+                timer.fail(Failure::fault(problem.detail));
                 pause = RETRY_PAUSE_MAX.min(pause * 2);
                 sleep(pause).await;
             } else {

@@ -2,6 +2,7 @@
 
 use super::{Control, leader_timer::LeaderTimer};
 use crate::core::{
+    background::records::{Job, JobKind},
     command::Command,
     intake::{commands::IntakeCommand, plan::next_step, records::PendingIntake},
     materials::records::Materials,
@@ -9,7 +10,6 @@ use crate::core::{
 };
 use futures_util::{StreamExt as _, stream};
 use microtome_proto::{MaterialId, intake::ScanReport};
-use rand::seq::IndexedRandom as _;
 use std::time::Duration;
 use tokio_util::sync::CancellationToken;
 
@@ -22,24 +22,29 @@ const CALL_TIMEOUT: Duration = Duration::from_secs(120);
 const KEY_KEPT_FOR: Duration = Duration::from_secs(2);
 
 pub(super) async fn run(control: &Control, stop: &CancellationToken) {
-    let (mut timer, mut after) = (LeaderTimer::every(POLL_INTERVAL), None);
-    while timer.tick_in_charge(&control.group, stop).await {
+    let mut timer = LeaderTimer::every(
+        POLL_INTERVAL,
+        control,
+        Job::new(JobKind::Intake, "slides", "Checking and filing new slides"),
+    );
+    let mut after = None;
+    while timer.tick_in_charge(stop).await {
         let pending = control.group.read(|view| {
             view.scan_keys::<PendingIntake>(&[], after.as_ref()).take(BATCH_LEN).collect::<Result<Vec<_>, _>>()
         });
-        let pending = pending.inspect_err(|error| tracing::error!(%error, "cannot read the state")).unwrap_or_default();
+        let pending = timer.check(pending).unwrap_or_default();
         // Slides on unreachable nodes must not hold up the others.
         after = pending.get(BATCH_LEN - 1).cloned();
-        stop.run_until_cancelled(Box::pin(take_in(control, pending))).await;
+        stop.run_until_cancelled(Box::pin(take_in(control, pending, &mut timer))).await;
     }
 }
 
-async fn take_in(control: &Control, pending: Vec<MaterialId>) {
+async fn take_in(control: &Control, pending: Vec<MaterialId>, timer: &mut LeaderTimer<'_>) {
     let keys_kept_until = tokio::time::Instant::now() + KEY_KEPT_FOR;
     let mut reports = stream::iter(pending).map(|id| scan_report(control, id)).buffer_unordered(CONCURRENT_CALLS);
     // One decision at a time, because each depends on those before.
     while let Some(report) = reports.next().await {
-        let Some((id, has_key, scan)) = report else { continue };
+        let Some((id, has_key, scan)) = timer.check(report.transpose()).flatten() else { continue };
         let decide = || control.group.read(|view| next_step(view, &id, scan.clone()));
         let mut step = decide();
         if has_key
@@ -49,27 +54,24 @@ async fn take_in(control: &Control, pending: Vec<MaterialId>) {
             tokio::time::sleep_until(keys_kept_until).await;
             step = decide();
         }
-        let Ok(Some(command)) = step else { continue };
-        if let Err(error) = control.group.propose(command).await {
-            tracing::debug!(%id, %error, "cannot take in a slide; will retry");
-        }
+        let Some(Some(command)) = timer.check(step) else { continue };
+        timer.check(control.group.propose(command).await);
     }
 }
 
 /// Returns `None` to try again later, and no report if none is needed.
-pub(crate) async fn scan_report(control: &Control, id: MaterialId) -> Option<(MaterialId, bool, Option<ScanReport>)> {
+pub(crate) async fn scan_report(
+    control: &Control,
+    id: MaterialId,
+) -> Option<Result<(MaterialId, bool, Option<ScanReport>), String>> {
     let record = control.group.read(|view| view.get_record::<Materials>(&id)).ok()??;
     if record.spec.lineage.continues.is_some() {
         return None;
     }
     let has_key = record.spec.terms.key.is_some();
     if record.scan().is_some() || record.is_archived() {
-        return Some((id, has_key, None));
+        return Some(Ok((id, has_key, None)));
     }
-    let holders = control.with_snapshot(|snapshot| snapshot.locate(&id)).ok()??.holders;
-    let url = format!("{}/internal/v1/blobs/{id}/scan", holders.choose(&mut rand::rng())?);
-    let request = control.group.peers().call(reqwest::Method::GET, &url).timeout(CALL_TIMEOUT);
-    let report = async { request.send().await?.error_for_status()?.json().await }.await;
-    let report = report.inspect_err(|error| tracing::debug!(%id, %error, "cannot check a scan; will retry")).ok()?;
-    Some((id, has_key, Some(report)))
+    let report = control.ask_a_holder(&id, "scan", CALL_TIMEOUT).await?;
+    Some(report.map(|report| (id, has_key, Some(report))))
 }

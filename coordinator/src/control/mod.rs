@@ -13,12 +13,14 @@ mod clock_skew;
 mod cluster_init;
 mod concatenation;
 pub(crate) mod intake;
+pub(crate) mod job_log;
 mod leader_timer;
 pub(crate) mod node_calls;
 pub(crate) mod notifications;
 mod notify_nodes;
 mod placement;
 pub(crate) mod protocol_upgrade;
+pub(crate) mod provider_checks;
 mod refills;
 mod repeated_uploads;
 mod reservations;
@@ -34,6 +36,7 @@ use crate::{
     Config,
     change_broadcast::ChangedObject,
     core::{
+        background::records::{Failure, Job},
         cluster::records::Meta,
         command::Command,
         nodes::observations::{HeartbeatTimeouts, Observations},
@@ -90,6 +93,7 @@ pub(crate) struct PlannerStatus {
 
 /// The leader's in-memory state and control loop.
 pub(crate) struct Control {
+    pub(crate) jobs: Arc<job_log::JobLog>,
     group: Arc<RaftGroup>,
     folder: Arc<DataFolder>,
     cluster_name: String,
@@ -121,6 +125,7 @@ impl Control {
         let notifier = NodeNotifier::new(Arc::clone(group.peers()));
         let protocol_at_start = group.protocol();
         Self {
+            jobs: job_log::JobLog::new(Arc::clone(&group)),
             group,
             folder,
             cluster_name: config.cluster_name.clone(),
@@ -261,10 +266,11 @@ impl Control {
             Ok(None) => Ok(self.init_command().into_iter().collect()),
             Err(error) => Err(error),
         };
-        match commands {
-            Ok(commands) if commands.is_empty() => {}
-            Ok(commands) => self.propose_planned(commands).await,
-            Err(error) => tracing::error!(%error, "cannot plan: the state cannot be read"),
+        self.jobs.note(&Job::upkeep("Planning"), commands.as_ref().map(drop).map_err(Failure::fault));
+        if let Ok(commands) = commands
+            && !commands.is_empty()
+        {
+            self.propose_planned(commands).await;
         }
     }
 

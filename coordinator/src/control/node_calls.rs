@@ -2,9 +2,11 @@
 
 use super::{Control, unreadable};
 use crate::core::nodes::status::NodeStatuses;
-use microtome_proto::{Code, NodeId, Problem};
+use microtome_proto::{Code, MaterialId, NodeId, Problem};
+use rand::seq::IndexedRandom as _;
 use reqwest::{RequestBuilder, Response};
 use serde::de::DeserializeOwned;
+use std::time::Duration;
 
 impl Control {
     /// Returns the reachable nodes with their base URLs.
@@ -34,4 +36,23 @@ pub(crate) async fn fetch_json<T: DeserializeOwned>(request: RequestBuilder) -> 
 #[expect(clippy::needless_pass_by_value, reason = "for map_err")]
 pub(super) fn no_response(error: reqwest::Error) -> Problem {
     Problem::new(Code::Unavailable, format!("a node does not respond: {error}"))
+}
+
+impl Control {
+    /// Asks one of a material's nodes about its replica. Returns `None` if none is up, or if it is too old or no longer has it.
+    pub(super) async fn ask_a_holder<T: DeserializeOwned>(
+        &self,
+        id: &MaterialId,
+        route: &str,
+        timeout: Duration,
+    ) -> Option<Result<T, String>> {
+        let holders = self.with_snapshot(|snapshot| snapshot.locate(id)).ok()??.holders;
+        let holder = holders.choose(&mut rand::rng())?;
+        let request =
+            self.group.peers().call(reqwest::Method::GET, &format!("{holder}/internal/v1/blobs/{id}/{route}"));
+        match fetch_json(request.timeout(timeout)).await {
+            Err(problem) if problem.code == Code::NotFound => None,
+            answer => Some(answer.map_err(|problem| format!("{id} on {holder}: {}", problem.detail))),
+        }
+    }
 }

@@ -9,6 +9,7 @@ use super::{
 use crate::core::{
     archive::commands::ArchiveCommand,
     arrivals::{commands::ArrivalCommand, records::UnsettledUploads, repeats::current_upload, settle::Comparison},
+    background::records::{Job, JobKind},
     command::Command,
     materials::records::{MaterialRecord, Materials},
     nodes::records::Nodes,
@@ -37,27 +38,26 @@ const CONCURRENT_CALLS: usize = 8;
 const TWINS_MAX: usize = 8;
 
 pub(super) async fn run(control: &Control, stop: &CancellationToken) {
-    let mut timer = LeaderTimer::every(POLL_INTERVAL);
+    let mut timer =
+        LeaderTimer::every(POLL_INTERVAL, control, Job::new(JobKind::Intake, "repeats", "Comparing repeated uploads"));
     let mut after = None;
-    while timer.tick(&control.group, stop).await {
+    while timer.tick(stop).await {
         let waiting = control
             .look(|state| state.view.scan_keys::<UnsettledUploads>(&[], after.as_ref()).take(BATCH_LEN).collect());
-        let waiting: Vec<_> = waiting.unwrap_or_default();
+        let waiting: Vec<_> = timer.check(waiting).unwrap_or_default();
         // Uploads on unreachable nodes must not hold up the others.
         after = waiting.get(BATCH_LEN - 1).cloned();
-        stop.run_until_cancelled(Box::pin(settle_all(control, waiting))).await;
+        timer.check(stop.run_until_cancelled(Box::pin(settle_all(control, waiting))).await.transpose());
     }
 }
 
-async fn settle_all(control: &Control, waiting: Vec<MaterialId>) {
-    let mut calls = stream::iter(waiting).map(|id| try_to_settle(control, id)).buffer_unordered(CONCURRENT_CALLS);
-    while calls.next().await.is_some() {}
+async fn settle_all(control: &Control, waiting: Vec<MaterialId>) -> Result<(), String> {
+    let calls = stream::iter(waiting).map(|id| try_to_settle(control, id)).buffer_unordered(CONCURRENT_CALLS);
+    calls.collect::<Vec<_>>().await.into_iter().collect()
 }
 
-async fn try_to_settle(control: &Control, id: MaterialId) {
-    if let Err(problem) = Box::pin(control.settle(&id)).await {
-        tracing::debug!(%id, %problem, "cannot compare an upload with the earlier one; will retry");
-    }
+async fn try_to_settle(control: &Control, id: MaterialId) -> Result<(), String> {
+    Box::pin(control.settle(&id)).await.map(drop).map_err(|problem| format!("{id}: {}", problem.detail))
 }
 
 impl Control {

@@ -1,56 +1,137 @@
 //! Fires due schedules on the leader. The state machine ensures that each occurrence fires only once.
 
+use super::Control;
 use crate::{
     control::leader_timer::LeaderTimer,
     core::{
+        background::records::{Failure, Job},
         command::Command,
         pipelines::commands::{PipelineCommand, ScheduledAction},
         recovery::review::restore_state,
         runs::lost_rights::stopped,
         schedules::{
             due::{due, is_missed, next, prepare, scheduled_action},
+            obstacles::{CLOCK_CORRECTED, MISSED, has_lost_its_owner, is_obstacle, is_too_far_ahead},
             owed::HandledArrivals,
-            records::ScheduleRecord,
+            records::{ScheduleRecord, Schedules},
         },
-        state::reader::StateError,
+        state::reader::{StateError, TableReader as _},
     },
     raft::RaftGroup,
 };
 use microtome_proto::{ScheduleId, Timestamp};
-use std::{sync::Arc, time::Duration};
+use std::{
+    sync::Arc,
+    time::{Duration, Instant},
+};
 use tokio_util::sync::CancellationToken;
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Fires due schedules whenever this coordinator is the leader.
-pub(crate) async fn run(group: Arc<RaftGroup>, stop: CancellationToken) {
-    let mut timer = LeaderTimer::every(POLL_INTERVAL);
-    while timer.tick_in_charge(&group, &stop).await {
-        if let Err(error) = fire_due(&group).await {
-            tracing::error!(%error, "cannot read the state");
+/// So that a schedule is known to have stopped before the night in which it is missed.
+const CHECK_INTERVAL: Duration = Duration::from_secs(5);
+
+/// Fires due schedules, and checks the others, whenever this coordinator is the leader.
+pub(crate) async fn run(control: Arc<Control>, stop: CancellationToken) {
+    let mut timer = LeaderTimer::every(POLL_INTERVAL, &control, Job::upkeep("Looking for due schedules"));
+    let mut next_check = Instant::now();
+    while timer.tick_in_charge(&stop).await {
+        timer.check(fire_due(&control).await);
+        let now = Instant::now();
+        if now >= next_check {
+            timer.check(check_all(&control).await);
+            // The checks take at most a tenth of the time.
+            next_check = now + CHECK_INTERVAL.max(now.elapsed() * 10);
         }
     }
 }
 
-async fn fire_due(group: &RaftGroup) -> Result<(), StateError> {
+async fn fire_due(control: &Control) -> Result<(), StateError> {
     let at = Timestamp::now();
-    let restore = group.read(restore_state)?;
-    for (due, schedule, record) in group.read(|view| due(view, at))? {
-        // It may have been stopped since the backup, and would overwrite newer results.
-        if restore.awaits_review && Some(record.created_at) < restore.restored_at {
+    for (due, id, record) in control.group.read(|view| due(view, at))? {
+        if awaits_review(control, &record)? {
             continue;
         }
-        let (action, handled) = if is_missed(&record, due, at) {
-            nothing(format!("no coordinator led at {due}"))
+        let action = if is_missed(&record, due, at) {
+            nothing(format!("{MISSED} {due}"))
         } else {
-            select_action(group, &schedule, &record).await?
+            select_action(&control.group, &id, &record).await?
         };
-        let (next_at, triggers) = (next(&record, at), record.triggers);
-        let command =
-            PipelineCommand::Fire { schedule: schedule.clone(), due: Some(due), next_at, triggers, action, handled };
-        if let Err(error) = group.propose(Command::Pipeline(command)).await {
-            tracing::warn!(%schedule, %error, "cannot fire a schedule until there is a leader");
+        fire(control, &id, &record, action).await?;
+    }
+    Ok(())
+}
+
+/// It may have been stopped since the backup, and would overwrite newer results.
+fn awaits_review(control: &Control, record: &ScheduleRecord) -> Result<bool, StateError> {
+    let restore = control.group.read(restore_state)?;
+    Ok(restore.awaits_review && Some(record.created_at) < restore.restored_at)
+}
+
+async fn fire(
+    control: &Control,
+    id: &ScheduleId,
+    record: &ScheduleRecord,
+    (action, handled): (ScheduledAction, HandledArrivals),
+) -> Result<(), StateError> {
+    let next_at = next(record, Timestamp::now());
+    let command = PipelineCommand::Fire {
+        schedule: id.clone(),
+        due: record.next_at,
+        next_at,
+        triggers: record.triggers,
+        action,
+        handled,
+    };
+    if let Err(error) = control.group.propose(Command::Pipeline(command)).await {
+        tracing::warn!(schedule = %id, %error, "cannot fire a schedule until there is a leader");
+    }
+    if let Some(fired) = control.group.read(|view| view.get_record::<Schedules>(id))? {
+        note(control, id, record, fired.obstacle());
+    }
+    Ok(())
+}
+
+fn note(control: &Control, id: &ScheduleId, record: &ScheduleRecord, obstacle: Option<&str>) {
+    control.jobs.note(&Job::schedule(id, &record.definition.name), obstacle.map(Failure::fault).map_or(Ok(()), Err));
+}
+
+async fn check_all(control: &Control) -> Result<(), StateError> {
+    let all: Vec<_> = control.group.read(|view| view.scan_keys::<Schedules>(&[], None).collect::<Result<_, _>>())?;
+    for id in all {
+        if let Some(record) = control.group.read(|view| view.get_record::<Schedules>(&id))?
+            && !awaits_review(control, &record)?
+        {
+            check(control, &id, &record).await?;
         }
+        tokio::task::yield_now().await;
+    }
+    Ok(())
+}
+
+async fn check(control: &Control, id: &ScheduleId, record: &ScheduleRecord) -> Result<(), StateError> {
+    let now = Timestamp::now();
+    if record.disabled {
+        if control.group.read(|view| has_lost_its_owner(view, record))? {
+            note(control, id, record, Some("it was disabled, and its owner's account is deleted"));
+        } else {
+            control.jobs.forget(&Job::schedule(id, &record.definition.name));
+        }
+        return Ok(());
+    }
+    let is_far_ahead = is_too_far_ahead(record, now);
+    if is_far_ahead && record.trigger().is_none() {
+        return fire(control, id, record, nothing(CLOCK_CORRECTED.to_owned())).await;
+    }
+    if record.obstacle().is_none() && !is_far_ahead {
+        note(control, id, record, control.group.read(|view| prepare(view, record, now))?.err().as_deref());
+        return Ok(());
+    }
+    match select_action(&control.group, id, record).await? {
+        (ScheduledAction::Nothing { reason }, _) if is_obstacle(&reason) => note(control, id, record, Some(&reason)),
+        // The event that it has missed does not come again.
+        action if record.trigger().is_some() => fire(control, id, record, action).await?,
+        _ => note(control, id, record, None),
     }
     Ok(())
 }

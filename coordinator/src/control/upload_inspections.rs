@@ -2,6 +2,7 @@
 
 use super::{Control, leader_timer::LeaderTimer};
 use crate::core::{
+    background::records::{Job, JobKind},
     command::Command,
     compat::since,
     materials::{
@@ -12,7 +13,7 @@ use crate::core::{
 };
 use futures_util::{StreamExt as _, stream};
 use microtome_proto::{MaterialId, internal::Inspection};
-use rand::seq::IndexedRandom as _;
+
 use std::{sync::Arc, time::Duration};
 use tokio_util::sync::CancellationToken;
 
@@ -41,13 +42,14 @@ pub(crate) async fn catch_up(control: &Control) {
 }
 
 async fn inspect_uploads(control: &Control, stop: &CancellationToken) {
-    let mut timer = LeaderTimer::every(POLL_INTERVAL);
+    let mut timer =
+        LeaderTimer::every(POLL_INTERVAL, control, Job::new(JobKind::Intake, "files", "Inspecting new files"));
     let mut after = None;
-    while timer.tick_in_charge(&control.group, stop).await {
+    while timer.tick_in_charge(stop).await {
         let pending = next_batch(control, after.as_ref());
         // Continue behind this batch, so that files on unreachable nodes do not hold up the others.
         after = pending.get(BATCH_LEN - 1).cloned();
-        stop.run_until_cancelled(Box::pin(inspect_all(control, pending))).await;
+        timer.check(stop.run_until_cancelled(Box::pin(inspect_all(control, pending))).await.transpose());
     }
 }
 
@@ -60,23 +62,24 @@ fn next_batch(control: &Control, after: Option<&MaterialId>) -> Vec<MaterialId> 
 
 /// Walks through the materials until no image from before the upgrade is left. In the queue, they would hold up new uploads.
 async fn inspect_older_images(control: &Control, stop: &CancellationToken) {
-    let mut timer = LeaderTimer::every(POLL_INTERVAL);
+    let mut timer =
+        LeaderTimer::every(POLL_INTERVAL, control, Job::upkeep("Inspecting the images of earlier versions"));
     let (mut after, mut has_found_any) = (None, false);
-    while timer.tick_in_charge(&control.group, stop).await {
+    while timer.tick_in_charge(stop).await {
         if control.group.protocol() < since::TISSUE_INSPECTIONS {
             continue;
         }
         let records = control.group.read(|view| {
             view.scan_records::<Materials>(&[], after.as_ref()).take(SEARCHED_PER_ROUND).collect::<Result<Vec<_>, _>>()
         });
-        let Ok(records) = records.inspect_err(|error| tracing::error!(%error, "cannot read the state")) else {
+        let Some(records) = timer.check(records) else {
             continue;
         };
         after = records.get(SEARCHED_PER_ROUND - 1).map(|(id, _)| id.clone());
         let older = records.into_iter().filter(|(_, record)| record.content.is_some() && is_pending(record));
         for batch in older.map(|(id, _)| id).collect::<Vec<_>>().chunks(BATCH_LEN) {
             has_found_any = true;
-            stop.run_until_cancelled(Box::pin(inspect_all(control, batch.to_vec()))).await;
+            timer.check(stop.run_until_cancelled(Box::pin(inspect_all(control, batch.to_vec()))).await.transpose());
         }
         if after.is_none() && !std::mem::take(&mut has_found_any) {
             return;
@@ -84,10 +87,12 @@ async fn inspect_older_images(control: &Control, stop: &CancellationToken) {
     }
 }
 
-async fn inspect_all(control: &Control, pending: Vec<MaterialId>) {
+async fn inspect_all(control: &Control, pending: Vec<MaterialId>) -> Result<(), String> {
     let calls = stream::iter(pending).map(|id| inspect(control, id)).buffer_unordered(CONCURRENT_CALLS);
     let (mut contents, mut shows_tissue, mut dicom) = (Vec::new(), Vec::new(), Vec::new());
-    for (id, inspection) in calls.filter_map(std::future::ready).collect::<Vec<_>>().await {
+    let results: Vec<_> = calls.filter_map(std::future::ready).collect().await;
+    let failure = results.iter().find_map(|result| result.as_ref().err()).cloned();
+    for (id, inspection) in results.into_iter().flatten() {
         let shows = inspection.shows_tissue.filter(|_| control.group.protocol() >= since::TISSUE_INSPECTIONS);
         shows_tissue.extend(shows.map(|shows| (id.clone(), shows)));
         dicom.extend(shows.and(inspection.dicom).map(|series| (id.clone(), series)));
@@ -96,22 +101,21 @@ async fn inspect_all(control: &Control, pending: Vec<MaterialId>) {
     if !contents.is_empty()
         && let Err(error) = control.group.propose(Command::RecordContents { contents, shows_tissue, dicom }).await
     {
-        tracing::debug!(%error, "cannot record the contents of files; will retry");
+        return Err(error.to_string());
     }
+    failure.map_or(Ok(()), Err)
 }
 
-async fn inspect(control: &Control, id: MaterialId) -> Option<(MaterialId, Inspection)> {
-    let holders = control.with_snapshot(|snapshot| snapshot.locate(&id)).ok()??.holders;
+async fn inspect(control: &Control, id: MaterialId) -> Option<Result<(MaterialId, Inspection), String>> {
     let record = control.group.read(|view| view.get_record::<Materials>(&id)).ok()??;
     // A node of the previous version lacks the second route, so it does not read a file again in vain.
     let route = if record.content.is_none() { "content" } else { "inspection" };
-    let url = format!("{}/internal/v1/blobs/{id}/{route}", holders.choose(&mut rand::rng())?);
-    let request = control.group.peers().call(reqwest::Method::GET, &url).timeout(CALL_TIMEOUT);
-    let inspection = async { request.send().await?.error_for_status()?.json().await }.await;
-    let inspection =
-        inspection.inspect_err(|error| tracing::debug!(%id, %error, "cannot inspect a file; will retry")).ok()?;
+    let inspection = match control.ask_a_holder(&id, route, CALL_TIMEOUT).await? {
+        Ok(inspection) => inspection,
+        Err(reason) => return Some(Err(reason)),
+    };
     if let Err(problem) = control.return_bytes_to_twins(&id, &record).await {
         tracing::debug!(%id, %problem, "cannot give the bytes of an upload to a lost file");
     }
-    Some((id, inspection))
+    Some(Ok((id, inspection)))
 }

@@ -3,6 +3,7 @@
 
 use super::App;
 use crate::core::{
+    background::records::JobRecord,
     cluster::statistics::{NodeStatistics, PendingWork, pending_work},
     state::reader::StateError,
     view_context::ClusterSnapshot,
@@ -62,6 +63,7 @@ fn add_cluster(gauges: &mut Gauges<'_>, app: &App) -> Result<(), Problem> {
     add_replicas(gauges, &nodes, &pending);
     gauges.add("alerts", "Active alerts", pending.alerts);
     add_evidence(gauges, &app.alerts.last_evidence());
+    add_jobs(gauges, &app.control.jobs.all());
     gauges.add("runs_assigned", "Runs that are assigned to a node", pending.runs_assigned);
     gauges.add_queues([
         ("runs", pending.runs_waiting),
@@ -135,8 +137,7 @@ fn add_placement(gauges: &mut Gauges<'_>, placement: &PlacementStatus) {
 
 fn add_evidence(gauges: &mut Gauges<'_>, evidence: &[Evidence]) {
     gauges.add("all_is_well", "1 if recent evidence has nothing failed or unknown", is_all_well(evidence));
-    // The encoder writes label values as they are.
-    let subject = |item: &Evidence| item.subject.replace('\\', r"\\").replace('"', "\\\"").replace('\n', r"\n");
+    let subject = |item: &Evidence| label(&item.subject);
     let states = evidence.iter().map(|item| ([item.topic.clone(), subject(item), item.state.as_str().to_owned()], 1));
     gauges.add_labelled(
         "evidence",
@@ -149,4 +150,23 @@ fn add_evidence(gauges: &mut Gauges<'_>, evidence: &[Evidence]) {
         .iter()
         .filter_map(|item| Some(([item.topic.clone(), subject(item)], now.millis_since(item.seen_at?) / 1_000)));
     gauges.add_labelled("evidence_age_seconds", ["topic", "subject"], "Time since the item was seen", ages);
+}
+
+fn add_jobs(gauges: &mut Gauges<'_>, jobs: &[JobRecord]) {
+    let mut add = |name, help, time: fn(&JobRecord) -> Option<Timestamp>| {
+        let rows = jobs.iter().map(|record| {
+            (
+                [record.job.kind.topic().to_owned(), label(&record.job.subject)],
+                time(record).unwrap_or_default().as_millis() / 1_000,
+            )
+        });
+        gauges.add_labelled(name, ["topic", "subject"], help, rows);
+    };
+    add("job_last_success_seconds", "Unix time of a background job's last success, or 0", |record| record.succeeded_at);
+    add("job_last_failure_seconds", "Unix time of a background job's last failure, or 0", JobRecord::failed_at);
+}
+
+/// The encoder writes label values as they are.
+fn label(text: &str) -> String {
+    text.replace('\\', r"\\").replace('"', "\\\"").replace('\n', r"\n")
 }

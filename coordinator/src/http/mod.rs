@@ -81,6 +81,7 @@ pub(crate) struct App {
     key_locks: idempotency_locks::KeyLocks,
     passwords: Arc<Passwords>,
     attempts: Mutex<AttemptLimiter>,
+    rotated_tokens: crate::login::rotated_tokens::RotatedTokens,
     registrations: registration::Registrations,
     activity_writes: activity_and_provider_accounts::ActivityWrites,
     public_urls: public_urls::PublicUrls,
@@ -107,8 +108,9 @@ impl App {
         passwords: Arc<Passwords>,
         alerts: Arc<AlertMonitor>,
     ) -> Self {
-        let registrations = registration::Registrations::new(&config);
+        let registrations = registration::Registrations::new(&config, &control);
         Self {
+            rotated_tokens: Default::default(),
             group,
             control,
             auth,

@@ -8,8 +8,10 @@ mod accounts_config;
 mod invitation_token;
 pub(crate) mod openid_connect;
 mod passwords;
+pub(crate) mod provider_requests;
 mod rate_limit;
 mod refresh_token;
+pub(crate) mod rotated_tokens;
 
 pub use accounts_config::{AccountSettings, UnusedAccountPolicy};
 pub(crate) use invitation_token::InvitationToken;

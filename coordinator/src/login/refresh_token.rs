@@ -10,6 +10,7 @@ pub(crate) struct RefreshToken {
 
 /// What a session has from the identity provider. It is a part of the refresh token, under its hash, so that the cluster
 /// state and its backups hold no token of the provider.
+#[derive(Clone)]
 pub(crate) struct Confirmation {
     pub(crate) until: Timestamp,
     /// Empty if the provider gives none. It is of no use without the client's secret.

@@ -2,7 +2,7 @@
 
 use super::disk_watch::{self, CHECK_INTERVAL};
 use crate::{
-    FolderOptions,
+    config::FolderOptions,
     error::NodeError,
     node::Node,
     replicas::store::ReplicaStore,

@@ -468,7 +468,7 @@ mod tests {
         agent.orders.delete_now(
             replicas[0].material.clone(),
             replicas[0].generation,
-            DeleteScope::All { blake3: None },
+            orders::DeleteScope::All { blake3: None },
         );
         assert_eq!(node.store.blobs.inventory(), replicas, "the replica is still on disk");
         assert_eq!(agent.inventory(), replicas[1..]);

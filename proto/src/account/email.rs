@@ -4,13 +4,13 @@
 pub const EMAIL_LEN_MAX: usize = 254;
 /// Pattern for ordinary e-mail addresses, without quoted strings or comments.
 pub const EMAIL_PATTERN: &str =
-    r"^[A-Za-z0-9_%+-]+(\.[A-Za-z0-9_%+-]+)*@[A-Za-z0-9]+(-+[A-Za-z0-9]+)*(\.[A-Za-z0-9]+(-+[A-Za-z0-9]+)*)*$";
+    r"^[A-Za-z0-9_%'+-]+(\.[A-Za-z0-9_%'+-]+)*@[A-Za-z0-9]+(-+[A-Za-z0-9]+)*(\.[A-Za-z0-9]+(-+[A-Za-z0-9]+)*)*$";
 
 /// Whether `text` satisfies [`EMAIL_PATTERN`] and [`EMAIL_LEN_MAX`].
 pub fn is_email(text: &str) -> bool {
     let Some((person, host)) = text.split_once('@') else { return false };
     let is_person = person.split('.').all(|part| {
-        !part.is_empty() && part.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"_%+-".contains(&byte))
+        !part.is_empty() && part.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"_%'+-".contains(&byte))
     });
     let is_host = host.split('.').all(|label| {
         let is_plain = label.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'-');

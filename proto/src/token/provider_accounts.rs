@@ -39,7 +39,8 @@ impl Person {
         let issuer = issuer.strip_suffix('/').unwrap_or(issuer).to_owned();
         let is_verified = !matches!(claims.get("email_verified"), Some(Value::Bool(false)));
         let email = Some(text("email")).filter(|email| is_verified && crate::account::is_email(email));
-        let names = ["preferred_username", "name", "email"].map(|claim| sanitise(text(claim), USER_NAME_CHARS_MAX));
+        let names = ["preferred_username", "name", "email", "upn", "unique_name"]
+            .map(|claim| sanitise(text(claim), USER_NAME_CHARS_MAX));
         let name = names.into_iter().find(|name| !name.is_empty());
         Some(Self {
             user: user_of(&issuer, &subject)?,

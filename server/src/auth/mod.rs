@@ -180,7 +180,19 @@ impl Auth {
 
     /// Returns the issuers of the identity providers whose keys could not be read last time.
     pub fn unreachable_providers(&self) -> Vec<String> {
-        self.0.as_ref().map(|state| state.keys.unreachable_providers()).unwrap_or_default()
+        self.provider_errors().into_iter().filter(|(_, error)| error.is_some()).map(|(issuer, _)| issuer).collect()
+    }
+
+    /// Returns each issuer, with the reason if its keys could not be fetched last time.
+    pub fn provider_errors(&self) -> Vec<(String, Option<String>)> {
+        self.0.as_ref().map(|state| state.keys.provider_errors()).unwrap_or_default()
+    }
+
+    /// Fetches them now.
+    pub async fn fetch_keys_of_providers(&self) {
+        if let Some(state) = &self.0 {
+            state.keys.fetch_all().await;
+        }
     }
 
     /// Names the secrets whose tokens this server accepts.

@@ -14,7 +14,7 @@ use microtome_proto::{
     },
 };
 use std::{
-    fs, io, mem,
+    fs, io,
     path::{Path, PathBuf},
     sync::{
         Arc, Mutex, PoisonError, RwLock,
@@ -73,8 +73,8 @@ struct KeySource<T> {
 #[derive(Default)]
 struct LastRead {
     bytes: Vec<u8>,
-    /// Whether the last read failed. A failure is logged only once.
-    fails: bool,
+    /// Why the last read failed. A failure is logged only once.
+    error: Option<String>,
 }
 
 impl<T> KeySource<T> {
@@ -100,7 +100,7 @@ impl<T> KeySource<T> {
         });
         match read {
             Ok(changed) => {
-                if mem::take(&mut last_read.fails) {
+                if last_read.error.take().is_some() {
                     tracing::info!(source, "keys can be read again");
                 }
                 let Some((bytes, set)) = changed else { return Ok(()) };
@@ -113,7 +113,7 @@ impl<T> KeySource<T> {
                 Ok(())
             }
             Err(error) => {
-                if !mem::replace(&mut last_read.fails, true) {
+                if last_read.error.replace(error.clone()).is_none() {
                     tracing::warn!(source, error, "cannot read the keys, keeping the previous ones");
                 }
                 Err(InvalidKey::new(error))
@@ -286,9 +286,13 @@ impl VerifyingKeys {
         self.generation.load(Ordering::Acquire)
     }
 
-    pub(super) fn unreachable_providers(&self) -> Vec<String> {
-        let failing = self.providers.iter().filter(|source| source.last_read.lock().is_ok_and(|read| read.fails));
-        failing.map(|source| source.from.policy.issuer.clone()).collect()
+    pub(super) fn provider_errors(&self) -> Vec<(String, Option<String>)> {
+        let error = |source: &KeySource<_>| source.last_read.lock().ok()?.error.clone();
+        self.providers.iter().map(|source| (source.from.policy.issuer.clone(), error(source))).collect()
+    }
+
+    pub(super) async fn fetch_all(&self) {
+        join_all((0..self.providers.len()).map(|index| self.fetch(index))).await;
     }
 
     /// Returns the number of sources that cannot be read.
@@ -296,7 +300,7 @@ impl VerifyingKeys {
     pub(super) fn failing(&self) -> usize {
         let own = self.file.iter().map(|source| &source.last_read);
         let all = own.chain(self.providers.iter().map(|source| &source.last_read));
-        all.filter(|last_read| last_read.lock().is_ok_and(|last_read| last_read.fails)).count()
+        all.filter(|last_read| last_read.lock().is_ok_and(|last_read| last_read.error.is_some())).count()
     }
 
     /// See [`KeyRing::check_link`](microtome_proto::token::KeyRing::check_link).

@@ -18,6 +18,7 @@ mod replicate;
 #[cfg(servers)]
 mod restore_coordinator;
 mod review;
+mod self_test;
 #[cfg(servers)]
 mod setup;
 mod sites;
@@ -44,6 +45,8 @@ pub(crate) enum ClusterCommand {
     /// Create a token with the cluster's secret or signing key, or revoke one
     #[cfg(servers)]
     Token(token::TokenArgs),
+    /// Send a test message to each recipient of alerts, and try each identity provider
+    Test(self_test::TestArgs),
     /// Show or change the limits on clones, archiving and replication
     Bandwidth(bandwidth::BandwidthArgs),
     /// Show, export or verify the audit log
@@ -100,6 +103,7 @@ pub(super) async fn run(context: &Context, command: ClusterCommand) -> anyhow::R
         ClusterCommand::Ca(options) => ca::run(context.terminal, &options),
         #[cfg(servers)]
         ClusterCommand::Token(options) => token::run(context, &options).await,
+        ClusterCommand::Test(options) => self_test::run(context, &options).await,
         ClusterCommand::Bandwidth(options) => bandwidth::run(context, options).await,
         ClusterCommand::Audit(options) => audit::audit(context, options).await,
         #[cfg(servers)]

@@ -80,7 +80,20 @@ pub(crate) async fn install(context: &Context, options: InstallArgs) -> anyhow::
         Ok(pipeline) => wait_until_ready(context, pipeline).await?,
         Err(error) => return Err(discard(context, &uploads, error).await),
     };
+    name_schedules(context, &pipeline).await;
     if context.terminal.json { context.terminal.document(&pipeline) } else { context.terminal.line(&pipeline.name) }
+}
+
+/// To a new version, every file is unprocessed.
+async fn name_schedules(context: &Context, pipeline: &Pipeline) {
+    let Some((name, _)) = pipeline.name.split_once('@') else { return };
+    let Ok(schedules) = context.client.schedules().await else { return };
+    for schedule in schedules.items.iter().filter(|schedule| schedule.enabled && schedule.batch.pipeline == name) {
+        note(&format!(
+            "the schedule '{}' ({}) takes the newest version: it will analyse its earlier files again, and replace results that have a key",
+            schedule.name, schedule.id
+        ));
+    }
 }
 
 /// Asks whether the installation would be refused. Returns a layer that can be reused.

@@ -184,3 +184,18 @@ fn credentials_outlast_an_upgrade() {
 fn a_sick_disk_holds_up_nothing_else() {
     pytest("test_sick_disks.py", &["cc"]);
 }
+
+#[test]
+fn background_jobs_report_to_status() {
+    pytest("test_background_jobs.py", &["cc"]);
+}
+
+#[test]
+fn common_identity_providers_work() {
+    pytest("test_providers.py", &["openssl"]);
+}
+
+#[test]
+fn chaos_of_sick_parts_is_noticed_and_survived() {
+    pytest("test_sick_histories.py", &["cc", "openssl"]);
+}

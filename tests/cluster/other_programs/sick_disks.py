@@ -19,8 +19,10 @@ class SickDisks(Disks):
         super().__init__(folder, names, **more)
 
     def node_environment(self, name):
-        library = {"LD_PRELOAD": str(self.folder / "sick.so"), "SICK_DISK": str(self.folder / "sick")}
-        return super().node_environment(name) | library
+        return super().node_environment(name) | self.sick_disk_variables()
+
+    def sick_disk_variables(self):
+        return {"LD_PRELOAD": str(self.folder / "sick.so"), "SICK_DISK": str(self.folder / "sick")}
 
     def sicken(self, disk, delay_ms=FOREVER_MS):
         for path in self.folder.glob(f"{disk}/materials/*/file"):

@@ -655,6 +655,7 @@ export interface Schedule {
   on_arrival?: boolean;
   overlap: Overlap;
   reason?: string;
+  stopped?: string;
 }
 export interface SlideInfo {
   associated: Associated[];

@@ -14,8 +14,10 @@ export async function goToProvider({ page_url: page = location.origin }: LoginOp
   if (origin !== location.origin) return location.assign(origin + path);
   const { url, state, verifier } = await request<BrowserLogin>("/v1/login/provider/browser", {});
   sessionStorage.setItem(KEY, JSON.stringify({ state, verifier, path }));
+  const target = new URL(url);
   // Otherwise the provider would let the next person at this computer in as the one who has logged out.
-  location.assign(localStorage.getItem(LOGGED_OUT_KEY) ? `${url}&prompt=login` : url);
+  if (localStorage.getItem(LOGGED_OUT_KEY)) target.searchParams.set("prompt", `login ${target.searchParams.get("prompt") ?? ""}`.trim());
+  location.assign(target);
 }
 
 /** Finishes a login if the provider has just returned. Resolves to why that failed. */

@@ -232,7 +232,7 @@ test("a schedule is created, disabled and deleted", async () => {
   await page.getByText("New schedule").first().click();
   const dialog = page.locator(".dialog[open]");
   await dialog.getByLabel("Name *").fill("nightly");
-  const cron = dialog.getByLabel("When, in UTC *");
+  const cron = dialog.getByLabel("When *");
   await cron.fill("61 * * * *");
   await dialog.getByText("Create schedule").click();
   await dialog.locator(".error-text", { hasText: "invalid cron expression" }).waitFor();

@@ -263,7 +263,7 @@ test("schedules are set in local time, or follow another schedule", async () => 
   }
   await admin.getByText(/Next .* 0?2:30/).waitFor();
   const [first, second] = (await list<Schedule>("/v1/schedules")).sort((a, b) => a.name.localeCompare(b.name));
-  assert.deepEqual([first?.cron, second?.after], ["30 17 * * 0,1,2,3,4", first?.id]);
+  assert.deepEqual([first?.cron, second?.after], ["CRON_TZ=Asia/Tokyo 30 2 * * 1-5", first?.id]);
 });
 
 test("the audit log has names and local times, and is downloaded whole", async () => {

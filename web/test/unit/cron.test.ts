@@ -1,14 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { cronPresets, describeCron } from "../../app/runs/schedules/cron.ts";
+import { describeCron } from "../../app/runs/schedules/cron.ts";
 
-test("presets mean the same local time in every zone", () => {
-  assert.equal(cronPresets(330)[1], "0 21 * * 0,1,2,3,4");
-  for (let offset = -720; offset <= 840; offset += 15) {
-    const [night, weekday, , , monday, monthly] = cronPresets(offset).map((cron) => describeCron(cron, offset));
-    assert.deepEqual([night, weekday, monday], ["Every night at 2:30", "Every weekday at 2:30", "Mondays at 6:00"]);
-    assert.match(monthly ?? "", /^On the first of each month/);
-  }
+test("an expression with a time zone is described in that zone", () => {
+  assert.equal(describeCron("CRON_TZ=Pacific/Chatham 30 2 * * 1-5", 330), "Every weekday at 2:30 in Pacific/Chatham");
 });
 
 test("an expression is described with its local day", () => {

@@ -8,9 +8,9 @@ use super::{
 };
 use crate::{
     access::{Action, Decision, Resource, Subject, decide},
-    accounts::owners::owner_of,
+    accounts::{owners::owner_of, preconditions::is_storable_email},
     apply_error::{ApplyError, ApplyResult, reject},
-    cluster::records::is_from_before_restore,
+    cluster::{id_allocation::meta, records::is_from_before_restore},
     outcome::Outcome,
     state::{
         reader::{StateError, StateReader, TableReader as _},
@@ -19,7 +19,7 @@ use crate::{
 };
 use microtome_proto::{
     Code, InvitationId, TeamId, Timestamp, UserId,
-    account::{INVITATIONS_MAX, TeamRole, is_email},
+    account::{INVITATIONS_MAX, TeamRole},
 };
 
 /// Maximum number of open invitations per inviter.
@@ -32,7 +32,9 @@ pub(crate) fn invite(txn: &mut StateTransaction<'_>, at: Timestamp, command: &Us
     if let Some(team) = team {
         preconditions::require_team(txn, team)?;
     }
-    if email.as_ref().is_some_and(|email| !is_email(email)) {
+    if let Some(email) = &email
+        && !is_storable_email(meta(txn)?.protocol(), email)
+    {
         return reject(Code::BadRequest, "the e-mail address is not of the form ada@lab.example");
     }
     if txn.get_record::<Invitations>(invitation)?.is_some() {

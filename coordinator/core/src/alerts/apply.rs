@@ -8,6 +8,7 @@ use super::{
 };
 use crate::{
     apply_error::ApplyResult,
+    background::records::JobRecords,
     cluster::{
         id_allocation::meta,
         records::{Meta, MetaRecord},
@@ -52,6 +53,8 @@ pub(crate) fn apply(txn: &mut StateTransaction<'_>, at: Timestamp, command: &Ale
             txn.put::<DiskHistory>(node, &history)?;
         }
         AlertCommand::RecordActivity { record } => txn.put::<Activity>(&(), record)?,
+        AlertCommand::RecordJob { key, record: Some(record) } => txn.put::<JobRecords>(key, record)?,
+        AlertCommand::RecordJob { key, record: None } => txn.remove::<JobRecords>(key),
         AlertCommand::RecordBackup => txn.put::<Meta>(&(), &MetaRecord { backup_at: Some(at), ..meta })?,
     }
     Ok(Outcome::Done)

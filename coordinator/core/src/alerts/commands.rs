@@ -1,6 +1,7 @@
 //! Commands for alerts and the facts that they depend on.
 
 use super::activity::ActivityRecord;
+use crate::background::records::JobRecord;
 use microtome_proto::{NodeId, alert::Alert};
 use serde::{Deserialize, Serialize};
 
@@ -29,4 +30,9 @@ pub enum AlertCommand {
         used: u64,
     },
     RecordBackup,
+    /// Stores or removes the record of a background job.
+    RecordJob {
+        key: String,
+        record: Option<Box<JobRecord>>,
+    },
 }

@@ -6,7 +6,7 @@ use super::{
     records::{alert_key, key_of},
     settings::AlertSettings,
 };
-use crate::{replicas::totals::PlacementTotals, view_context::ClusterSnapshot};
+use crate::{background::records::JobRecord, replicas::totals::PlacementTotals, view_context::ClusterSnapshot};
 use microtome_proto::{
     Timestamp,
     alert::{Alert, AlertKind, AlertState},
@@ -30,6 +30,7 @@ pub struct AlertInputs<'a> {
     /// By server, such as `node n-1`.
     pub health: &'a BTreeMap<String, LastHealth>,
     pub active: &'a BTreeMap<String, Alert>,
+    pub jobs: &'a [JobRecord],
 }
 
 /// A server's last report.
@@ -82,8 +83,7 @@ impl AlertInputs<'_> {
     }
 
     pub(super) fn active_alert(&self, topic: &str, subject: &str) -> Option<&Alert> {
-        let (kind, subject) = kind_and_subject(topic, subject);
-        self.active.get(&key_of(kind, &subject))
+        self.active.get(&alert_key_of(topic, subject))
     }
 
     /// Returns the active alerts about servers that do not respond. Their end cannot be seen.
@@ -97,6 +97,11 @@ impl AlertInputs<'_> {
             alert.kind != AlertKind::NodeDown && silent.contains(server)
         })
     }
+}
+
+pub(crate) fn alert_key_of(topic: &str, subject: &str) -> String {
+    let (kind, subject) = kind_and_subject(topic, subject);
+    key_of(kind, &subject)
 }
 
 /// Released clients could not read a new kind of alert. A topic without a kind of its own borrows the nearest one, and
@@ -122,6 +127,7 @@ fn kind_and_subject(topic: &str, subject: &str) -> (AlertKind, String) {
         "backup" => own(AlertKind::BackupTooOld),
         "log" => borrowed(AlertKind::CoordinatorDown),
         "scrub" | "descriptions" => borrowed(AlertKind::DamagedReplicas),
+        "recipient" | "schedule" | "installation" | "upkeep" => borrowed(AlertKind::UploadCheckFailing),
         "disk" => borrowed(AlertKind::DiskUsage),
         "audit_log" => borrowed(AlertKind::ArchiveFailing),
         "secret" | "node_secrets" | "authentication" => borrowed(AlertKind::CertificateExpiring),

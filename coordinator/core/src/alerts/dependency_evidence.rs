@@ -1,4 +1,4 @@
-//! Evidence about certificates, upload checks, DICOM senders, identity providers and transfers to and from archives.
+//! Evidence about certificates, upload checks, DICOM senders and transfers to and from archives.
 
 use super::{check::Check, conditions::AlertInputs};
 use crate::{
@@ -12,8 +12,7 @@ use std::{collections::BTreeMap, time::Duration};
 impl AlertInputs<'_> {
     pub(super) fn of_dependencies(&self) -> Result<Vec<Evidence>, StateError> {
         let mut evidence = self.of_archive_transfers()?;
-        evidence.extend(self.of_audit_log());
-        let mut providers = BTreeMap::<&str, Vec<&str>>::new();
+
         // One slow response must not end an alert.
         for (server, last) in self.health.iter().filter(|(_, last)| last.is_recent(self.at)) {
             let (health, check) = (&last.report.dependencies, |topic| Check::new(topic, server, last.at));
@@ -32,13 +31,6 @@ impl AlertInputs<'_> {
                 evidence.push(check("upload_check").failed(summary, remedy));
             }
             evidence.extend(last.report.dicom.as_ref().map(|backlog| of_dicom(check("dicom"), server, backlog)));
-            health.unreachable_providers.iter().for_each(|issuer| providers.entry(issuer).or_default().push(server));
-        }
-        for (issuer, servers) in providers {
-            let summary =
-                format!("The keys of the identity provider {issuer} cannot be fetched by {}", servers.join(", "));
-            let remedy = "Check the provider and the network. The servers' logs name the cause.";
-            evidence.push(Check::new("identity_provider", issuer, self.at).failed(summary, remedy));
         }
         Ok(evidence)
     }
@@ -60,14 +52,6 @@ impl AlertInputs<'_> {
                 .failed(format!("The archive '{archive}' fails for {error}"), remedy)
         };
         Ok(errors.into_iter().map(failed).collect())
-    }
-
-    fn of_audit_log(&self) -> Option<Evidence> {
-        let error = self.snapshot.observations.archive_transfers.audit_log_error.as_ref()?;
-        let summary = format!("The oldest entries of the audit log cannot be moved to a file: {error}");
-        let remedy = "Start nodes, free disk space, or let the upload check accept audit-*.jsonl. No entry is lost, but \
-                      the cluster state grows.";
-        Some(Check::new("audit_log", "", self.at).failed(summary, remedy))
     }
 }
 

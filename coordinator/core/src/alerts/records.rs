@@ -8,7 +8,7 @@ use microtome_proto::{
 use serde::{Deserialize, Serialize};
 
 /// Identifies an alert while its figures change.
-pub(crate) fn alert_key(alert: &Alert) -> String {
+pub fn alert_key(alert: &Alert) -> String {
     key_of(alert.kind, &alert.subject)
 }
 

@@ -17,8 +17,6 @@ pub struct ArchiveTransfers {
     pub task_errors: BTreeMap<MaterialId, String>,
     /// The last errors of unfinished restores.
     pub restore_errors: BTreeMap<MaterialId, String>,
-    /// Why the oldest entries of the audit log cannot be moved to a file.
-    pub audit_log_error: Option<String>,
     /// By the archive's name. `None` until a node has responded.
     pub probes: BTreeMap<String, Option<LatestProbe>>,
 }

@@ -153,7 +153,8 @@ pub(super) fn coverage<'a>(command: &'a Command, outcome: &Outcome) -> Coverage<
             | AlertCommand::End { .. }
             | AlertCommand::RecordDiskUsage { .. }
             | AlertCommand::RecordActivity { .. }
-            | AlertCommand::RecordSecret { .. },
+            | AlertCommand::RecordSecret { .. }
+            | AlertCommand::RecordJob { .. },
         ) => Exempt("notes the cluster's health"),
         Command::Audit(AuditCommand::MoveToFile { file }) => {
             let detail = format!("entries {} to {}", file.span.first, file.span.last);

@@ -11,7 +11,10 @@ use crate::{
     materials::records::{MaterialRecord, Materials},
     pipelines::commands::NewBatch,
     runs::records::{RunOptions, Runs},
-    schedules::owed::{HandledArrivals, OwedArrivals},
+    schedules::{
+        obstacles::{NO_MATERIALS, NOTHING_TO_DO},
+        owed::{HandledArrivals, OwedArrivals},
+    },
     spaces::records::{FilesByKey, MaterialsBySpace},
     state::{
         key_encoding,
@@ -326,11 +329,11 @@ impl BatchSelection {
         let count = inputs.len();
         if count == 0 && self.skipped > 0 {
             let files = if self.skipped == 1 { "file is" } else { "files are" };
-            return Err(format!("nothing to do: {} {files} already processed or in progress", self.skipped));
+            return Err(format!("{NOTHING_TO_DO}: {} {files} already processed or in progress", self.skipped));
         }
         let needs_none = *together && space.is_none();
         if count == 0 && !needs_none {
-            return Err("no materials to process".to_owned());
+            return Err(NO_MATERIALS.to_owned());
         }
         if count > BATCH_INPUTS_MAX && (*force || *together || self.only_annotated) {
             return Err(format!(

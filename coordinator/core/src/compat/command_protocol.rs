@@ -48,7 +48,9 @@ impl Command {
                 ARRIVALS
             }
             Self::Intake(IntakeCommand::SetRule { rule, .. }) if !is_default(&rule.added) => ARRIVALS,
+            Self::Pipeline(PipelineCommand::Schedule { definition, .. }) if definition.cron.contains('=') => ARRIVALS,
             Self::Standby(_)
+            | Self::Alert(AlertCommand::RecordJob { .. })
             | Self::Site(
                 SiteCommand::CopyWork { .. }
                 | SiteCommand::DismissConflict { .. }

@@ -54,3 +54,7 @@ pub const NODE_CREDENTIALS: u32 = ARRIVALS;
 pub(crate) const DESCRIBED_CASES: u32 = ARRIVALS;
 
 pub const STANDBYS: u32 = ARRIVALS;
+
+pub const JOB_RECORDS: u32 = ARRIVALS;
+
+pub const APOSTROPHES: u32 = ARRIVALS;

@@ -162,7 +162,7 @@ pub(crate) fn fire(
             return reject(Code::Conflict, format!("the previous batch of {schedule} has not finished"));
         }
         (ScheduledAction::Batch { .. }, Some(_), Overlap::Skip) => {
-            after.reason = Some("the last batch had not ended".to_owned());
+            after.reason = Some(super::obstacles::STILL_BUSY.to_owned());
             None
         }
         (ScheduledAction::Batch { .. }, Some(_), Overlap::Queue) => {

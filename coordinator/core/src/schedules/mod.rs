@@ -3,6 +3,7 @@
 pub mod apply;
 pub mod cron;
 pub mod due;
+pub mod obstacles;
 pub mod owed;
 pub mod records;
 pub mod triggers;

@@ -3,22 +3,26 @@
 use super::records::{ScheduleRecord, Schedules};
 use crate::{
     access::{Action, Resource, Subject},
+    background::records::{Job, JobRecords},
     state::reader::{StateError, TableReader as _},
     view_context::ClusterSnapshot,
 };
-use microtome_proto::{ScheduleId, batch::Schedule};
+use microtome_proto::{
+    ScheduleId,
+    batch::{FullSchedule, Schedule, ScheduleAdditions},
+};
 
 impl ClusterSnapshot<'_> {
     /// Lists schedules, oldest first. Administrators see all, others their own.
     ///
     /// # Errors
     /// Fails if the state cannot be read.
-    pub fn schedules(&self, caller: &Subject) -> Result<Vec<Schedule>, StateError> {
+    pub fn schedules(&self, caller: &Subject) -> Result<Vec<FullSchedule>, StateError> {
         let mut all = Vec::new();
         for entry in self.view.scan_records::<Schedules>(&[], None) {
             let (id, record) = entry?;
             if caller.may(self.view, Action::See, Resource::Schedule(&record))? {
-                all.push(present_schedule(id, record));
+                all.push(self.full_schedule(id, record)?);
             }
         }
         Ok(all)
@@ -28,8 +32,15 @@ impl ClusterSnapshot<'_> {
     ///
     /// # Errors
     /// Fails if the state cannot be read.
-    pub fn schedule(&self, id: &ScheduleId) -> Result<Option<Schedule>, StateError> {
-        Ok(self.view.get_record::<Schedules>(id)?.map(|record| present_schedule(id.clone(), record)))
+    pub fn schedule(&self, id: &ScheduleId) -> Result<Option<FullSchedule>, StateError> {
+        self.view.get_record::<Schedules>(id)?.map(|record| self.full_schedule(id.clone(), record)).transpose()
+    }
+
+    fn full_schedule(&self, id: ScheduleId, record: ScheduleRecord) -> Result<FullSchedule, StateError> {
+        let job = self.view.get_record::<JobRecords>(&Job::schedule(&id, &record.definition.name).key())?;
+        let mut added = ScheduleAdditions::default();
+        added.stopped = job.and_then(|job| Some(job.failure()?.reason.clone()));
+        Ok(FullSchedule::new(present_schedule(id, record), added))
     }
 }
 

@@ -34,6 +34,7 @@ catalog! {
         CasesOfTeam, DeletedCases, MaterialsByCase, Revoked, UsersByOwner, UsersByEmail, Invitations, CaseReaders }
     admission::records { NodeCredentials, SeenKeyPairs, AdmissionKeys }
     alerts::activity { Activity }
+    background::records { JobRecords }
     alerts::records { ActiveAlerts, DiskHistory, CurrentSecret }
     annotations::records { Annotations, AnnotationHistory, AnnotationsById, AnnotationTotals, AnnotationsToDelete }
     archive::health { ArchiveHealth, DamagedCopies }

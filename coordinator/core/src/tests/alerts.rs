@@ -55,6 +55,7 @@ fn check_with(
         placement: &world.cache.borrow().0.totals(),
         health,
         active: &active,
+        jobs: &[],
     };
     let (alerts, mut commands) = inputs.alerts(&inputs.evidence().unwrap(), delays, &["to".to_owned()]);
     commands.extend(due_samples(&snapshot, world.at()).unwrap());
@@ -94,6 +95,22 @@ fn a_brief_outage_sends_nothing_and_a_long_one_two_messages_despite_a_new_leader
     watch(&mut world, delays, 100, &all[1..]);
     watch(&mut world, delays, 70, &all);
     assert_eq!(messages(&world), [(AlertKind::NodeDown, false), (AlertKind::NodeDown, true)]);
+}
+
+#[test]
+fn a_node_that_keeps_failing_gives_one_alert() {
+    for (down_s, up_s) in [(45, 15), (15, 90)] {
+        let (mut world, n, _) = TestCluster::replicated(3);
+        let all = [&n[0], &n[1], &n[2]];
+        let delays = &mut AlertDelays::default();
+        for _ in 0..6 {
+            watch(&mut world, delays, down_s, &all[1..]);
+            watch(&mut world, delays, up_s, &all);
+        }
+        assert_eq!(messages(&world), [(AlertKind::NodeDown, false)]);
+        watch(&mut world, delays, 600, &all);
+        assert_eq!(messages(&world), [(AlertKind::NodeDown, false), (AlertKind::NodeDown, true)]);
+    }
 }
 
 #[test]

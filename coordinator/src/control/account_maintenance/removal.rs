@@ -3,22 +3,22 @@
 //! Files in a case belong to its team and are kept. So are files on hold.
 
 use crate::{
-    control::leader_timer::LeaderTimer,
+    control::{Control, leader_timer::LeaderTimer},
     core::{
         accounts::{
             commands::AccountCommand,
             records::{UserRecord, Users},
         },
+        background::records::Job,
         cluster::records::Meta,
         command::Command,
         listing::records::{InScope, ListScope, ScopesBuilt},
         materials::records::Materials,
-        outcome::Outcome,
         state::reader::{StateError, StateReader, TableReader as _},
     },
     raft::RaftGroup,
 };
-use microtome_proto::{MaterialId, Timestamp, UserId};
+use microtome_proto::{MaterialId, Problem, Timestamp, UserId};
 use std::time::Duration;
 use tokio_util::sync::CancellationToken;
 
@@ -26,35 +26,29 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// Number of files deleted per batch.
 const BATCH_LEN: usize = 100;
 
-pub(super) async fn remove(group: &RaftGroup, stop: &CancellationToken) {
-    let mut timer = LeaderTimer::every(POLL_INTERVAL);
+pub(super) async fn remove(control: &Control, stop: &CancellationToken) {
+    let group = &control.group;
+    let mut timer = LeaderTimer::every(POLL_INTERVAL, control, Job::upkeep("Removing users"));
     // Users take turns, so that one who cannot be removed does not hold up the others.
     let mut previous = None;
-    while timer.tick_in_charge(group, stop).await {
-        match group.read(|view| next_batch(view, previous.take().as_ref())) {
-            Ok(Some((user, materials))) => {
-                previous = Some(user.clone());
-                delete(group, user, materials).await;
-            }
-            Ok(None) => {}
-            Err(error) => tracing::error!(%error, "cannot read the state"),
+    while timer.tick_in_charge(stop).await {
+        if let Some(Some((user, materials))) =
+            timer.check(group.read(|view| next_batch(view, previous.take().as_ref())))
+        {
+            previous = Some(user.clone());
+            timer.check(delete(group, user, materials).await);
         }
     }
 }
 
-async fn delete(group: &RaftGroup, user: UserId, materials: Vec<MaterialId>) {
+async fn delete(group: &RaftGroup, user: UserId, materials: Vec<MaterialId>) -> Result<(), Problem> {
     if materials.is_empty() {
-        match group.propose(Command::Account(AccountCommand::DeleteUser { user: user.clone() })).await {
-            Ok(Outcome::Rejected { detail, .. }) => tracing::warn!(%user, detail, "a user cannot be removed yet"),
-            Ok(_) => tracing::info!(%user, "a user was removed with all files"),
-            Err(error) => tracing::debug!(%error, "cannot remove a user; will retry"),
-        }
-        return;
+        group.propose(Command::Account(AccountCommand::DeleteUser { user: user.clone() })).await?.into_result()?;
+        tracing::info!(%user, "a user was removed with all files");
+    } else {
+        group.propose_all(materials.into_iter().map(|material| Command::DeleteMaterial { material }).collect()).await?;
     }
-    let commands = materials.into_iter().map(|material| Command::DeleteMaterial { material }).collect();
-    if let Err(error) = group.propose_all(commands).await {
-        tracing::debug!(%error, "cannot delete a removed user's files; will retry");
-    }
+    Ok(())
 }
 
 /// Returns a user who is being removed and the next batch of their files.

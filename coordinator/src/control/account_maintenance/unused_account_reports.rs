@@ -12,6 +12,7 @@ use crate::{
             registration_and_removal_commands::UserLifecycleCommand,
             user_queries::{UnusedAccounts, administrator_addresses},
         },
+        background::records::{Failure, Job},
         cluster::records::Meta,
         command::Command,
         compat::since,
@@ -34,9 +35,9 @@ const SCAN_INTERVAL: Duration = Duration::from_secs(600);
 const BATCH_LEN: usize = 1_000;
 
 pub(super) async fn report(control: &Control, group: &RaftGroup, cleanup: &AccountCleanup, stop: &CancellationToken) {
-    let mut timer = LeaderTimer::every(TICK);
+    let mut timer = LeaderTimer::every(TICK, control, Job::upkeep("Looking for unused accounts"));
     let mut scanned_at: Option<Instant> = None;
-    while timer.tick_in_charge(group, stop).await {
+    while timer.tick_in_charge(stop).await {
         if group.protocol() < since::ACCOUNT_ACTIVITY {
             continue;
         }
@@ -47,7 +48,7 @@ pub(super) async fn report(control: &Control, group: &RaftGroup, cleanup: &Accou
                 continue;
             }
             Err(error) => {
-                tracing::error!(%error, "cannot read the state");
+                timer.fail(Failure::fault(error));
                 continue;
             }
         }
@@ -60,7 +61,7 @@ pub(super) async fn report(control: &Control, group: &RaftGroup, cleanup: &Accou
         let after_ms = u64::try_from(after.as_millis()).unwrap_or(u64::MAX);
         match control.with_snapshot(|snapshot| snapshot.unused_accounts(Timestamp::now(), after_ms)) {
             Ok(unused) => report_and_remove(group, cleanup, unused).await,
-            Err(error) => tracing::error!(%error, "cannot read the state"),
+            Err(error) => timer.fail(Failure::fault(error)),
         }
     }
 }

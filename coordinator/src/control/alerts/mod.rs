@@ -1,9 +1,13 @@
 //! Watches the cluster, and begins and ends alerts.
 
+mod jobs;
 mod no_leader;
+mod self_test;
 mod server_health;
 
-use super::{Control, leader_timer::LeaderTimer, notifications, unreadable};
+use super::{
+    Control, leader_timer::LeaderTimer, notifications, notifications::NotificationSender, provider_checks, unreadable,
+};
 use crate::{
     Config,
     control::PlannerStatus,
@@ -17,6 +21,7 @@ use crate::{
             disk_forecast::due_samples,
             records::ActiveAlerts,
         },
+        background::records::Job,
         cluster::records::Meta,
         command::Command,
         compat::since,
@@ -28,7 +33,7 @@ use microtome_proto::{
     alert::Alerts,
     evidence::{AlertsWithEvidence, Evidence},
 };
-use microtome_server::health::FolderCheck;
+use microtome_server::{Auth, health::FolderCheck};
 use parking_lot::Mutex;
 use std::{
     collections::BTreeMap,
@@ -43,6 +48,8 @@ const CHECK_INTERVALS: (Duration, Duration) = (Duration::from_millis(500), Durat
 pub(crate) struct AlertMonitor {
     control: Arc<Control>,
     config: Config,
+    auth: Auth,
+    sender: Arc<NotificationSender>,
     state: Mutex<MonitorState>,
     folder: Arc<FolderCheck>,
     /// When the last round of health requests began. Locked during a round.
@@ -61,15 +68,29 @@ struct MonitorState {
 }
 
 impl AlertMonitor {
-    pub(crate) fn new(control: Arc<Control>, config: Config) -> Arc<Self> {
+    pub(crate) fn new(control: Arc<Control>, config: Config, auth: Auth, sender: Arc<NotificationSender>) -> Arc<Self> {
         let data = &control.folder;
         let identity = (data.path().join("coordinator.json"), "id", config.id.into());
         let folder = FolderCheck::new(data.path(), identity, vec![data.log(), data.snapshots()]);
-        Arc::new(Self { control, config, state: Mutex::default(), folder, last_round: Instant::now().into() })
+        Arc::new(Self {
+            control,
+            config,
+            auth,
+            sender,
+            state: Mutex::default(),
+            folder,
+            last_round: Instant::now().into(),
+        })
     }
 
     pub(crate) async fn run(self: Arc<Self>, stop: CancellationToken) {
-        let watch = async { tokio::join!(self.watch_as_leader(&stop), self.watch_for_lost_leader()) };
+        let watch = async {
+            tokio::join!(
+                self.watch_as_leader(&stop),
+                self.watch_for_lost_leader(),
+                provider_checks::run(&self.control, &self.config, &stop)
+            )
+        };
         stop.run_until_cancelled(Box::pin(watch)).await;
     }
 
@@ -78,10 +99,12 @@ impl AlertMonitor {
     }
 
     async fn watch_as_leader(&self, stop: &CancellationToken) {
-        let mut timer = LeaderTimer::every(self.interval());
-        while timer.tick(&self.control.group, stop).await {
-            if let Err(problem) = self.check().await {
-                tracing::debug!(%problem, "cannot check the cluster for alerts");
+        let mut timer = LeaderTimer::every(self.interval(), &self.control, Job::upkeep("Checking for alerts"));
+        while timer.tick(stop).await {
+            match self.check().await {
+                // The cluster is between two leaders.
+                Err(problem) if problem.status == 503 => {}
+                checked => drop(timer.check(checked)),
             }
         }
     }
@@ -125,6 +148,8 @@ impl AlertMonitor {
         let PlannerStatus { healing, placement, .. } = control.planner_status().await?;
         let coordinators = control.coordinators();
         let to = self.recipients().map_err(|error| unreadable(&error))?;
+        let jobs = self.current_jobs(&to).map_err(|error| unreadable(&error))?;
+        let unsaved = control.jobs.unsaved();
         let state = &mut *self.state.lock();
         let term = control.group.leads_in_term();
         if std::mem::replace(&mut state.term, term) != term {
@@ -142,10 +167,15 @@ impl AlertMonitor {
                 placement: &placement,
                 health,
                 active: &active,
+                jobs: &jobs,
             };
             let evidence = inputs.evidence()?;
             let (items, mut commands) = inputs.alerts(&evidence, &mut state.delays, &to);
+            for command in &mut commands {
+                self.address(snapshot.view, command, &jobs)?;
+            }
             commands.extend(inputs.due_secret_record()?);
+            commands.extend(unsaved);
             state.evidence = (snapshot.now_ms, evidence.clone());
             let backup_at = snapshot.view.get_record::<Meta>(&())?.and_then(|meta| meta.backup_at);
             Ok((AlertsWithEvidence { alerts: Alerts { items, recipients: to.len(), backup_at }, evidence }, commands))

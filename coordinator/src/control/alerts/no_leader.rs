@@ -1,12 +1,17 @@
 //! The alert that the cluster has no leader. Nothing can be committed then, so each remaining coordinator sends it itself.
 
 use super::AlertMonitor;
-use crate::{control::notifications::NotificationSender, core::notifications::NotificationSubject};
+use crate::core::notifications::NotificationSubject;
 use microtome_proto::{
     Timestamp,
     alert::{Alert, AlertKind, AlertState},
 };
-use std::time::{Duration, Instant};
+use std::{
+    collections::BTreeMap,
+    sync::Arc,
+    time::{Duration, Instant},
+};
+use tokio::task::JoinHandle;
 
 /// An ordinary election must not raise the alert, however short the configured delay is.
 const DELAY_MIN: Duration = Duration::from_secs(5);
@@ -14,6 +19,7 @@ const DELAY_MIN: Duration = Duration::from_secs(5);
 impl AlertMonitor {
     pub(super) async fn watch_for_lost_leader(&self) {
         let group = &self.control.group;
+        let mut last_sent = BTreeMap::new();
         loop {
             let since = self
                 .wait_until_stable(|| group.peers().cluster().is_some() && group.no_quorum_reason().is_some())
@@ -27,9 +33,9 @@ impl AlertMonitor {
                 state: AlertState::Active,
             };
             tracing::error!(remedy = alert.remedy, "alert: {}", alert.summary);
-            self.send_directly(alert.clone(), None);
+            self.send_directly(alert.clone(), None, &mut last_sent);
             let ended_at = self.wait_until_stable(|| group.no_quorum_reason().is_none()).await;
-            self.send_directly(alert, Some(ended_at));
+            self.send_directly(alert, Some(ended_at), &mut last_sent);
         }
     }
 
@@ -46,12 +52,29 @@ impl AlertMonitor {
         }
     }
 
-    fn send_directly(&self, alert: Alert, ended_at: Option<Timestamp>) {
+    /// Each message waits for the one before it to the same recipient.
+    fn send_directly(
+        &self,
+        alert: Alert,
+        ended_at: Option<Timestamp>,
+        last_sent: &mut BTreeMap<String, JoinHandle<()>>,
+    ) {
         let subject = NotificationSubject::Alert { cluster: self.config.cluster_name.clone(), alert, ended_at };
-        let recipients = self.recipients().map_err(|error| error.to_string());
-        match recipients.and_then(|recipients| Ok((recipients, NotificationSender::new(&self.config)?))) {
-            Ok((recipients, sender)) => recipients.into_iter().for_each(|to| sender.send_unqueued(to, subject.clone())),
-            Err(error) => tracing::error!(error, "cannot send an alert"),
+        for to in
+            self.recipients().inspect_err(|error| tracing::error!(%error, "cannot send an alert")).unwrap_or_default()
+        {
+            let before = last_sent.remove(&to);
+            let sender = Arc::clone(&self.sender);
+            let subject = subject.clone();
+            last_sent.insert(
+                to.clone(),
+                tokio::spawn(async move {
+                    if let Some(before) = before {
+                        let _ = before.await;
+                    }
+                    sender.send_unqueued(&to, subject).await;
+                }),
+            );
         }
     }
 }

@@ -10,6 +10,7 @@ mod tasks;
 use super::{Control, leader_timer::LeaderTimer};
 use crate::core::{
     archive::policy::{ArchivePolicy, find_unused},
+    background::records::Job,
     command::Command,
     compat::since,
 };
@@ -40,15 +41,15 @@ pub(crate) async fn run(control: Arc<Control>, policies: Vec<ArchivePolicy>, sto
 
 async fn archive_unused(control: &Control, policies: &[ArchivePolicy], stop: &CancellationToken) {
     let Some(shortest) = policies.iter().filter_map(|policy| policy.after).min() else { return };
-    let (mut timer, mut cursor) = (LeaderTimer::every(STEP_INTERVAL), None);
-    while timer.tick(&control.group, stop).await {
+    let mut timer = LeaderTimer::every(STEP_INTERVAL, control, Job::upkeep("Looking for files to archive"));
+    let mut cursor = None;
+    while timer.tick(stop).await {
         if control.group.protocol() < since::ARCHIVES {
             continue;
         }
         let found = control.group.read(|view| find_unused(view, policies, Timestamp::now(), cursor.as_ref()));
         let commands;
-        (commands, cursor) =
-            found.inspect_err(|error| tracing::error!(%error, "cannot read the state")).unwrap_or_default();
+        (commands, cursor) = timer.check(found).unwrap_or_default();
         if !commands.is_empty() {
             control.propose_planned(commands.into_iter().map(Command::Archive).collect()).await;
         }

@@ -10,6 +10,7 @@ use crate::{
             policy::ArchivePolicy,
             progress::LatestProbe,
         },
+        background::records::{Job, JobKind},
         compat::since,
         state::reader::TableReader as _,
     },
@@ -63,8 +64,18 @@ impl ArchiveKeeper<'_> {
     }
 
     pub(super) async fn probe_regularly(&self, policy: &ArchivePolicy) {
-        let (mut timer, mut turn, mut due) = (LeaderTimer::every(POLL_INTERVAL), 0, Instant::now());
-        while timer.tick(&self.control.group, self.stop).await {
+        let mut timer = LeaderTimer::every(
+            POLL_INTERVAL,
+            self.control,
+            Job::new(
+                JobKind::Upkeep,
+                format!("checks of {}", policy.name),
+                format!("Starting the checks of the archive '{}'", policy.name),
+            ),
+        );
+        let mut turn = 0;
+        let mut due = Instant::now();
+        while timer.tick(self.stop).await {
             if self.control.group.protocol() < since::ARCHIVE_UPKEEP
                 || (Instant::now() < due && self.latest_probe(&policy.name).is_some())
             {
@@ -94,11 +105,10 @@ impl ArchiveKeeper<'_> {
 
     /// Reports the archives that have copies, but are no longer in the configuration.
     pub(super) async fn watch_removed_archives(&self) {
-        let (mut timer, mut cursors) = (LeaderTimer::every(STEP_INTERVAL), BTreeMap::new());
-        while timer.tick(&self.control.group, self.stop).await {
-            if let Err(problem) = self.search_removed_archives(&mut cursors).await {
-                tracing::debug!(%problem, "cannot check for removed archives");
-            }
+        let mut timer = LeaderTimer::every(STEP_INTERVAL, self.control, Job::upkeep("Looking for removed archives"));
+        let mut cursors = BTreeMap::new();
+        while timer.tick(self.stop).await {
+            timer.check(self.search_removed_archives(&mut cursors).await);
         }
     }
 

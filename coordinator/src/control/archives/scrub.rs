@@ -9,6 +9,7 @@ use crate::{
             health::{DamagedCopies, NextCopy, ScrubProgress, next_copy},
             policy::ArchivePolicy,
         },
+        background::records::{Job, JobKind},
         materials::records::Materials,
         state::reader::TableReader as _,
     },
@@ -26,8 +27,16 @@ const RECHECK_PAUSE_MAX: Duration = Duration::from_secs(3_600);
 
 impl ArchiveKeeper<'_> {
     pub(super) async fn scrub_regularly(&self, policy: &ArchivePolicy) {
-        let mut timer = LeaderTimer::every(STEP_INTERVAL);
-        while timer.tick(&self.control.group, self.stop).await {
+        let mut timer = LeaderTimer::every(
+            STEP_INTERVAL,
+            self.control,
+            Job::new(
+                JobKind::Upkeep,
+                format!("scrubs of {}", policy.name),
+                format!("Starting the scrubs of the archive '{}'", policy.name),
+            ),
+        );
+        while timer.tick(self.stop).await {
             // The evidence tells of an archive that fails, and of a scrub that does not end.
             if let Err(problem) = Box::pin(self.continue_scrub(policy)).await {
                 tracing::debug!(archive = policy.name, %problem, "a scrub is interrupted");
@@ -109,11 +118,13 @@ impl ArchiveKeeper<'_> {
     }
 
     pub(super) async fn recheck_damage(&self) {
-        let (mut timer, mut pause) = (LeaderTimer::every(STEP_INTERVAL), Duration::ZERO);
+        let mut timer =
+            LeaderTimer::every(STEP_INTERVAL, self.control, Job::upkeep("Looking for damaged archived copies"));
+        let mut pause = Duration::ZERO;
         let next = |after: Option<&MaterialId>| {
             self.control.group.read(|view| view.scan_records::<DamagedCopies>(&[], after).next())?.ok()
         };
-        while timer.tick(&self.control.group, self.stop).await {
+        while timer.tick(self.stop).await {
             let mut cursor = None;
             while let Some((id, copy)) = next(cursor.as_ref()) {
                 let size = self.control.stored::<Materials>(&id).ok().flatten().map_or(0, |record| record.size);

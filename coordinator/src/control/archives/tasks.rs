@@ -9,6 +9,7 @@ use crate::{
             commands::ArchiveCommand,
             tasks::{ArchiveTask, ArchiveTasks},
         },
+        background::records::Job,
         cluster::records::Meta,
         compat::since,
         materials::records::{ArchiveRecord, ArchiveStage, Materials},
@@ -34,13 +35,13 @@ const RETRY_DELAYS: (Duration, Duration) = (Duration::from_secs(1), Duration::fr
 
 pub(super) async fn execute(keeper: &ArchiveKeeper<'_>) {
     let ArchiveKeeper { control, stop, .. } = *keeper;
-    let mut timer = LeaderTimer::every(POLL_INTERVAL);
+    let mut timer = LeaderTimer::every(POLL_INTERVAL, control, Job::upkeep("Starting transfers to archives"));
     let (mut running, mut archive_of) = (FuturesUnordered::new(), BTreeMap::<MaterialId, String>::new());
     let mut retry_delays = BTreeMap::<String, Duration>::new();
     let mut cursor = None;
     loop {
         tokio::select! {
-            goes_on = timer.tick(&control.group, stop) => if !goes_on { return },
+            goes_on = timer.tick(stop) => if !goes_on { return },
             Some((id, next_delay)) = running.next() => {
                 retry_delays.extend(archive_of.remove(&id).map(|archive| (archive, next_delay)));
             }
@@ -50,8 +51,7 @@ pub(super) async fn execute(keeper: &ArchiveKeeper<'_>) {
         }
         control.forget_errors_of_ended_tasks();
         let due = control.due_archive_tasks(&mut archive_of, &mut cursor);
-        for (id, task) in due.inspect_err(|error| tracing::error!(%error, "cannot read the state")).unwrap_or_default()
-        {
+        for (id, task) in timer.check(due).unwrap_or_default() {
             let delay = retry_delays.get(&task.archive).copied().unwrap_or(RETRY_DELAYS.0);
             running.push(Box::pin(keeper.attempt_task(id, task, delay)));
         }

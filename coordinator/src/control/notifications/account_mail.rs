@@ -4,11 +4,16 @@
 //! retried for about 15 minutes to get past greylisting. After a restart, the user has to request a new link.
 
 use super::{
-    MAIL_TIMEOUT,
     email_templates::Email,
-    smtp_client::{DeliveryError, SmtpClient},
+    mail_server_job,
+    sender::{DeliveryError, MAIL_TIMEOUT, random_id},
+    smtp_client::SmtpClient,
 };
-use crate::config::NotificationSettings;
+use crate::{
+    config::NotificationSettings,
+    control::{Control, job_log::JobLog},
+    core::background::records::Failure,
+};
 use std::{sync::Arc, time::Duration};
 use tokio::{
     sync::Semaphore,
@@ -25,13 +30,19 @@ pub(crate) struct AccountMailer {
     settings: Arc<NotificationSettings>,
     mail: Option<Arc<SmtpClient>>,
     permits: Arc<Semaphore>,
+    jobs: Arc<JobLog>,
 }
 
 impl AccountMailer {
-    pub(crate) fn new(settings: &NotificationSettings) -> Self {
-        // The notification sender already logs configuration errors.
+    pub(crate) fn new(settings: &NotificationSettings, control: &Control) -> Self {
+        // The check for alerts reports a client that cannot be built.
         let mail = SmtpClient::new(settings).ok().flatten().map(Arc::new);
-        Self { settings: Arc::new(settings.clone()), mail, permits: Arc::new(Semaphore::new(WAITING_MAX)) }
+        Self {
+            settings: Arc::new(settings.clone()),
+            mail,
+            jobs: Arc::clone(&control.jobs),
+            permits: Arc::new(Semaphore::new(WAITING_MAX)),
+        }
     }
 
     pub(crate) fn settings(&self) -> &NotificationSettings {
@@ -47,27 +58,30 @@ impl AccountMailer {
     pub(crate) fn send(&self, to: &str, subject: &str, text: String) {
         let Some(mail) = self.mail.clone() else { return };
         let Ok(permit) = Arc::clone(&self.permits).try_acquire_owned() else {
-            return tracing::error!(to, "dropping an e-mail: {WAITING_MAX} are already pending");
+            self.jobs.note(
+                &mail_server_job(),
+                Err(Failure::fault(format!("{WAITING_MAX} e-mails wait, so further ones are dropped"))),
+            );
+            return;
         };
-        let (to, email) = (to.to_owned(), Email { subject: subject.to_owned(), text });
+        let (to, email) = (to.to_owned(), Email { link: None, subject: subject.to_owned(), text });
+        let jobs = Arc::clone(&self.jobs);
         tokio::spawn(async move {
-            let id = format!("{:032x}", rand::random::<u128>());
+            let id = random_id();
             for pause_s in RETRY_DELAYS_S.into_iter().map(Some).chain([None]) {
                 let sent = timeout(MAIL_TIMEOUT, mail.send(&id, &to, &email)).await;
-                let error = match sent.unwrap_or_else(|_| Err(DeliveryError::Transient("timed out".to_owned()))) {
-                    Ok(()) => break,
-                    Err(DeliveryError::Permanent(error)) => {
-                        tracing::error!(error, to, "the mail server rejected an e-mail");
+                let sent = sent.unwrap_or_else(|_| Err(DeliveryError::transient("it does not answer")));
+                // Anybody can ask for a link to a mailbox that does not exist (RFC 3463, 3.2).
+                if !sent.as_ref().is_err_and(|error| error.is_permanent && error.failure.reason.contains("5.1.1")) {
+                    jobs.note(&mail_server_job(), sent.clone().map_err(|error| error.failure));
+                }
+                let Err(error) = sent else { break };
+                match pause_s {
+                    Some(pause_s) if !error.is_permanent => sleep(Duration::from_secs(pause_s)).await,
+                    _ => {
+                        tracing::error!(error = error.failure.reason, to, "giving up on an e-mail");
                         break;
                     }
-                    Err(DeliveryError::Transient(error)) => error,
-                };
-                match pause_s {
-                    Some(pause_s) => {
-                        tracing::warn!(error, to, "cannot send an e-mail; will retry");
-                        sleep(Duration::from_secs(pause_s)).await;
-                    }
-                    None => tracing::error!(error, to, "giving up on an e-mail"),
                 }
             }
             drop(permit);

@@ -17,22 +17,41 @@ const SUBJECT_MAX: usize = 200;
 pub(super) struct Email {
     pub(super) subject: String,
     pub(super) text: String,
+    /// The page that it is about. The text has it too, but a card needs a button.
+    pub(super) link: Option<String>,
 }
 
 /// Renders a notification. Templates for runs and batches may use `{name}`, `{pipeline}`, `{id}`, `{outcome}` (a few
 /// words) and `{details}` (several lines).
-pub(super) fn compose(content: &NotificationContent, settings: &NotificationSettings) -> Email {
-    let content = match content {
-        NotificationContent::Event(event) => event,
-        NotificationContent::Other(subject) => return compose_without_template(subject),
+pub(super) fn compose(content: &NotificationContent, settings: &NotificationSettings, page_url: &str) -> Email {
+    let (content, inputs) = match content {
+        NotificationContent::Event(event, inputs) => (event, inputs),
+        NotificationContent::Other(subject) => return compose_without_template(subject, page_url),
+        NotificationContent::Test(cluster) => {
+            return Email {
+                subject: subject_line(&format!("[{cluster}] Test")),
+                text: "An administrator has run 'microtome cluster test'. Alerts will arrive here.\n".to_owned(),
+                link: None,
+            };
+        }
     };
-    let (id, name, pipeline, outcome, details) = match content {
+    let (id, name, pipeline, outcome, mut details) = match content {
         Event::Run(run) => (run.id.to_string(), &run.name, &run.pipeline, outcome_of_run(run), details_of_run(run)),
         Event::Batch(batch) => {
             (batch.id.to_string(), &batch.name, &batch.pipeline, outcome_of_batch(batch), details_of_batch(batch))
         }
-        _ => return Email { subject: String::new(), text: String::new() },
+        _ => return Email { link: None, subject: String::new(), text: String::new() },
     };
+    let mut link = None;
+    for (input, name) in inputs {
+        let url = format!("{page_url}view/{input}");
+        let _ = writeln!(details, "\n{name}\n{url}");
+        link.get_or_insert(url);
+    }
+    if let Event::Batch(batch) = content {
+        let url = link.insert(format!("{page_url}batches/{}", batch.id));
+        let _ = writeln!(details, "\nThe whole batch:\n{url}");
+    }
     let fill = |template: &str| {
         let values = [
             ("name", name.as_str()),
@@ -46,41 +65,47 @@ pub(super) fn compose(content: &NotificationContent, settings: &NotificationSett
     let subject = fill(settings.subject.as_deref().unwrap_or("{name}: {outcome}"));
     let subject = subject_line(&subject);
     let text = fill(settings.text.as_deref().unwrap_or("{name} ({pipeline}, {id}): {outcome}.\n\n{details}"));
-    Email { subject, text }
+    Email { subject, text, link }
 }
 
 /// Renders a notification about uploaded files or an alert.
-fn compose_without_template(subject: &NotificationSubject) -> Email {
+fn compose_without_template(subject: &NotificationSubject, page_url: &str) -> Email {
     match subject {
-        NotificationSubject::CaseComplete { accession, slides, .. } => Email {
+        NotificationSubject::CaseComplete { case, accession, slides } => Email {
+            link: Some(format!("{page_url}cases/{case}")),
             subject: subject_line(&format!("{accession} is complete")),
-            text: format!("All slides of {accession} have arrived: {slides}.\n"),
+            text: format!("All slides of {accession} have arrived: {slides}.\n\n{page_url}cases/{case}\n"),
         },
         NotificationSubject::Arrival { space, prefix, files, bytes, address } => Email {
+            link: Some(address.clone()),
             subject: subject_line(&format!("{} has arrived", prefix.trim_end_matches('/'))),
             text: format!("{files} files, {bytes} bytes, are in the space '{space}' under '{prefix}':\n\n{address}\n"),
         },
         NotificationSubject::File { name, size, refused: None } => Email {
+            link: None,
             subject: subject_line(&format!("{name}: arrived")),
             text: format!("'{name}' has arrived: {size} bytes.\n"),
         },
         NotificationSubject::File { name, refused: Some(reason), .. } => Email {
+            link: None,
             subject: subject_line(&format!("{name}: rejected")),
             text: format!("'{name}' was rejected and not stored: {reason}\n"),
         },
         NotificationSubject::Alert { cluster, alert: Alert { summary, remedy, since, .. }, ended_at } => match ended_at
         {
             None => Email {
+                link: None,
                 subject: subject_line(&format!("[{cluster}] Alert: {summary}")),
                 text: format!("{summary}.\n\nSince: {since}\nWhat to do: {remedy}\n"),
             },
             Some(ended_at) => Email {
+                link: None,
                 subject: subject_line(&format!("[{cluster}] Resolved: {summary}")),
                 text: format!("This no longer applies: {summary}.\n\nIt lasted from {since} to {ended_at}.\n"),
             },
         },
         NotificationSubject::Run(_) | NotificationSubject::Batch(_) => {
-            Email { subject: String::new(), text: String::new() }
+            Email { link: None, subject: String::new(), text: String::new() }
         }
     }
 }
@@ -175,29 +200,32 @@ mod tests {
     };
 
     fn batch() -> NotificationContent {
-        NotificationContent::Event(Event::Batch(Box::new(Batch {
-            id: "batch-7".parse().unwrap(),
-            name: "nightly {id}".to_owned(),
-            pipeline: "tissue".to_owned(),
-            parameters: serde_json::json!({}),
-            state: BatchState::Done,
-            runs: Tally { total: 100, done: 95, failed: 5, canceled: 0, earlier: 2 },
-            failures: vec![BatchFailure {
-                run: "r-3".parse().unwrap(),
-                input: "m-1".parse().unwrap(),
-                name: "x.svs".to_owned(),
-                reason: "no slide".to_owned(),
-            }],
-            reason: None,
-            schedule: None,
-            created_at: Timestamp::default(),
-            ended_at: None,
-        })))
+        NotificationContent::Event(
+            Event::Batch(Box::new(Batch {
+                id: "batch-7".parse().unwrap(),
+                name: "nightly {id}".to_owned(),
+                pipeline: "tissue".to_owned(),
+                parameters: serde_json::json!({}),
+                state: BatchState::Done,
+                runs: Tally { total: 100, done: 95, failed: 5, canceled: 0, earlier: 2 },
+                failures: vec![BatchFailure {
+                    run: "r-3".parse().unwrap(),
+                    input: "m-1".parse().unwrap(),
+                    name: "x.svs".to_owned(),
+                    reason: "no slide".to_owned(),
+                }],
+                reason: None,
+                schedule: None,
+                created_at: Timestamp::default(),
+                ended_at: None,
+            })),
+            Vec::new(),
+        )
     }
 
     #[test]
     fn one_e_mail_summarises_a_batch() {
-        let email = compose(&batch(), &NotificationSettings::default());
+        let email = compose(&batch(), &NotificationSettings::default(), "/");
         assert_eq!(email.subject, "nightly {id}: 95 of 100 done, 5 failed");
         for part in ["2 were already done", "x.svs (r-3): no slide", "and 4 more that failed"] {
             assert!(email.text.contains(part), "{}", email.text);
@@ -211,7 +239,7 @@ mod tests {
             text: Some("{name}".to_owned()),
             ..NotificationSettings::default()
         };
-        let email = compose(&batch(), &settings);
+        let email = compose(&batch(), &settings, "/");
         assert_eq!(email.subject, "[lab] tissue {nothing} {");
         assert_eq!(email.text, "nightly {id}");
     }

@@ -1,6 +1,9 @@
 //! Validates notification recipients. Servers only contact addresses that the operator has allowed.
 
-use crate::config::NotificationSettings;
+use crate::{
+    config::NotificationSettings,
+    core::background::records::{Job, JobKind},
+};
 use microtome_proto::limits::{NOTIFY_LEN_MAX, NOTIFY_MAX};
 use reqwest::Url;
 
@@ -65,6 +68,20 @@ pub(super) fn redact(to: &str) -> String {
         }
         None => to.to_owned(),
     }
+}
+
+pub(crate) fn job_of(to: &str) -> Job {
+    let subject = match to.split_once(':') {
+        Some(("mailto", address)) => address.to_owned(),
+        Some(("alerts", key)) => format!("'{key}' under [alerts]"),
+        // The hash tells two webhooks of one host apart.
+        _ => format!("the webhook {}{}", redact(to), &blake3::hash(to.as_bytes()).to_hex()[..6]),
+    };
+    Job::new(JobKind::Recipient, &subject, format!("Sending to {subject}"))
+}
+
+pub(crate) fn mail_server_job() -> Job {
+    Job::new(JobKind::Recipient, "the mail server", "The mail server")
 }
 
 #[cfg(test)]

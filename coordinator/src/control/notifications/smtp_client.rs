@@ -1,6 +1,6 @@
 //! SMTP client (RFC 5321) for the configured mail server.
 
-use super::email_templates::Email;
+use super::{email_templates::Email, sender::DeliveryError};
 use crate::config::{NotificationSettings, Smtp};
 use lettre::{
     AsyncSmtpTransport, AsyncTransport as _, Message, Tokio1Executor,
@@ -14,14 +14,6 @@ use lettre::{
 use std::time::Duration;
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(60);
-
-#[derive(Debug, PartialEq, Eq)]
-pub(super) enum DeliveryError {
-    /// A retry may succeed: greylisting, no response, or an authentication failure.
-    Transient(String),
-    /// The server rejected this e-mail permanently.
-    Permanent(String),
-}
 
 pub(super) struct SmtpClient {
     transport: AsyncSmtpTransport<Tokio1Executor>,
@@ -43,9 +35,13 @@ impl SmtpClient {
         Ok(Some(Self { transport, from, host }))
     }
 
+    pub(super) async fn log_in(&self) -> Result<(), DeliveryError> {
+        self.transport.test_connection().await.map(drop).map_err(|error| classify(&error))
+    }
+
     /// Sends an e-mail. `id` must be the same on every retry, so that mail clients can hide duplicates.
     pub(super) async fn send(&self, id: &str, to: &str, email: &Email) -> Result<(), DeliveryError> {
-        let permanent = |error: String| DeliveryError::Permanent(error);
+        let permanent = |error: String| DeliveryError::permanent(error);
         let to: Mailbox = to.parse().map_err(|error| permanent(format!("{to}: {error}")))?;
         let mail = Message::builder()
             .message_id(Some(format!("<{id}@{}>", self.host)))
@@ -64,9 +60,11 @@ impl SmtpClient {
 fn classify(error: &smtp::Error) -> DeliveryError {
     let text = error.to_string();
     if error.is_permanent() && !text.contains("(53") {
-        DeliveryError::Permanent(text)
+        DeliveryError::permanent(text)
+    } else if error.is_transient() {
+        DeliveryError::deferred(text)
     } else {
-        DeliveryError::Transient(text)
+        DeliveryError::transient(text)
     }
 }
 
@@ -79,7 +77,8 @@ fn hello_name(smtp: &Smtp, from: &Mailbox) -> String {
 
 /// Uses STARTTLS where it is offered, and requires it for a password, unless the URL says otherwise.
 fn transport(url: &str) -> Result<AsyncSmtpTransportBuilder, Box<dyn std::error::Error>> {
-    let (from_url, mut url) = (AsyncSmtpTransport::<Tokio1Executor>::from_url, reqwest::Url::parse(url)?);
+    let (from_url, mut url) =
+        (AsyncSmtpTransport::<Tokio1Executor>::from_url, reqwest::Url::parse(&with_encoded_login(url))?);
     match url.query_pairs().find(|(name, _)| name == "tls").map(|(_, choice)| choice == "none") {
         Some(true) => url.set_query(None),
         None if url.scheme() == "smtp" => {
@@ -96,6 +95,13 @@ fn transport(url: &str) -> Result<AsyncSmtpTransportBuilder, Box<dyn std::error:
         _ => {}
     }
     Ok(from_url(url.as_str())?)
+}
+
+/// People paste passwords as they are, although these characters would end the host's part of a URL.
+fn with_encoded_login(url: &str) -> String {
+    let Some((scheme, rest)) = url.split_once("://") else { return url.to_owned() };
+    let Some((login, server)) = rest.rsplit_once('@') else { return url.to_owned() };
+    format!("{scheme}://{}@{server}", login.replace('#', "%23").replace('/', "%2F").replace('?', "%3F"))
 }
 
 #[cfg(test)]
@@ -155,7 +161,7 @@ mod tests {
     }
 
     fn email() -> Email {
-        Email { subject: "tissue: done".to_owned(), text: "All of it.".to_owned() }
+        Email { link: None, subject: "tissue: done".to_owned(), text: "All of it.".to_owned() }
     }
 
     #[tokio::test]
@@ -178,9 +184,13 @@ mod tests {
         let mail = mail(&address, None);
         let email = email();
         let send = || mail.send("c-1.7", "ada@lab.example", &email);
-        assert!(matches!(send().await, Err(DeliveryError::Transient(why)) if why.contains("Greylisted")));
+        assert!(
+            matches!(send().await, Err(DeliveryError { failure, is_permanent: false }) if failure.reason.contains("Greylisted"))
+        );
         send().await.unwrap();
-        assert!(matches!(send().await, Err(DeliveryError::Permanent(why)) if why.contains("No such user")));
-        assert!(matches!(send().await, Err(DeliveryError::Transient(_))), "the operator can fix this");
+        assert!(
+            matches!(send().await, Err(DeliveryError { failure, is_permanent: true }) if failure.reason.contains("No such user"))
+        );
+        assert!(matches!(send().await, Err(DeliveryError { is_permanent: false, .. })), "the operator can fix this");
     }
 }

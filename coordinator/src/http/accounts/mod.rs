@@ -2,6 +2,7 @@
 
 pub(super) mod login;
 pub(super) mod me;
+mod provider_groups;
 pub(super) mod provider_login;
 pub(super) mod registration;
 pub(super) mod routes;

@@ -1,15 +1,12 @@
 //! Turns a login at the identity provider into an ordinary session, and asks the provider again at each refresh.
 
+use super::provider_groups;
 use crate::{
+    control::provider_checks::logins_job,
     core::{
-        accounts::{
-            commands::AccountCommand,
-            provider_login::{ProviderLogin, first_team_named},
-            records::Users,
-            registration_and_removal_commands::ProviderUser,
-        },
+        accounts::commands::AccountCommand,
+        background::records::{Failure, Severity},
         command::{Actor, Command},
-        state::reader::TableReader as _,
     },
     http::{
         App, Shared,
@@ -19,22 +16,29 @@ use crate::{
     },
     login::{
         Confirmation, RefreshToken,
-        openid_connect::{Confirmed, LoginProvider, Proof, ProviderClient},
+        openid_connect::{Claims, LoginProvider, Proof, ProviderClient},
+        provider_requests::ProviderError,
+        rotated_tokens::Rotation,
     },
 };
 use axum::{extract::State, http::request::Parts};
 use microtome_proto::{
     Code, Problem, SessionId, Timestamp, UserId,
-    account::{LoggedIn, TeamRole},
+    account::LoggedIn,
     provider_login::{BrowserLogin, DeviceLogin, FinishLogin, LoginOptions},
-    token::{Person, find_claim},
+    token::find_claim,
 };
 use microtome_server::extract::Json;
-use serde_json::{Value, json};
-use std::collections::BTreeMap;
+use serde_json::json;
+use std::{sync::Arc, time::Duration};
 
 /// How long a session outlasts the provider's last confirmation: a shift.
 const UNCONFIRMED_MS: u64 = 12 * 3_600_000;
+/// The page gives up after 8 s. A slower provider's answer still takes effect.
+const RENEWAL_WAIT: Duration = Duration::from_secs(5);
+/// Marks the provider's refresh token of a login from the terminal.
+const OF_DEVICE: &str = "device~";
+const NO_REFRESH_TOKEN: &str = "Logins bring no refresh token, so an ended account keeps its session for up to 12 hours. Allow refresh tokens at the provider, or set prompt = \"consent\" under [login]";
 
 pub(crate) fn api_tag() -> ApiTag {
     const ERRORS: &[Code] =
@@ -84,12 +88,29 @@ async fn options(State(app): Shared) -> Result<axum::Json<LoginOptions>, Problem
     }))
 }
 
+/// Lets the administrators know of a failure that is not one person's.
+fn reported(app: &App, is_device: bool, error: ProviderError) -> Problem {
+    if let ProviderError::Failing(reason) | ProviderError::Unfit(reason) = &error {
+        app.control.jobs.note(&logins_job(is_device), Err(Failure::fault(reason)));
+    } else {
+        tracing::info!(%error, "the identity provider has refused a login");
+    }
+    error.into()
+}
+
 async fn browser(State(app): Shared) -> Result<axum::Json<BrowserLogin>, Problem> {
-    ProviderClient::discover(settings(&app)?).await?.browser_login(&return_address(&app)).map(axum::Json)
+    let report = |error| reported(&app, false, error);
+    let provider = ProviderClient::discover(settings(&app)?, false).await.map_err(report)?;
+    provider.browser_login(&return_address(&app)).map(axum::Json).map_err(report)
 }
 
 async fn device(State(app): Shared) -> Result<axum::Json<DeviceLogin>, Problem> {
-    ProviderClient::discover(settings(&app)?).await?.device_login().await.map(axum::Json)
+    let report = |error| reported(&app, true, error);
+    let provider = ProviderClient::discover(settings(&app)?, true).await.map_err(report)?;
+    Box::pin(provider.device_login()).await.map_err(report)?.map(axum::Json).map_err(|why| {
+let detail = format!("the identity provider refuses the device flow with {why}: allow it for this client there, or set 'device_client_id'");
+app.control.jobs.note(&logins_job(true), Err(Failure::new(Severity::Hint, format!("'microtome login' fails, because {detail}"))));
+Problem::new(Code::Conflict, detail) })
 }
 
 async fn finish(
@@ -98,25 +119,47 @@ async fn finish(
     Json(FinishLogin { code, verifier }): Json<FinishLogin>,
 ) -> Result<axum::Json<Option<LoggedIn>>, Problem> {
     let return_to = &return_address(&app);
-    let proof = verifier.as_ref().map_or(Proof::Device(&code.0), |verifier| Proof::Code {
-        code: &code.0,
-        verifier: &verifier.0,
-        return_to,
-    });
-    let Some((mut login, confirmation)) = confirm(&app, proof).await? else { return Ok(axum::Json(None)) };
-    let (user, refresh) = (
-        login.person.user.clone(),
-        RefreshToken::generate(&SessionId::from_random(rand::random())).with(Some(confirmation)),
-    );
+    let is_device = verifier.is_none();
+    let proof = match &verifier {
+        Some(verifier) => Proof::Code { code: &code.0, verifier: &verifier.0, return_to },
+        None => Proof::Device(&code.0),
+    };
+    let mut refresh_token = String::new();
+    let Some(claims) = Box::pin(ask(&app, is_device, proof, &mut refresh_token)).await? else {
+        return Ok(axum::Json(None));
+    };
+    let mut login = provider_groups::admit(&app, settings(&app)?, &claims.values).await?;
+    let user = login.person.user.clone();
+    let confirmation = Confirmation { until: Timestamp::now().plus_millis(UNCONFIRMED_MS), refresh_token };
+    let refresh = RefreshToken::generate(&SessionId::from_random(rand::random())).with(Some(confirmation));
     login.session = Some((refresh.session.clone(), refresh.hash(), app.refresh_expiry(&refresh)));
     let by = Actor { name: user.to_string(), address: leader_forwarding::verified_peer(&app, &parts).await };
     app.group.propose_by(Some(by), Command::ProviderLogin(Box::new(login))).await?.into_result()?;
     app.logged_in(&user, refresh).map(Some).map(axum::Json)
 }
 
+/// Returns `None` while the user has yet to confirm a device. A new refresh token is kept even if the rest fails.
+async fn ask(
+    app: &App,
+    is_device: bool,
+    proof: Proof<'_>,
+    refresh_token: &mut String,
+) -> Result<Option<Claims>, Problem> {
+    let report = |error| reported(app, is_device, error);
+    let provider = ProviderClient::discover(settings(app)?, is_device).await.map_err(report)?;
+    let Some(tokens) = provider.exchange(proof).await.map_err(report)? else { return Ok(None) };
+    if let Some(new) = &tokens.refresh {
+        *refresh_token = if is_device { format!("{OF_DEVICE}{new}") } else { new.clone() };
+    }
+    let claims = provider.claims(&tokens, proof).await.map_err(report)?;
+    let outcome = if refresh_token.is_empty() { Err(Failure::new(Severity::Hint, NO_REFRESH_TOKEN)) } else { Ok(()) };
+    app.control.jobs.note(&logins_job(is_device), outcome);
+    Ok(Some(claims))
+}
+
 /// Follows the changes at the provider. While it is down, the last confirmation holds.
 pub(super) async fn confirm_again(
-    app: &App,
+    app: &Arc<App>,
     user: &UserId,
     session: &SessionId,
     last: Confirmation,
@@ -124,80 +167,42 @@ pub(super) async fn confirm_again(
     if last.refresh_token.is_empty() {
         return Ok(last);
     }
-    // The page gives up after 8 s, and would lose the new refresh token.
-    match tokio::time::timeout(std::time::Duration::from_secs(5), confirm(app, Proof::Refresh(&last.refresh_token)))
-        .await
-    {
-        Ok(Ok(Some((login, new)))) if login.person.user == *user => {
-            app.group.propose(Command::ProviderLogin(Box::new(login))).await?.into_result()?;
-            Ok(if new.refresh_token.is_empty() { Confirmation { until: new.until, ..last } } else { new })
-        }
-        Err(_) | Ok(Err(Problem { code: Code::Unavailable, .. })) => Ok(last),
-        _ => {
-            app.group
-                .propose(Command::Account(AccountCommand::EndSession { user: user.clone(), session: session.clone() }))
-                .await?;
-            Err(Problem::new(Code::Unauthorized, "the identity provider has ended this login: log in again"))
-        }
+    let renewal = tokio::spawn(renew(Arc::clone(app), user.clone(), session.clone(), last.clone()));
+    match tokio::time::timeout(RENEWAL_WAIT, renewal).await {
+        Ok(Ok(renewed)) => renewed,
+        _ => Ok(last),
     }
 }
 
-async fn confirm(app: &App, proof: Proof<'_>) -> Result<Option<(ProviderLogin, Confirmation)>, Problem> {
+async fn renew(app: Arc<App>, user: UserId, session: SessionId, last: Confirmation) -> Result<Confirmation, Problem> {
+    let mut rotation = app.rotated_tokens.lock(&session).await;
+    if rotation.sent != last.refresh_token {
+        *rotation = Rotation { sent: last.refresh_token.clone(), newest: last.refresh_token };
+    }
+    let until = match Box::pin(follow_account(&app, &user, &mut rotation.newest)).await {
+        Ok(()) => Timestamp::now().plus_millis(UNCONFIRMED_MS),
+        Err(problem) if problem.status >= 500 => last.until,
+        Err(_) => {
+            app.group.propose(Command::Account(AccountCommand::EndSession { user, session })).await?;
+            return Err(Problem::new(Code::Unauthorized, "the identity provider has ended this login: log in again"));
+        }
+    };
+    Ok(Confirmation { until, refresh_token: rotation.newest.clone() })
+}
+
+async fn follow_account(app: &App, user: &UserId, refresh_token: &mut String) -> Result<(), Problem> {
     let settings = settings(app)?;
-    let Some(Confirmed { claims, refresh_token }) =
-        Box::pin(ProviderClient::discover(settings).await?.confirm(proof)).await?
-    else {
-        return Ok(None);
-    };
-    let Person { user, issuer, subject, name, display_name, email } = Person::from_claims(&settings.issuer, &claims)
-        .ok_or_else(|| forbidden("the identity provider names no subject"))?;
-    let groups = match find_claim(&claims, &settings.groups_claim) {
-        Some(Value::Array(all)) => all.iter().collect(),
-        None if claims.get("_claim_names").is_some_and(|names| names.get(&settings.groups_claim).is_some()) => {
-            return Err(forbidden(
-                "the identity provider left out your groups, because they are too many: have it send only this application's",
-            ));
-        }
-        one => Vec::from_iter(one),
-    };
-    // Keycloak writes a group as a path.
-    let is_in = |group: &String| {
-        groups
-            .iter()
-            .filter_map(|one| one.as_str())
-            .any(|one| one.trim_start_matches('/') == group.trim_start_matches('/'))
-    };
-    let mut teams = BTreeMap::<_, Option<TeamRole>>::new();
-    for (table, role) in [(&settings.teams, TeamRole::Member), (&settings.team_administrators, TeamRole::Administrator)]
-    {
-        for (name, groups) in table {
-            let Some(team) = app.read_state(|view| first_team_named(view, name))? else {
-                tracing::warn!(name, "[login] names a team that does not exist: create it");
-                continue;
-            };
-            let held = teams.entry(team).or_default();
-            *held = groups.iter().any(is_in).then_some(role).or(*held);
-        }
+    let sent = refresh_token.clone();
+    let of_device = sent.strip_prefix(OF_DEVICE);
+    let claims = ask(app, of_device.is_some(), Proof::Refresh(of_device.unwrap_or(&sent)), refresh_token).await?;
+    let claims = claims.ok_or_else(|| forbidden("the identity provider has not renewed the login"))?;
+    // The account exists, and what was not stated stays as it was (OpenID Connect Core, 12.2).
+    if !claims.has_id_token && find_claim(&claims.values, &settings.groups_claim).is_none() {
+        return Ok(());
     }
-    let administrator = settings.administrator_group.as_ref().map(is_in);
-    let is_admitted = settings.member_group.as_ref().is_none_or(is_in)
-        || administrator == Some(true)
-        || teams.values().any(Option::is_some);
-    let is_known = app.read_state(|view| view.get_record::<Users>(&user))?.is_some();
-    let person = ProviderUser { user, issuer, subject, name, display_name, email, owner: None, rights: None };
-    let login = ProviderLogin { person, administrator, teams, session: None };
-    if !is_admitted {
-        // Their links must lose the rights too.
-        if is_known {
-            app.group.propose(Command::ProviderLogin(Box::new(login))).await?;
-        }
-        return Err(forbidden("you are in none of the groups that may use Microtome: ask your administrator"));
+    let login = provider_groups::admit(app, settings, &claims.values).await?;
+    if login.person.user != *user {
+        return Err(forbidden("the identity provider has answered for another person"));
     }
-    Ok(Some((
-        login,
-        Confirmation {
-            until: Timestamp::now().plus_millis(UNCONFIRMED_MS),
-            refresh_token: refresh_token.unwrap_or_default(),
-        },
-    )))
+    app.group.propose(Command::ProviderLogin(Box::new(login))).await?.into_result().map(drop)
 }

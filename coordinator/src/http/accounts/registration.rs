@@ -4,7 +4,10 @@
 //! account exists.
 
 use crate::{
-    control::notifications::{self, AccountMailer},
+    control::{
+        Control,
+        notifications::{self, AccountMailer},
+    },
     core::{
         accounts::{
             commands::AccountCommand,
@@ -51,8 +54,11 @@ pub(crate) struct Registrations {
 }
 
 impl Registrations {
-    pub(crate) fn new(config: &crate::Config) -> Self {
-        Self { mailer: AccountMailer::new(&config.messages), attempts: Mutex::new(AttemptLimiter::for_registration()) }
+    pub(crate) fn new(config: &crate::Config, control: &Control) -> Self {
+        Self {
+            mailer: AccountMailer::new(&config.messages, control),
+            attempts: Mutex::new(AttemptLimiter::for_registration()),
+        }
     }
 }
 
@@ -269,10 +275,7 @@ impl App {
 
     /// The web page's address.
     pub(crate) fn web_url(&self) -> String {
-        let configured = self.config.accounts.url.as_ref().or(self.config.proxy.public_url.as_ref()).cloned();
-        let own = || self.group.peers().url(self.group.id(), None);
-        let url = configured.or_else(own).unwrap_or_default();
-        format!("{}/", url.trim_end_matches('/'))
+        self.config.page_url(&self.group)
     }
 
     /// Builds a link to the web page. The token is in the fragment, which browsers do not send to servers.

@@ -27,7 +27,7 @@ use axum::{
 };
 use microtome_proto::{
     Code, MaterialId, Problem, ScheduleId, Timestamp,
-    batch::{CreateSchedule, PatchSchedule, Schedule},
+    batch::{CreateSchedule, FullSchedule, PatchSchedule},
     page::Page,
 };
 use microtome_server::{
@@ -39,12 +39,12 @@ use serde_json::json;
 pub(crate) async fn list(
     State(app): Shared,
     Extension(subject): Extension<Subject>,
-) -> Result<axum::Json<Page<Schedule>>, Problem> {
+) -> Result<axum::Json<Page<FullSchedule>>, Problem> {
     let items = app.read(|snapshot| snapshot.schedules(&subject)).await?;
     Ok(axum::Json(Page { items, next_cursor: None }))
 }
 
-pub(crate) async fn show(State(app): Shared, Path(id): Path<ScheduleId>) -> Result<axum::Json<Schedule>, Problem> {
+pub(crate) async fn show(State(app): Shared, Path(id): Path<ScheduleId>) -> Result<axum::Json<FullSchedule>, Problem> {
     app.local_schedule(&id).map(axum::Json)
 }
 
@@ -55,7 +55,7 @@ pub(crate) async fn create(
     RequestActor(by): RequestActor,
     headers: HeaderMap,
     Json(mut params): Json<CreateSchedule>,
-) -> Result<Created<Schedule>, Problem> {
+) -> Result<Created<FullSchedule>, Problem> {
     validate::name("name", &params.name)?;
     let next_at = first_time(&params).map_err(validate::bad_request)?;
     if let Some(other) = &params.after {
@@ -86,7 +86,7 @@ pub(crate) async fn update(
     RequestActor(by): RequestActor,
     Path(id): Path<ScheduleId>,
     Json(params): Json<PatchSchedule>,
-) -> Result<axum::Json<Schedule>, Problem> {
+) -> Result<axum::Json<FullSchedule>, Problem> {
     let record = app.allowed_schedule(&subject, Action::Change, id.as_str())?;
     if let Some(enabled) = params.enabled {
         let next_at = next(&record, Timestamp::now());
@@ -114,7 +114,7 @@ pub(crate) async fn run(
     Path(id): Path<ScheduleId>,
     Extension(caller): Extension<Caller>,
     headers: HeaderMap,
-) -> Result<axum::Json<Schedule>, Problem> {
+) -> Result<axum::Json<FullSchedule>, Problem> {
     let record = app.allowed_schedule(&subject, Action::Change, id.as_str())?;
     let (action, handled) = select_action(&app.group, &id, &record).await.map_err(|error| unreadable(&error))?;
     let (next_at, triggers) = (next(&record, Timestamp::now()), record.triggers);
@@ -150,7 +150,7 @@ impl App {
         })
     }
 
-    fn local_schedule(&self, id: &ScheduleId) -> Result<Schedule, Problem> {
+    fn local_schedule(&self, id: &ScheduleId) -> Result<FullSchedule, Problem> {
         self.read_local(|snapshot| snapshot.schedule(id))?.ok_or_else(|| no_schedule(id))
     }
 }
@@ -159,7 +159,7 @@ impl App {
 /// An `after` schedule has no fixed time.
 fn first_time(params: &CreateSchedule) -> Result<Option<Timestamp>, String> {
     match (params.cron.is_empty(), params.on_arrival, params.after.is_some()) {
-        (false, false, false) => match cron::next(&params.cron, Timestamp::now())? {
+        (false, false, false) => match cron::first(&params.cron, Timestamp::now())? {
             None => Err(format!("'{}' never matches a date", params.cron)),
             next_at => Ok(next_at),
         },

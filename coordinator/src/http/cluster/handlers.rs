@@ -14,7 +14,7 @@ use axum::{extract::State, http::StatusCode};
 use microtome_proto::{
     Code, CoordinatorId, Problem, Timestamp,
     cluster::{AddCoordinator, AuthMode, Bandwidth, Cluster, Coordinator},
-    evidence::AlertsWithEvidence,
+    evidence::{AlertsWithEvidence, Evidence},
     node_operation::{OperationOptions, RebalanceResult},
     trend::Trends,
 };
@@ -22,6 +22,8 @@ use microtome_server::{
     ClientAddresses,
     extract::{Json, Path, Query},
 };
+use schemars::JsonSchema;
+use serde::Deserialize;
 
 /// The program of a coordinator.
 #[derive(serde::Serialize, schemars::JsonSchema)]
@@ -65,6 +67,20 @@ pub(crate) async fn show(State(app): Shared, client: ClientAddresses) -> Result<
 pub(crate) async fn alerts(State(app): Shared) -> Result<axum::Json<AlertsWithEvidence>, Problem> {
     app.group.linearize().await?;
     app.alerts.check().await.map(axum::Json)
+}
+
+#[derive(Deserialize, JsonSchema)]
+pub(crate) struct TestQuery {
+    /// First forgets the earlier failures of recipients and logins.
+    forget: Option<bool>,
+}
+
+pub(crate) async fn self_test(
+    State(app): Shared,
+    Query(query): Query<TestQuery>,
+) -> Result<axum::Json<Vec<Evidence>>, Problem> {
+    app.group.linearize().await?;
+    Box::pin(app.alerts.self_test(query.forget == Some(true))).await.map(axum::Json)
 }
 
 pub(crate) async fn trends(State(app): Shared) -> Result<axum::Json<Trends>, Problem> {

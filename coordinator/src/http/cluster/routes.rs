@@ -30,6 +30,9 @@ pub(crate) fn api_tag() -> ApiTag {
             Operation::get("/v1/alerts", "listAlerts", "Lists the problems that need an administrator")
                 .handler(Requires::Cluster(Action::Administer), handlers::alerts)
                 .returns(200, "The alerts, each with its remedy, and the evidence from asking all servers."),
+            Operation::post("/v1/alerts/test", "testServices", "Sends test messages, and tries the identity providers")
+                .handler(Requires::Cluster(Action::Administer), handlers::self_test)
+                .returns(200, "One item for each recipient of alerts, mail server and provider."),
             Operation::get("/v1/cluster/trends", "showTrends", "Shows a day's work and the trend of the room")
                 .handler(Requires::Cluster(Action::Administer), handlers::trends)
                 .returns(200, "The trends."),

@@ -134,7 +134,7 @@ pub(super) async fn apply(
             ),
         )
     };
-    let (.., scan) = scan_report(&app.control, material.clone()).await.ok_or_else(unread)?;
+    let (.., scan) = scan_report(&app.control, material.clone()).await.and_then(Result::ok).ok_or_else(unread)?;
     let record = app
         .read_state(|view| reported(view, &material, scan))?
         .filter(|record| record.scan().is_some())

@@ -5,6 +5,7 @@ use crate::{
     core::{
         accounts::{
             commands::AccountCommand,
+            preconditions::is_storable_email,
             records::{ProviderRights, UserRecord, Users},
             registration_and_removal_commands::{ProviderUser, UserLifecycleCommand},
         },
@@ -60,7 +61,14 @@ impl App {
         let rights = (self.group.protocol() >= since::PROVIDER_RIGHTS).then(|| newest_rights(bearer, stored));
         let has_new_rights = rights.as_ref().map(|new| (new.administrator, &new.space))
             != stored.map(|old| (old.administrator, &old.space));
-        let command = || UserLifecycleCommand::SyncProviderUser(Box::new(provider_user(bearer, person, rights)));
+        let command = || {
+            UserLifecycleCommand::SyncProviderUser(Box::new(provider_user(
+                self.group.protocol(),
+                bearer,
+                person,
+                rights,
+            )))
+        };
         match record {
             Some(record) if record.disabled => {}
             Some(_) if has_new_rights => drop(self.propose_for_people(None, command()).await?),
@@ -110,7 +118,7 @@ fn newest_rights(bearer: &Bearer, stored: Option<&ProviderRights>) -> ProviderRi
     newer.unwrap_or_else(|| ProviderRights { administrator, space: bearer.space.clone(), issued_s })
 }
 
-fn provider_user(bearer: &Bearer, person: &Person, rights: Option<ProviderRights>) -> ProviderUser {
+fn provider_user(protocol: u32, bearer: &Bearer, person: &Person, rights: Option<ProviderRights>) -> ProviderUser {
     ProviderUser {
         rights,
         user: person.user.clone(),
@@ -118,7 +126,7 @@ fn provider_user(bearer: &Bearer, person: &Person, rights: Option<ProviderRights
         subject: person.subject.clone(),
         name: person.name.clone(),
         display_name: person.display_name.clone(),
-        email: person.email.clone(),
+        email: person.email.clone().filter(|email| is_storable_email(protocol, email)),
         owner: bearer.owner().filter(|_| bearer.role == Role::Member && bearer.space.is_some()),
     }
 }

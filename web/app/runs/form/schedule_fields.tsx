@@ -6,9 +6,9 @@ import type { Missed, Overlap } from "../../api/generated.ts";
 import { store } from "../../services.ts";
 import type { Child } from "../../ui/controls.tsx";
 import { Labelled, Select } from "../../ui/fields.tsx";
-import { cronPresets, describeCron } from "../schedules/cron.ts";
+import { CRON_PRESETS, describeCron, localZone } from "../schedules/cron.ts";
 
-const PRESETS = Object.fromEntries(cronPresets().map((cron) => [cron, describeCron(cron) ?? cron]));
+const PRESETS = Object.fromEntries(CRON_PRESETS.map((cron) => [cron, describeCron(cron, 0) ?? cron]));
 const ON_ARRIVAL = "arrival";
 
 export function ScheduleFields({ cronError }: { cronError: string | undefined }): Child {
@@ -21,11 +21,11 @@ export function ScheduleFields({ cronError }: { cronError: string | undefined })
     <div class="fields">
       <Labelled title="Name *"><input name="schedule" required autocomplete="off" /></Labelled>
       <div class="field-pair">
-        <Labelled title="How often" hint="Local time. It moves by an hour when the clocks change">
+        <Labelled title="How often" hint={`Times are those of ${localZone()}`}>
           <Select name="trigger" options={options} value={trigger} choose={(trigger) => set({ trigger, cron: trigger in PRESETS ? trigger : cron })} />
         </Labelled>
         {(trigger === "" || trigger in PRESETS) && (
-          <Labelled title="When, in UTC *" hint="Minute, hour, day of the month, month, day of the week" error={cronError}>
+          <Labelled title="When *" hint="Minute, hour, day of the month, month, day of the week" error={cronError}>
             <input name="cron" class="cron" autocomplete="off" spellcheck={false} value={cron} onInput={(event) => type(event.currentTarget.value)} />
           </Labelled>
         )}
@@ -41,6 +41,10 @@ export function ScheduleFields({ cronError }: { cronError: string | undefined })
 }
 
 export function readSchedule({ schedule = "", trigger = "", cron, overlap, missed }: Record<string, string>): Omit<NewSchedule, "batch"> {
-  const when = cron !== undefined ? { cron } : trigger === ON_ARRIVAL ? { on_arrival: true } : { after: trigger };
+  const when = cron !== undefined ? { cron: inLocalZone(cron) } : trigger === ON_ARRIVAL ? { on_arrival: true } : { after: trigger };
   return { name: schedule, ...when, overlap: overlap as Overlap, missed: missed as Missed };
+}
+
+function inLocalZone(cron: string): string {
+  return cron.includes("=") || localZone() === "UTC" ? cron : `CRON_TZ=${localZone()} ${cron}`;
 }

@@ -1,4 +1,4 @@
-// Converts between the server's cron expressions, which are in UTC, and local times.
+// Describes cron expressions. One without a time zone is in UTC, and is shown in local time.
 // `offset` is the number of minutes that local time is ahead of UTC.
 
 const DAY_MINUTES = 1_440;
@@ -11,20 +11,20 @@ const FIXED_TIME = /^(\d+) (\d+) (\*|1) \* (\*|[0-7](?:-[0-7])?(?:,[0-7](?:-[0-7
 
 const localOffset = (): number => -new Date().getTimezoneOffset();
 
-/** Expressions for common local times. */
-export function cronPresets(offset = localOffset()): string[] {
-  const at = (minutes: number, weekdays?: number[], dayOfMonth = "*"): string => {
-    const { days, hour, minute } = splitMinutes(minutes - offset);
-    return `${minute} ${hour} ${dayOfMonth} * ${weekdays ? shiftWeekdays(weekdays, days).join(",") : "*"}`;
-  };
-  const [night, morning] = [2.5 * 60, 6 * 60];
-  // Cron cannot name the last day of a month, so the monthly time is no earlier than midnight UTC.
-  const monthly = at(Math.max(morning, offset), undefined, "1");
-  return [at(night), at(night, [1, 2, 3, 4, 5]), ...INTERVALS.keys(), at(morning, [1]), monthly];
+export const localZone = (): string => Intl.DateTimeFormat().resolvedOptions().timeZone;
+
+export const CRON_PRESETS = ["30 2 * * *", "30 2 * * 1-5", ...INTERVALS.keys(), "0 6 * * 1", "0 6 1 * *"];
+
+/** Returns an expression without its time zone, and that zone. */
+export function splitZone(cron: string): [fields: string, zone?: string] {
+  const [, zone, fields] = /^\s*(?:CRON_)?TZ=(\S+)\s+(.*)/.exec(cron) ?? [];
+  return zone && fields ? [fields, zone] : [cron];
 }
 
 /** Describes a daily, weekly or monthly expression in local time. Returns undefined for others. */
 export function describeCron(cron: string, offset = localOffset()): string | undefined {
+  const [fields, zone] = splitZone(cron);
+  if (zone) return describeCron(fields, 0)?.concat(zone === localZone() ? "" : ` in ${zone}`);
   const [, minutes, hours, dayOfMonth, weekdays] = FIXED_TIME.exec(cron) ?? [];
   if (weekdays === undefined) return INTERVALS.get(cron);
   const { days, hour, minute } = splitMinutes(Number(hours) * 60 + Number(minutes) + offset);

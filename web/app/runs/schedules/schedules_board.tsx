@@ -9,7 +9,7 @@ import { attempt, notices } from "../../ui/notices.tsx";
 import { CardBoard } from "../board.tsx";
 import { startAnalysis } from "../form/analysis_dialog.tsx";
 import { failureText, pipelineTitle } from "../run_format.ts";
-import { describeCron } from "./cron.ts";
+import { describeCron, splitZone } from "./cron.ts";
 
 export function SchedulesBoard(): Child {
   const { schedules } = store.state;
@@ -20,8 +20,9 @@ export function SchedulesBoard(): Child {
   return <CardBoard title="Schedules" action={create} above={filter} note={matching.length === 0 && none}>{matching.map(card)}</CardBoard>;
 }
 
-function card({ id, name, cron, after, enabled, next_at: next, batch, last_batch: last, reason }: Schedule): Child {
-  const times = cron === "" ? "When files arrive" : (describeCron(cron) ?? <><code>{cron}</code> in UTC</>);
+function card({ id, name, cron, after, enabled, next_at: next, batch, last_batch: last, reason, stopped }: Schedule): Child {
+  const [fields, zone = "UTC"] = splitZone(cron);
+  const times = cron === "" ? "When files arrive" : (describeCron(cron) ?? <><code>{fields}</code> in {zone}</>);
   const start = next ? `Next ${localTime(next)}, in ${duration((Date.parse(next) - Date.now()) / 1000)}` : cron === "" && "Starts automatically";
   const toggle = (): void => attempt(() => batches.setScheduleEnabled(id, !enabled));
   return (
@@ -31,7 +32,7 @@ function card({ id, name, cron, after, enabled, next_at: next, batch, last_batch
         <button class="switch" role="switch" aria-checked={enabled} aria-label={`${name} is ${enabled ? "on" : "off"}`} onClick={toggle}><span /></button>
       </div>
       <p class="when">{after ? `After ${store.state.schedules?.find((other) => other.id === after)?.name ?? after}` : times}</p>
-      <p class={classes({ muted: !enabled })}>{(enabled && start) || "Does not start automatically"}</p>
+      {stopped ? <p class="error-text">It has stopped: {failureText(stopped)}</p> : <p class={classes({ muted: !enabled })}>{(enabled && start) || "Does not start automatically"}</p>}
       <p class="muted">{pipelineTitle(batch.pipeline)} on {describeTarget(batch)}</p>
       {(reason ?? last) && <p class="muted">{reason && `No batch was started last time: ${failureText(reason)} `}{last && <a href={`/batches/${last}`}>Last batch</a>}</p>}
       <div class="actions">

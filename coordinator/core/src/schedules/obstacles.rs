@@ -1,0 +1,57 @@
+//! Tells a schedule that has stopped from one that has nothing to do.
+
+use super::{due::next, records::ScheduleRecord};
+use crate::{
+    accounts::{owners::user_of, records::Users},
+    state::reader::{StateError, StateReader, TableReader as _},
+};
+use microtome_proto::Timestamp;
+
+// How the harmless reasons begin. The cluster state of earlier versions has these texts too.
+pub(crate) const NOTHING_TO_DO: &str = "nothing to do";
+pub(crate) const NO_MATERIALS: &str = "no materials to process";
+pub(super) const STILL_BUSY: &str = "the last batch had not ended";
+pub const MISSED: &str = "no coordinator led at";
+pub const CLOCK_CORRECTED: &str = "its time was computed again, because the clock had been ahead";
+
+/// A clock that is set back by less must not repeat an occurrence.
+const CLOCK_STEP_MAX_MS: u64 = 120_000;
+
+/// Whether a reason for starting no batch needs somebody's attention.
+pub fn is_obstacle(reason: &str) -> bool {
+    ![NOTHING_TO_DO, NO_MATERIALS, STILL_BUSY, MISSED, CLOCK_CORRECTED]
+        .iter()
+        .any(|harmless| reason.starts_with(harmless))
+}
+
+impl ScheduleRecord {
+    /// Returns what kept its last occurrence from working.
+    pub fn obstacle(&self) -> Option<&str> {
+        self.reason.as_deref().filter(|reason| is_obstacle(reason))
+    }
+}
+
+/// Whether its due time stems from a clock that was ahead.
+pub fn is_too_far_ahead(record: &ScheduleRecord, at: Timestamp) -> bool {
+    let soon = at.plus_millis(CLOCK_STEP_MAX_MS);
+    record.next_at > Some(next(record, soon).unwrap_or(soon))
+}
+
+pub fn has_lost_its_owner(view: &dyn StateReader, record: &ScheduleRecord) -> Result<bool, StateError> {
+    let Some(owner) = &record.owner else { return Ok(false) };
+    let Some(user) = user_of(view, owner)? else { return Ok(false) };
+    Ok(view.get_record::<Users>(&user)?.is_none())
+}
+
+/// Returns who is told that a schedule has stopped: its owner, and its own recipients.
+pub fn recipients(view: &dyn StateReader, record: &ScheduleRecord) -> Result<Vec<String>, StateError> {
+    let mut to = record.definition.batch.notify.clone();
+    if let Some(owner) = &record.owner
+        && let Some(id) = user_of(view, owner)?
+        && let Some(user) = view.get_record::<Users>(&id)?
+        && !user.disabled
+    {
+        to.extend(user.email.map(|address| format!("mailto:{address}")));
+    }
+    Ok(to)
+}

@@ -1,0 +1,189 @@
+//! Works through the queued notifications. Each recipient has its own line, so one that fails holds up no other.
+
+use super::{
+    NotificationContent, NotificationSender, job_of,
+    recipient_validation::MAILTO,
+    sender::{PAUSE_MAX_MS, TRIES_MAX, retry_at},
+};
+use crate::{
+    control::{Control, leader_timer::LeaderTimer, notifications::sender::DeliveryError},
+    core::{
+        alerts::records::alert_key,
+        background::records::{Failure, Job, Severity},
+        command::Command,
+        notifications::{NotificationRecord, NotificationSubject, Notifications},
+        pipelines::commands::PipelineCommand,
+        state::reader::{StateError, TableReader as _},
+    },
+};
+use futures_util::{StreamExt as _, stream::FuturesUnordered};
+use microtome_proto::{Code, Problem, Timestamp, limits::MESSAGES_MAX};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::Duration,
+};
+use tokio::time::timeout;
+use tokio_util::sync::CancellationToken;
+
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
+/// Recipients that are served at once. Mail servers allow a client few connections.
+const MAIL_LINES_MAX: usize = 8;
+const WEBHOOK_LINES_MAX: usize = 64;
+/// Messages that a recipient gets before the others have their turn.
+const TURN_LEN: usize = 200;
+
+/// A mail server is given much longer, but `status` tells of the wait.
+const SILENCE_MAX: Duration = Duration::from_secs(30);
+
+type Line = Vec<(u64, NotificationRecord)>;
+
+/// Sends due notifications whenever this coordinator is the leader.
+pub(crate) async fn send(control: Arc<Control>, sender: Arc<NotificationSender>, stop: CancellationToken) {
+    let mut timer = LeaderTimer::every(POLL_INTERVAL, &control, Job::upkeep("Queueing messages"));
+    let mut turns = FuturesUnordered::new();
+    let mut busy = BTreeSet::<String>::new();
+    loop {
+        tokio::select! {
+            Some(to) = turns.next() => { busy.remove(&to); continue; }
+            goes_on = timer.tick(&stop) => if !goes_on { return },
+        }
+        // A leader that has lost its quorum could not record the delivery.
+        if control.group.linearize().await.is_err() {
+            continue;
+        }
+        let Some(mut lines) = timer.check(lines(&control)) else { continue };
+        timer.check(make_room(&control, &mut lines).await);
+        let mut due: Vec<_> = lines
+            .into_iter()
+            .filter(|(to, _)| !busy.contains(to) && !is_paused(&control, to))
+            .map(|(to, line)| (to, due(line)))
+            .collect();
+        // Fewest attempts first, so that failing recipients do not block others.
+        due.sort_by_key(|(_, line)| line.first().map(|(number, message)| (message.tries, *number)));
+        for (to, line) in due {
+            if !line.is_empty() && has_free_line(&busy, &to) {
+                busy.insert(to.clone());
+                turns.push(Box::pin(take_turn(&control, &sender, to, line)));
+            }
+        }
+    }
+}
+
+fn lines(control: &Control) -> Result<BTreeMap<String, Line>, StateError> {
+    control.group.read(|view| {
+        let mut lines = BTreeMap::<_, Line>::new();
+        for entry in view.scan_records::<Notifications>(&[], None) {
+            let (number, message) = entry?;
+            lines.entry(message.to.clone()).or_default().push((number, message));
+        }
+        Ok(lines)
+    })
+}
+
+/// A full queue takes no new messages. So beyond half of it, the longest failing line gives up its oldest.
+async fn make_room(control: &Control, lines: &mut BTreeMap<String, Line>) -> Result<(), Problem> {
+    let count: usize = lines.values().map(Vec::len).sum();
+    let failing = lines.iter_mut().filter(|(to, _)| control.jobs.failure(&job_of(to)).is_some());
+    if count > MESSAGES_MAX / 2
+        && let Some((to, line)) = failing.max_by_key(|(_, line)| line.len())
+    {
+        let oldest = line
+            .drain(..line.len().min(TURN_LEN))
+            .map(|(message, _)| Command::Pipeline(PipelineCommand::NotificationSent { message }));
+        let given_up = control.group.propose_all(oldest.collect()).await?.len();
+        control.jobs.change(&job_of(to), |record| record.given_up += given_up as u64);
+    }
+    if count >= MESSAGES_MAX {
+        return Err(Problem::new(Code::TooManyRequests, format!("{count} messages wait, so only alerts are added")));
+    }
+    Ok(())
+}
+
+/// A time beyond the longest pause stems from a clock that was ahead.
+fn is_pending(time: Timestamp) -> bool {
+    (1..=PAUSE_MAX_MS).contains(&time.millis_since(Timestamp::now()))
+}
+
+fn is_paused(control: &Control, to: &str) -> bool {
+    control.jobs.failure(&job_of(to)).and_then(|failure| failure.retry_at).is_some_and(is_pending)
+}
+
+fn has_free_line(busy: &BTreeSet<String>, to: &str) -> bool {
+    let mails = busy.iter().filter(|to| to.starts_with(MAILTO)).count();
+    if to.starts_with(MAILTO) { mails < MAIL_LINES_MAX } else { busy.len() - mails < WEBHOOK_LINES_MAX }
+}
+
+/// Leaves out the messages that wait, and the later ones about the same thing.
+fn due(mut line: Line) -> Line {
+    let mut waiting = BTreeSet::new();
+    line.retain(|(_, message)| {
+        let thing = thing_of(&message.subject);
+        if is_pending(message.due_at) {
+            waiting.insert(thing);
+            false
+        } else {
+            !waiting.contains(&thing)
+        }
+    });
+    line.truncate(TURN_LEN);
+    line
+}
+
+fn thing_of(subject: &NotificationSubject) -> String {
+    match subject {
+        NotificationSubject::Run(id) => id.to_string(),
+        NotificationSubject::Batch(id) => id.to_string(),
+        NotificationSubject::File { name, .. } => name.clone(),
+        NotificationSubject::Alert { alert, .. } => alert_key(alert),
+        NotificationSubject::CaseComplete { case, .. } => case.to_string(),
+        NotificationSubject::Arrival { address, .. } => address.clone(),
+    }
+}
+
+/// Sends one message after the other, until one has to be tried again. Returns the recipient.
+async fn take_turn(control: &Control, sender: &NotificationSender, to: String, line: Line) -> String {
+    for (number, message) in line {
+        let mut delivery = Box::pin(deliver(control, sender, number, &message));
+        let command = match timeout(SILENCE_MAX, &mut delivery).await {
+            Ok(command) => command,
+            Err(_) => {
+                control
+                    .jobs
+                    .note(&job_of(&to), Err(Failure::new(Severity::Doubt, "the mail server has not answered yet")));
+                delivery.await
+            }
+        };
+        let is_done = matches!(command, PipelineCommand::NotificationSent { .. });
+        if control.group.propose(Command::Pipeline(command)).await.is_err() || !is_done {
+            break;
+        }
+    }
+    to
+}
+
+async fn deliver(
+    control: &Control,
+    sender: &NotificationSender,
+    number: u64,
+    message: &NotificationRecord,
+) -> PipelineCommand {
+    let done = PipelineCommand::NotificationSent { message: number };
+    if sender.is_needless(message) {
+        return done;
+    }
+    let cluster = control.group.peers().cluster().map(|cluster| cluster.to_string()).unwrap_or_default();
+    let sent = match control.with_snapshot(|snapshot| NotificationContent::of(&snapshot, &message.subject)) {
+        Ok(None) => return done,
+        Ok(Some(content)) => sender.send(&format!("{cluster}.{number}"), &message.to, &content).await,
+        Err(error) => Err(DeliveryError::transient(error)),
+    };
+    let job = job_of(&message.to);
+    control.jobs.note(&job, sent.clone().map_err(|error| error.failure));
+    let Err(error) = sent else { return done };
+    if error.is_permanent || message.tries + 1 >= TRIES_MAX {
+        control.jobs.change(&job, |record| record.given_up += 1);
+        return done;
+    }
+    PipelineCommand::NotificationFailed { message: number, due_at: retry_at(message.tries, &error) }
+}
