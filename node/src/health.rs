@@ -83,12 +83,7 @@ async fn disk_reports(store: &ReplicaStore) -> Vec<NodeDisk> {
         return Vec::new();
     }
     let in_use = disks.iter().map(async |disk| {
-        let mut health = disk.check.run().await;
-        if let Some(finding) = disk.layout.latency.finding() {
-            let mut value = health.map(|checked| checked.value).unwrap_or_default();
-            value.fault.get_or_insert(finding);
-            health = Some(Aged { age_ms: 0, value });
-        }
+        let health = disk.layout.latency.add_finding(disk.check.run().await);
         let (replicas, _) = disk.blobs.totals();
         let state = if disk.is_draining() {
             DiskState::Draining {

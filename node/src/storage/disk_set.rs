@@ -121,6 +121,8 @@ impl Blobs {
         });
         self.disks.write().push(Arc::clone(&disk));
         self.may_have_duplicates.notify_one();
+        // Errors before a disk was given up may have marked intact replicas.
+        self.repair_context.notify_damage();
         Ok((disk, interrupted))
     }
 
@@ -218,7 +220,9 @@ impl Blobs {
             }
             Ok(())
         });
-        to.blobs.discard_copy();
+        if !to.layout.is_detached() {
+            to.blobs.discard_copy();
+        }
         if from.blobs.holds(blob) { moved } else { Ok(()) }
     }
 

@@ -2,6 +2,7 @@
 
 mod data_folder;
 mod disk_encryption;
+pub mod latency;
 mod probe;
 
 use crate::{Auth, Tls};

@@ -44,7 +44,7 @@ pub(super) fn of_disks(server: &CheckedServer<'_>) -> Vec<Evidence> {
 }
 
 fn of_write(check: Check<'_>, folder: &str, disk: Option<&Aged<DiskHealth>>, usage: &str) -> Evidence {
-    let remedy = "Check its mount and the kernel's log (dmesg). Repair or replace the disk, and restart the server.";
+    let remedy = "Check its mount and the kernel's log (dmesg). Repair or replace the disk. Then reload a node that has several, or restart the server.";
     match disk.filter(|disk| disk.age_ms <= RECENT_MS).map(|disk| &disk.value.fault) {
         None => check.unknown(format!("{folder} has not finished a write in time"), remedy),
         Some(Some(fault)) => check.failed(format!("{folder} {fault}"), remedy),

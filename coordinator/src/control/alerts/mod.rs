@@ -1,9 +1,9 @@
 //! Watches the cluster, and begins and ends alerts.
 
 mod jobs;
-mod no_leader;
 mod self_test;
 mod server_health;
+mod uncommitted;
 
 use super::{
     Control, leader_timer::LeaderTimer, notifications, notifications::NotificationSender, provider_checks, unreadable,
@@ -33,7 +33,10 @@ use microtome_proto::{
     alert::Alerts,
     evidence::{AlertsWithEvidence, Evidence},
 };
-use microtome_server::{Auth, health::FolderCheck};
+use microtome_server::{
+    Auth,
+    health::{FolderCheck, latency::DiskLatency},
+};
 use parking_lot::Mutex;
 use std::{
     collections::BTreeMap,
@@ -45,6 +48,8 @@ use tokio_util::sync::CancellationToken;
 /// Bounds of the interval between checks, which is a sixth of the alerts' delay.
 const CHECK_INTERVALS: (Duration, Duration) = (Duration::from_millis(500), Duration::from_secs(10));
 
+const COMMIT_WAIT: Duration = Duration::from_secs(3);
+
 pub(crate) struct AlertMonitor {
     control: Arc<Control>,
     config: Config,
@@ -52,6 +57,7 @@ pub(crate) struct AlertMonitor {
     sender: Arc<NotificationSender>,
     state: Mutex<MonitorState>,
     folder: Arc<FolderCheck>,
+    latency: DiskLatency,
     /// When the last round of health requests began. Locked during a round.
     last_round: tokio::sync::Mutex<Instant>,
 }
@@ -79,6 +85,7 @@ impl AlertMonitor {
             sender,
             state: Mutex::default(),
             folder,
+            latency: DiskLatency::default(),
             last_round: Instant::now().into(),
         })
     }
@@ -88,6 +95,8 @@ impl AlertMonitor {
             tokio::join!(
                 self.watch_as_leader(&stop),
                 self.watch_for_lost_leader(),
+                self.watch_for_hanging_disk(),
+                self.time_own_disk(),
                 provider_checks::run(&self.control, &self.config, &stop)
             )
         };
@@ -133,7 +142,9 @@ impl AlertMonitor {
                 _ => {}
             }
         }
-        self.control.propose_planned(commands.into_iter().map(Command::Alert).collect()).await;
+        // `status` must answer while the log cannot be written. What is still due then is proposed again.
+        let commit = self.control.propose_planned(commands.into_iter().map(Command::Alert).collect());
+        let _ = tokio::time::timeout(COMMIT_WAIT, commit).await;
         Ok(status)
     }
 

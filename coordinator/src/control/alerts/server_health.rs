@@ -10,12 +10,16 @@ use crate::{
 };
 use futures_util::{StreamExt as _, stream};
 use microtome_proto::{NodeId, Problem, Timestamp, internal::HealthReport};
-use microtome_server::{Auth, Tls, health, tls::Peer};
-use std::time::{Duration, Instant};
+use microtome_server::{Auth, Tls, health, health::latency::Access, tls::Peer};
+use std::{
+    sync::Arc,
+    time::{Duration, Instant},
+};
 
 /// Longer than a server waits for its disk or for log entries.
 const HEALTH_TIMEOUT: Duration = Duration::from_secs(3);
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(2);
+const DISK_TEST_INTERVAL: Duration = Duration::from_secs(5);
 const CONCURRENT_CALLS: usize = 256;
 
 impl AlertMonitor {
@@ -27,7 +31,16 @@ impl AlertMonitor {
         });
         let (report, _) = tokio::join!(health::report(auth, tls, &self.folder), catch_up);
         let entries_behind = Some(wanted.saturating_sub(*applied.borrow()));
-        HealthReport { entries_behind, ..report }
+        HealthReport { entries_behind, disk: self.latency.add_finding(report.disk), ..report }
+    }
+
+    pub(super) async fn time_own_disk(&self) {
+        loop {
+            tokio::time::sleep(DISK_TEST_INTERVAL).await;
+            let folder = Arc::clone(&self.folder);
+            let _timed = self.latency.time(Access::Test);
+            let _ = tokio::task::spawn_blocking(move || folder.failure()).await;
+        }
     }
 
     /// Fetches reports that are newer than this call. Concurrent callers share a round of requests.

@@ -8,7 +8,7 @@ mod bulk_writer;
 pub(crate) mod direct;
 mod error;
 mod group_sync;
-pub(crate) mod latency;
+
 mod layout;
 mod lock;
 mod page_cache;
@@ -28,4 +28,7 @@ pub(crate) use right_of_way::RightOfWay;
 pub(crate) use rotation::is_rotational;
 pub(crate) use space::{DiskSpace, NoSpace, SpaceReservation, local_file_system_id};
 
-pub(crate) use microtome_server::durable_fs::{rename, sync_folder, write};
+pub(crate) use microtome_server::{
+    durable_fs::{rename, sync_folder, write},
+    health::latency,
+};

@@ -6,6 +6,7 @@
 //! | is *slow* | several operations have taken seconds | all readers do, new files avoid it, and `status` names it |
 //! | *hangs* | an operation has waited for [`HANG`] | it also gets no new work |
 
+use microtome_proto::internal::{Aged, DiskHealth};
 use parking_lot::Mutex;
 use std::{
     collections::BTreeMap,
@@ -19,9 +20,11 @@ use std::{
 use tokio::{sync::Semaphore, time::sleep};
 
 /// Leaves most of a second for asking another node.
-pub(crate) const LAG: Duration = Duration::from_millis(250);
-pub(crate) const HANG: Duration = Duration::from_secs(10);
-pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(50);
+pub const LAG: Duration = Duration::from_millis(250);
+/// Longer than a disk needs to spin up.
+pub const HANG: Duration = Duration::from_secs(10);
+/// For those who wait to hear that a disk lags.
+pub const POLL_INTERVAL: Duration = Duration::from_millis(50);
 const SLOW_READ: Duration = Duration::from_secs(1);
 const SLOW_WRITE: Duration = Duration::from_secs(3);
 /// Allowed for each operation that came earlier, so that a busy disk is not called slow.
@@ -34,19 +37,25 @@ const MEMORY: Duration = Duration::from_secs(30);
 const WAITING_MAX: usize = 128;
 const OWN_THREADS: usize = 32;
 
+/// The kind of an operation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Access {
+pub enum Access {
+    /// Of a replica.
     Read,
+    /// With its sync, if it has one.
     Write,
+    /// The test of a data folder, which reads and writes.
+    Test,
 }
 
+/// The recent operations of one disk.
 #[derive(Debug)]
-pub(crate) struct DiskLatency {
+pub struct DiskLatency {
     history: Mutex<History>,
     /// The result of the last [`Self::finding`], for the paths that take no lock.
     is_sick: AtomicBool,
     /// While the disk lags, work on its images counts against these and not against the node's shared limits.
-    pub(crate) own_threads: Arc<Semaphore>,
+    pub own_threads: Arc<Semaphore>,
 }
 
 #[derive(Debug, Default)]
@@ -67,7 +76,8 @@ struct Operation {
 }
 
 /// Ends an operation when it is dropped.
-pub(crate) struct Stopwatch<'a> {
+#[derive(Debug)]
+pub struct Stopwatch<'a> {
     disk: &'a DiskLatency,
     number: u64,
 }
@@ -89,12 +99,16 @@ impl Default for DiskLatency {
 }
 
 impl DiskLatency {
-    pub(crate) fn time(&self, access: Access) -> Stopwatch<'_> {
+    /// Begins an operation.
+    pub fn time(&self, access: Access) -> Stopwatch<'_> {
         Stopwatch { disk: self, number: self.history.lock().begin(access, Instant::now()) }
     }
 
     /// Times a read that somebody has asked for, unless too many wait for a sick disk.
-    pub(crate) fn admit_read(&self) -> io::Result<Stopwatch<'_>> {
+    ///
+    /// # Errors
+    /// `ResourceBusy`.
+    pub fn admit_read(&self) -> io::Result<Stopwatch<'_>> {
         if self.is_sick() && self.history.lock().waiting.len() >= WAITING_MAX {
             return Err(io::Error::new(io::ErrorKind::ResourceBusy, "too many reads wait for a slow disk of the node"));
         }
@@ -102,27 +116,29 @@ impl DiskLatency {
     }
 
     /// How long the oldest unfinished operation has waited.
-    pub(crate) fn longest_wait(&self) -> Duration {
+    pub fn longest_wait(&self) -> Duration {
         self.history.lock().waiting.values().next().map_or(Duration::ZERO, |oldest| oldest.since.elapsed())
     }
 
-    pub(crate) fn hangs(&self) -> bool {
+    /// See the table above.
+    pub fn hangs(&self) -> bool {
         self.longest_wait() >= HANG
     }
 
     /// Whether it is slow or hangs.
-    pub(crate) fn is_sick(&self) -> bool {
+    pub fn is_sick(&self) -> bool {
         self.is_sick.load(Ordering::Relaxed)
     }
 
-    pub(crate) fn lags(&self) -> bool {
+    /// Whether it lags, is slow or hangs.
+    pub fn lags(&self) -> bool {
         let history = self.history.lock();
         let oldest_read = history.waiting.values().find(|operation| operation.access == Access::Read);
         self.is_sick() || oldest_read.is_some_and(|read| read.since.elapsed() >= LAG)
     }
 
     /// Returns when a reader that begins now had better ask another replica.
-    pub(crate) async fn until_overdue(&self) {
+    pub async fn until_overdue(&self) {
         if !self.is_sick() {
             sleep(LAG).await;
         }
@@ -132,7 +148,7 @@ impl DiskLatency {
     }
 
     /// Keeps `turn`, which the node's disks share, until `work` ends or this disk is sick.
-    pub(crate) async fn holding<T>(&self, turn: impl Sized, work: impl Future<Output = T>) -> T {
+    pub async fn holding<T>(&self, turn: impl Sized, work: impl Future<Output = T>) -> T {
         let mut work = Box::pin(work);
         while !self.is_sick() {
             if let Ok(done) = tokio::time::timeout(SLOW_READ, &mut work).await {
@@ -143,8 +159,16 @@ impl DiskLatency {
         work.await
     }
 
+    /// Adds what is wrong with its speed to the last check of its folder.
+    pub fn add_finding(&self, checked: Option<Aged<DiskHealth>>) -> Option<Aged<DiskHealth>> {
+        let Some(finding) = self.finding() else { return checked };
+        let mut value = checked.map(|checked| checked.value).unwrap_or_default();
+        value.fault.get_or_insert(finding);
+        Some(Aged { age_ms: 0, value })
+    }
+
     /// Judges the disk anew. What is wrong completes a sentence that begins with the folder.
-    pub(crate) fn finding(&self) -> Option<String> {
+    pub fn finding(&self) -> Option<String> {
         let finding = self.history.lock().finding(Instant::now());
         self.is_sick.store(finding.is_some(), Ordering::Relaxed);
         finding
@@ -175,7 +199,11 @@ impl History {
     }
 
     fn finding(&self, now: Instant) -> Option<String> {
-        let name = |access| if access == Access::Read { "read" } else { "write" };
+        let name = |access| match access {
+            Access::Read => "read",
+            Access::Write => "write",
+            Access::Test => "test",
+        };
         if let Some(oldest) = self.waiting.values().next()
             && now - oldest.since >= HANG
         {

@@ -1,4 +1,4 @@
-//! The alert that the cluster has no leader. Nothing can be committed then, so each remaining coordinator sends it itself.
+//! The alerts that cannot be committed, because there is no leader or its disk hangs. A coordinator sends them itself.
 
 use super::AlertMonitor;
 use crate::core::notifications::NotificationSubject;
@@ -19,22 +19,43 @@ const DELAY_MIN: Duration = Duration::from_secs(5);
 impl AlertMonitor {
     pub(super) async fn watch_for_lost_leader(&self) {
         let group = &self.control.group;
+        let alert = |since| Alert {
+            kind: AlertKind::NoLeader,
+            subject: format!("coordinator {}", group.id()),
+            summary: format!(
+                "Coordinator {} cannot reach a majority of the coordinators, so nothing can be stored or listed",
+                group.id()
+            ),
+            remedy:
+                "Start the other coordinators, or repair the network. If they are lost, see 'microtome help cluster \
+                     restore'."
+                    .to_owned(),
+            since,
+            state: AlertState::Active,
+        };
+        self.watch_for(|| group.peers().cluster().is_some() && group.no_quorum_reason().is_some(), alert).await;
+    }
+
+    pub(super) async fn watch_for_hanging_disk(&self) {
+        let group = &self.control.group;
+        let alert = |since| Alert {
+            kind: AlertKind::NoLeader,
+            subject: format!("disk of coordinator {}", group.id()),
+            summary: format!("The disk of the leading coordinator {} hangs, so changes may fail", group.id()),
+            remedy: "Check its mount and the kernel's log (dmesg).".to_owned(),
+            since,
+            state: AlertState::Active,
+        };
+        self.watch_for(|| group.leads_in_term().is_some() && self.latency.hangs(), alert).await;
+    }
+
+    async fn watch_for(&self, is_present: impl Fn() -> bool, alert: impl Fn(Timestamp) -> Alert) {
         let mut last_sent = BTreeMap::new();
         loop {
-            let since = self
-                .wait_until_stable(|| group.peers().cluster().is_some() && group.no_quorum_reason().is_some())
-                .await;
-            let alert = Alert {
-                kind: AlertKind::NoLeader,
-                subject: format!("coordinator {}", group.id()),
-                summary: format!("Coordinator {} cannot reach a majority of the coordinators, so nothing can be stored or listed", group.id()),
-                remedy: "Start the other coordinators, or repair the network. If they are lost, see 'microtome help cluster restore'.".to_owned(),
-                since,
-                state: AlertState::Active,
-            };
+            let alert = alert(self.wait_until_stable(&is_present).await);
             tracing::error!(remedy = alert.remedy, "alert: {}", alert.summary);
             self.send_directly(alert.clone(), None, &mut last_sent);
-            let ended_at = self.wait_until_stable(|| group.no_quorum_reason().is_none()).await;
+            let ended_at = self.wait_until_stable(|| !is_present()).await;
             self.send_directly(alert, Some(ended_at), &mut last_sent);
         }
     }
