@@ -40,7 +40,7 @@ async fn repeat(
 }
 
 fn check(_: &ReplicaStore, disk: &Disk) {
-    let _timed = disk.layout.latency.time(Access::Write);
+    let _timed = disk.layout.latency.time(Access::Test);
     let fault = disk.check.failure();
     *disk.fault.lock() = fault;
 }

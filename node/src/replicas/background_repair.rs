@@ -118,7 +118,11 @@ pub(crate) async fn run(store: Arc<ReplicaStore>) {
         let damaged = store.blobs.damaged();
         let has_damage = !damaged.is_empty();
         for blob in damaged {
-            repair(&store, blob, round).await;
+            if let Some((disk, _)) = store.blobs.find(&blob.manifest().replica.material)
+                && !disk.layout.latency.hangs()
+            {
+                disk.layout.while_attached(repair(&store, blob, round)).await;
+            }
         }
         tokio::select! {
             () = store.stop.cancelled() => return,

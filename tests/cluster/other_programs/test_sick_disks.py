@@ -8,6 +8,7 @@ from urllib.parse import urlsplit
 
 import pytest
 from node_rack import Rack
+from other_services import Hook
 from servers import eventually
 from sick_disks import SickDisks
 
@@ -93,3 +94,28 @@ def test_a_node_refuses_the_host_of_another(tmp_path):
         eventually(lambda: cluster.at_node("/readyz", Host="Node-1.lab.example:443").status_code == 421)
         for host in ["node-0.lab.example", "alias.lab.example"]:
             assert cluster.at_node("/readyz", Host=host).ok
+
+
+def test_the_only_coordinator_tells_of_its_own_hanging_disk(tmp_path):
+    hook = Hook()
+    cluster = SickDisks(tmp_path, "a", settings=f'[alerts]\ndelay = "1s"\nslack = "{hook.url}"\n')
+    cluster.environment |= cluster.sick_disk_variables()
+    with cluster:
+        cluster.sicken("coordinator")
+        eventually(lambda: "coordinator 1 hangs" in str(hook.received))
+        assert "has not finished a" in str(cluster.request("/v1/alerts").json()["items"])
+
+
+def test_replicas_that_read_errors_have_marked_are_cleared_when_their_disk_returns(tmp_path):
+    with SickDisks(tmp_path, "ab") as cluster:
+        cluster.fill("ab")
+        cluster.restart()
+        material = cluster.on("b")[0]
+        (tmp_path / "b").rename(tmp_path / "away")
+        cluster.expect("b", "failed")
+        eventually(lambda: not cluster.verified(material))
+        (tmp_path / "away/materials" / material / "damaged.json").write_text("[0]")
+        (tmp_path / "away").rename(tmp_path / "b")
+        cluster.reload("ab")
+        eventually(lambda: not list(tmp_path.glob("b/materials/*/damaged.json")))
+        cluster.expect_only("ab")

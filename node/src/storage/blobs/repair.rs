@@ -108,7 +108,7 @@ impl RepairContext {
     }
 
     /// Wakes the background repair task.
-    pub(super) fn notify_damage(&self) {
+    pub(crate) fn notify_damage(&self) {
         self.0.damage_recorded.notify_one();
     }
 
