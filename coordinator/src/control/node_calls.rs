@@ -46,7 +46,7 @@ impl Control {
         route: &str,
         timeout: Duration,
     ) -> Option<Result<T, String>> {
-        let holders = self.with_snapshot(|snapshot| snapshot.locate(id)).ok()??.holders;
+        let holders = self.with_snapshot(|snapshot| snapshot.sound_holders(id)).ok()?;
         let holder = holders.choose(&mut rand::rng())?;
         let request =
             self.group.peers().call(reqwest::Method::GET, &format!("{holder}/internal/v1/blobs/{id}/{route}"));

@@ -157,8 +157,9 @@ impl ClusterSnapshot<'_> {
         Ok(materials)
     }
 
-    /// Returns the nodes to read a material from, least busy first. If none is up, falls back to briefly unreachable
-    /// nodes, which the client may still reach. Sick disks and damaged replicas are the last resort. `None` for an unknown or deleted
+    /// Returns the nodes to read a material from, least busy first and those with a sick disk last.
+    /// If none is up, falls back to briefly unreachable
+    /// nodes, which the client may still reach. Damaged replicas are the last resort. `None` for an unknown or deleted
     /// material.
     ///
     /// # Errors
@@ -181,10 +182,7 @@ impl ClusterSnapshot<'_> {
         if holders.iter().any(|status| !status.is_in_maintenance()) {
             holders.retain(|status| !status.is_in_maintenance());
         }
-        if holders.iter().any(|status| !status.news.has_sick_disk) {
-            holders.retain(|status| !status.news.has_sick_disk);
-        }
-        holders.sort_by_key(|status| status.load());
+        holders.sort_by_key(|status| (status.news.has_sick_disk, status.load()));
         let receiving = record.receiving().and_then(|replica| statuses.get(&replica.node));
         let receiving = receiving.filter(|status| status.counts());
         Ok(Some(Located {
@@ -194,6 +192,18 @@ impl ClusterSnapshot<'_> {
             archived: record.is_only_in_archive(),
             public: Default::default(),
         }))
+    }
+
+    /// Returns the URLs of a material's holders, without those with a sick disk if there are others.
+    pub fn sound_holders(&self, id: &MaterialId) -> Result<Vec<String>, StateError> {
+        let mut holders = self.locate(id)?.map(|located| located.holders).unwrap_or_default();
+        let statuses = self.holder_statuses(&self.view.get_record::<Materials>(id)?)?;
+        let is_sound =
+            |url: &String| statuses.iter().any(|(_, status)| status.record.url == *url && !status.news.has_sick_disk);
+        if holders.iter().any(is_sound) {
+            holders.retain(is_sound);
+        }
+        Ok(holders)
     }
 
     /// Returns the URL of the reachable node with the most advanced clone. It can serve the bytes received so far.
