@@ -6,7 +6,7 @@ use clap::{Args, Subcommand, ValueEnum};
 use comfy_table::Cell;
 use microtome_client::transfer::failure::{NotFound, WrongUsage};
 use microtome_proto::{
-    MaterialId, ScheduleId,
+    Code, MaterialId, ScheduleId,
     batch::{CreateBatch, CreateSchedule, FullSchedule, Missed, Overlap, PatchSchedule},
 };
 
@@ -132,6 +132,11 @@ async fn build_request(context: &Context, add: AddScheduleArgs) -> anyhow::Resul
         if manifest.is_none_or(|manifest| manifest.inputs.min > 0) {
             return Err(WrongUsage("no inputs: pass material IDs or --space".to_owned()).into());
         }
+    }
+    if let Some(space) = &add.space
+        && context.client.space(space).await.is_err_and(|error| error.code() == Some(Code::NotFound))
+    {
+        note(&format!("there is no space '{space}' yet, so the schedule has nothing to do until files arrive there"));
     }
     let parameters = add.how.parameters(context, &add.pipeline).await?;
     let to = add.how.destination();

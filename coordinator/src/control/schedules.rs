@@ -11,7 +11,7 @@ use crate::{
         runs::lost_rights::stopped,
         schedules::{
             due::{due, is_missed, next, prepare, scheduled_action},
-            obstacles::{CLOCK_CORRECTED, MISSED, has_lost_its_owner, is_obstacle, is_too_far_ahead},
+            obstacles::{CLOCK_CORRECTED, MISSED, has_lost_its_owner, is_obstacle, is_too_far_ahead, lacks_node},
             owed::HandledArrivals,
             records::{ScheduleRecord, Schedules},
         },
@@ -93,6 +93,8 @@ async fn fire(
 }
 
 fn note(control: &Control, id: &ScheduleId, record: &ScheduleRecord, obstacle: Option<&str>) {
+    let lack = control.with_snapshot(|snapshot| lacks_node(&snapshot, record)).unwrap_or_default();
+    let obstacle = obstacle.or(lack.as_deref());
     control.jobs.note(&Job::schedule(id, &record.definition.name), obstacle.map(Failure::fault).map_or(Ok(()), Err));
 }
 

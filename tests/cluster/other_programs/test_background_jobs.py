@@ -150,3 +150,11 @@ def test_answers_say_what_was_understood(office):
     office.restore("nightly")
     office.run("nodes", "rm", "n-1", "--force")
     assert f"{material} 'a.svs': no replica" in office.run("cluster", "review", check=False)
+
+
+def test_a_schedule_whose_runs_no_node_takes_has_stopped(office):
+    office.scan("a.svs", "--space", "study")
+    office.kill(0)
+    office.start_node(0, MICROTOME_NODE_RUNS_MAX="0")
+    office.run("schedules", "add", "arrival", "tissue", "--space", "study")
+    eventually(lambda: "runs_max above 0" in office.evidence("schedule"))

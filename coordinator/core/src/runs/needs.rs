@@ -135,6 +135,14 @@ impl RunNeeds {
         ))
     }
 
+    /// Returns what is missing if no member could ever take the run.
+    pub(crate) fn lacking_node(&self, nodes: &NodeStatuses<'_>) -> Option<String> {
+        if run_nodes(nodes).any(|status| status.observation.is_none() || self.suit(capacity_of(status))) {
+            return None;
+        }
+        Some(self.missing_node(nodes))
+    }
+
     /// Returns what a run waits for if no node that takes runs now is suitable.
     pub(super) fn missing_node(&self, nodes: &NodeStatuses<'_>) -> String {
         let suits = |status: &NodeStatus<'_>| takes_runs(status) && self.suit(capacity_of(status));

@@ -15,6 +15,9 @@ use microtome_proto::Timestamp;
 const LEN_MAX: usize = 200;
 const FORM: &str = "write minute, hour, day of the month, month and day of the week, such as '30 2 * * 1-5', or one of @hourly, @daily, @weekly, @monthly and @yearly. Times are in UTC, unless it begins like 'CRON_TZ=Europe/Berlin'";
 
+const FIELDS: &str = "its fields take 0-59, 0-23, 1-31, 1-12 and 0-7. A range goes upwards, as in '22-23,0-2', and a \
+    step follows a star or a range, as in '5-55/10'";
+
 struct Expression<'a> {
     zone: TimeZone,
     cron: Cron,
@@ -28,13 +31,14 @@ fn parse(text: &str) -> Result<Expression<'_>, String> {
     let mut fields: Vec<_> = text.split_whitespace().collect();
     let mut zone = TimeZone::UTC;
     if let Some(("CRON_TZ" | "TZ", name)) = fields.first().and_then(|first| first.split_once('=')) {
-        // A short name such as `EST` has no summer time.
-        let is_place = name.eq_ignore_ascii_case("UTC") || name.contains('/');
+        // A short name such as `EST` has no summer time, and `Etc/GMT+1` is an hour behind.
+        let is_place = matches!(&*name.to_lowercase(), "utc" | "etc/utc")
+            || (name.contains('/') && !name.to_lowercase().starts_with("etc/"));
         zone = match TimeZone::get(name) {
             Ok(zone) if is_place => zone,
             _ => {
                 return Err(format!(
-                    "'{name}' is not a time zone: name a place, such as Europe/Berlin or America/New_York"
+                    "'{name}' is not taken as a time zone: name a place, such as Europe/Berlin or America/New_York"
                 ));
             }
         };
@@ -46,7 +50,7 @@ fn parse(text: &str) -> Result<Expression<'_>, String> {
     let parser = CronParser::builder().seconds(Seconds::Disallowed).year(Year::Disallowed).build();
     match parser.parse(&fields.join(" ")) {
         Ok(cron) => Ok(Expression { zone, cron, fields }),
-        Err(error) if fields.len() == 5 => Err(format!("invalid cron expression '{text}': {error}")),
+        Err(_) if fields.len() == 5 => Err(format!("invalid cron expression '{text}': {FIELDS}")),
         Err(_) => Err(format!("invalid cron expression '{text}': {FORM}")),
     }
 }
@@ -80,13 +84,17 @@ impl Expression<'_> {
                 "it would run on those days of the month, and also on those days of the week. For days that are both, write '+{weekday}'. Otherwise make two schedules"
             ));
         }
-        let periods = [(60_u32, "hour"), (24, "day"), (31, "month"), (12, "year"), (7, "week")];
-        for (field, (len, period)) in self.fields.iter().zip(periods) {
+        let periods = [(0_u32, 59, "hour"), (0, 23, "day"), (1, 31, "month"), (1, 12, "year"), (0, 6, "week")];
+        for (field, (first, last, period)) in self.fields.iter().zip(periods) {
+            let len = last - first + 1;
             for (range, step) in field.split(',').filter_map(|part| part.split_once('/')) {
                 let step: u32 = step.parse().ok()?;
                 if step > len || (range == "*" && !len.is_multiple_of(step)) {
+                    let values: Vec<_> =
+                        (first..=last).step_by(step.max(1) as usize).map(|value| value.to_string()).collect();
                     return Some(format!(
-                        "a step of {step} begins anew with each {period}, so the intervals would be others. List the values, such as '0,45', or give a range, such as '1-31/2'"
+                        "a step of {step} begins anew with each {period}. If you mean '{}', write that",
+                        values.join(",")
                     ));
                 }
             }

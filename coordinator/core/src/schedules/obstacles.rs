@@ -3,9 +3,15 @@
 use super::{due::next, records::ScheduleRecord};
 use crate::{
     accounts::{owners::user_of, records::Users},
-    state::reader::{StateError, StateReader, TableReader as _},
+    batches::records::{Batches, RunsByBatch},
+    runs::{needs::RunNeeds, records::Runs},
+    state::{
+        key_encoding,
+        reader::{StateError, StateReader, TableReader as _},
+    },
+    view_context::ClusterSnapshot,
 };
-use microtome_proto::Timestamp;
+use microtome_proto::{Timestamp, batch::BatchState};
 
 // How the harmless reasons begin. The cluster state of earlier versions has these texts too.
 pub(crate) const NOTHING_TO_DO: &str = "nothing to do";
@@ -54,4 +60,20 @@ pub fn recipients(view: &dyn StateReader, record: &ScheduleRecord) -> Result<Vec
         to.extend(user.email.map(|address| format!("mailto:{address}")));
     }
     Ok(to)
+}
+
+/// Says so if its last batch can never end, because no node can take its runs.
+pub fn lacks_node(snapshot: &ClusterSnapshot<'_>, record: &ScheduleRecord) -> Result<Option<String>, StateError> {
+    let view = snapshot.view;
+    let Some(batch) = &record.last_batch else { return Ok(None) };
+    if view.get_record::<Batches>(batch)?.is_none_or(|batch| batch.state != BatchState::Running) {
+        return Ok(None);
+    }
+    let Some(first) = view.scan_keys::<RunsByBatch>(&key_encoding::numbered(batch.as_str()), None).next() else {
+        return Ok(None);
+    };
+    let Some(run) = view.get_record::<Runs>(&first?.1)? else { return Ok(None) };
+    Ok(RunNeeds::of(view, &run.options)?
+        .lacking_node(&snapshot.statuses()?)
+        .map(|node| format!("its batch {batch} waits for {node}")))
 }
