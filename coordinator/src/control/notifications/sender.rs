@@ -22,6 +22,7 @@ use reqwest::{Response, StatusCode, Url, header::RETRY_AFTER};
 use std::{collections::BTreeMap, fmt::Display, sync::Arc, time::Duration};
 use tokio::time::timeout;
 
+const BODY_WAIT: Duration = Duration::from_secs(1);
 const WEBHOOK_TIMEOUT: Duration = Duration::from_secs(20);
 /// A mail server may take minutes for each reply, and ten minutes after the last byte (RFC 5321, 4.5.3.2).
 pub(super) const MAIL_TIMEOUT: Duration = Duration::from_secs(15 * 60);
@@ -168,12 +169,19 @@ impl NotificationSender {
         let sent = self.webhook_keys.signed_post(http, url, id, body.to_string()).send().await;
         // The URL may contain a secret.
         let response = sent.map_err(|error| DeliveryError::transient(root_cause(&error.without_url())))?;
-        if response.status().is_success() { Ok(()) } else { Err(refusal(response).await) }
+        outcome_of(response).await
     }
 }
 
-async fn refusal(mut response: Response) -> DeliveryError {
-    let start = response.chunk().await.ok().flatten().unwrap_or_default();
+async fn outcome_of(mut response: Response) -> Result<(), DeliveryError> {
+    let start = match timeout(BODY_WAIT, response.chunk()).await {
+        Ok(Ok(Some(start))) => start,
+        _ => Default::default(),
+    };
+    // A connector of Teams reports its failures with the status 200.
+    if response.status().is_success() && !start.starts_with(b"Webhook message delivery failed") {
+        return Ok(());
+    }
     let mut text = String::from_utf8_lossy(&start).into_owned();
     // Error pages often repeat the address.
     for secret in
@@ -189,7 +197,7 @@ async fn refusal(mut response: Response) -> DeliveryError {
     };
     error.failure.retry_at =
         response.headers().get(RETRY_AFTER).and_then(|value| retry_after(value.to_str().ok()?.trim()));
-    error
+    Err(error)
 }
 
 /// It is a number of seconds, or a date (RFC 9110, 10.2.3).
