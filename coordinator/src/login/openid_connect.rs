@@ -274,6 +274,9 @@ impl<'a> ProviderClient<'a> {
                     values = more;
                 }
                 Err(error) if lacks_groups => return Err(error),
+                Ok(Err(refusal)) if lacks_groups && refusal.code == "insufficient_scope" => {
+                    return Err(failing(format_args!("its user info answers {refusal}")));
+                }
                 // AD FS refuses an application's token there, and has everything in the ID token.
                 Ok(Err(_)) | Err(_) => {}
             }

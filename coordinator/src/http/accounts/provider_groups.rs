@@ -80,7 +80,7 @@ pub(super) async fn admit(
         }
         if groups.is_empty() {
             note_refusal(&format!(
-                "it brought no group in '{claim}'. Its claims are {}",
+                "it brought no group, as a text or a list, in '{claim}'. Its claims are {}",
                 claims.keys().cloned().collect::<Vec<_>>().join(", ")
             ));
         } else {
