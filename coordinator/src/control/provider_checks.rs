@@ -32,10 +32,14 @@ pub(crate) fn groups_job() -> Job {
     Job::new(JobKind::IdentityProvider, "groups", "Admitting people by their groups")
 }
 
+pub(crate) fn renewals_job() -> Job {
+    Job::new(JobKind::IdentityProvider, "renewals", "Following the groups of people who are logged in")
+}
+
 pub(crate) fn jobs(config: &Config) -> Vec<Job> {
     let mut jobs: Vec<_> = config.auth.providers.iter().map(|provider| keys_job(&provider.policy.issuer)).collect();
     if let Some(login) = &config.accounts.login {
-        jobs.extend([provider_job(login), logins_job(false), logins_job(true), groups_job()]);
+        jobs.extend([provider_job(login), logins_job(false), logins_job(true), groups_job(), renewals_job()]);
     }
     jobs
 }

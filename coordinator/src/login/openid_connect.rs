@@ -95,6 +95,20 @@ pub(crate) struct Claims {
     pub(crate) values: Map<String, Value>,
     /// Without an ID token, missing groups do not mean that there are none.
     pub(crate) has_id_token: bool,
+    /// Why the user info has added nothing, if it has refused.
+    user_info_refusal: Option<Refusal>,
+}
+
+impl Claims {
+    /// For an administrator who misses a claim.
+    pub(crate) fn describe(&self) -> String {
+        let names: Vec<_> = self.values.keys().map(String::as_str).collect();
+        let listed = format!("Its claims are [{}]", names.join(", "));
+        match &self.user_info_refusal {
+            Some(refusal) => format!("{listed}, and the user info answers {refusal}"),
+            None => listed,
+        }
+    }
 }
 
 pub(crate) struct ProviderClient<'a> {
@@ -262,6 +276,7 @@ impl<'a> ProviderClient<'a> {
             return Err(ProviderError::Refused("its nonce is that of another login".to_owned()));
         }
         let lacks_groups = self.settings.uses_groups() && find_claim(&values, &self.settings.groups_claim).is_none();
+        let mut user_info_refusal = None;
         if let Some(url) = &self.discovery.userinfo_endpoint
             && (lacks_groups || !values.contains_key("name") || !values.contains_key("email"))
         {
@@ -278,10 +293,11 @@ impl<'a> ProviderClient<'a> {
                     return Err(failing(format_args!("its user info answers {refusal}")));
                 }
                 // AD FS refuses an application's token there, and has everything in the ID token.
-                Ok(Err(_)) | Err(_) => {}
+                Ok(Err(refusal)) => user_info_refusal = Some(refusal),
+                Err(_) => {}
             }
         }
-        Ok(Claims { values, has_id_token: tokens.id.is_some() })
+        Ok(Claims { values, has_id_token: tokens.id.is_some(), user_info_refusal })
     }
 
     pub(crate) async fn keys(&self) -> Result<Vec<Jwk>, ProviderError> {

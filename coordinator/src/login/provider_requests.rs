@@ -7,6 +7,8 @@ use serde_json::Value;
 use std::{fmt::Display, time::Duration};
 
 const TIMEOUT: Duration = Duration::from_secs(5);
+/// The answer to a renewal may hold the only refresh token that is still valid.
+const RENEWAL_TIMEOUT: Duration = Duration::from_secs(60);
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum ProviderError {
@@ -66,8 +68,12 @@ impl Refusal {
 pub(super) type Answer<T> = Result<Result<T, Refusal>, ProviderError>;
 
 pub(super) async fn call<T: DeserializeOwned>(url: &str, payload: Payload<'_>) -> Answer<T> {
+    call_within(TIMEOUT, url, payload).await
+}
+
+async fn call_within<T: DeserializeOwned>(timeout: Duration, url: &str, payload: Payload<'_>) -> Answer<T> {
     KeysAt::url(url).map_err(|_| failing(format_args!("{url} is not HTTPS")))?;
-    let (status, body) = external_requests::request(url, payload, TIMEOUT).await.map_err(failing)?;
+    let (status, body) = external_requests::request(url, payload, timeout).await.map_err(failing)?;
     if status.is_success() {
         return serde_json::from_slice(&body).map(Ok).map_err(|error| failing(format_args!("{url}: {error}")));
     }
@@ -99,6 +105,7 @@ pub(super) async fn post<T: DeserializeOwned>(
     [id, secret]: [&str; 2],
     ways: &[Credentials],
 ) -> Answer<T> {
+    let timeout = if fields.contains(&("grant_type", "refresh_token")) { RENEWAL_TIMEOUT } else { TIMEOUT };
     let mut first = None;
     for way in ways {
         let mut fields = fields.to_vec();
@@ -113,9 +120,9 @@ pub(super) async fn post<T: DeserializeOwned>(
             _ => basic = Some([id, secret].map(|text| form_urlencoded::byte_serialize(text.as_bytes()).collect())),
         }
         let body = form_urlencoded::Serializer::new(String::new()).extend_pairs(fields).finish();
-        match call(url, Payload::Form { body, basic }).await? {
+        match call_within(timeout, url, Payload::Form { body, basic }).await? {
             Err(refusal) if refusal.is_of_client() || matches!(refusal.code.as_str(), "invalid_request" | "") => {
-                first = first.or(Some(refusal))
+                first = first.or(Some(refusal));
             }
             answer => return Ok(answer),
         }

@@ -182,6 +182,8 @@ class Provider(Service):
         conditions = [habit.split("=") for habit in self.habits if "=" in habit]
         if "is_device" in terms or all(terms.get(name) == value for name, value in conditions):
             tokens["refresh_token"] = self.grant(terms)
+        if "slow tokens" in self.habits:
+            time.sleep(7)
         return 200, tokens
 
     def id_token(self, terms):

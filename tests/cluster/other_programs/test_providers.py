@@ -70,8 +70,14 @@ def test_a_session_outlasts_lost_answers_and_administrators_learn_of_the_rest(tm
         assert "o'reader@lab.example" in cluster.request("/v1/users").text
         renew(cluster, token)
         token = token_of(renew(cluster, token))
-        for provider.habits in [{"keys are down"}, set()]:
+        for provider.habits in [
+            {"keys are down"},
+            {"slow tokens"},
+            {"no ID token at a refresh", "no user info"},
+            set(),
+        ]:
             token = token_of(renew(cluster, token))
+        assert re.search("neither an ID token nor groups.*401", cluster.run("status", check=False))
 
         provider.secret = "new"
         assert "out of date" in provider.log_in(cluster).text

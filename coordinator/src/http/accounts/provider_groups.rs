@@ -14,22 +14,19 @@ use crate::{
         state::reader::TableReader as _,
     },
     http::{App, access::forbidden},
-    login::openid_connect::LoginProvider,
+    login::openid_connect::{Claims, LoginProvider},
 };
 use microtome_proto::{
     Problem,
     account::TeamRole,
     token::{Person, find_claim},
 };
-use serde_json::{Map, Value};
+use serde_json::Value;
 use std::collections::BTreeMap;
 
 /// Returns the command that brings the account in line, unless the person may not log in.
-pub(super) async fn admit(
-    app: &App,
-    settings: &LoginProvider,
-    claims: &Map<String, Value>,
-) -> Result<ProviderLogin, Problem> {
+pub(super) async fn admit(app: &App, settings: &LoginProvider, stated: &Claims) -> Result<ProviderLogin, Problem> {
+    let claims = &stated.values;
     let Person { user, issuer, subject, name, display_name, email } = Person::from_claims(&settings.issuer, claims)
         .ok_or_else(|| forbidden("the identity provider names no subject"))?;
     let email = email.filter(|email| is_storable_email(app.group.protocol(), email));
@@ -79,10 +76,7 @@ pub(super) async fn admit(
             app.group.propose(Command::ProviderLogin(Box::new(login))).await?;
         }
         if groups.is_empty() {
-            note_refusal(&format!(
-                "it brought no group, as a text or a list, in '{claim}'. Its claims are {}",
-                claims.keys().cloned().collect::<Vec<_>>().join(", ")
-            ));
+            note_refusal(&format!("it brought no group, as a text or a list, in '{claim}'. {}", stated.describe()));
         } else {
             note_refusal(&format!("[login] names none of its {} groups: {}", groups.len(), groups.join(", ")));
         }

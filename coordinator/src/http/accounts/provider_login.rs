@@ -2,7 +2,7 @@
 
 use super::provider_groups;
 use crate::{
-    control::provider_checks::logins_job,
+    control::provider_checks::{logins_job, renewals_job},
     core::{
         accounts::commands::AccountCommand,
         background::records::{Failure, Severity},
@@ -39,6 +39,7 @@ const RENEWAL_WAIT: Duration = Duration::from_secs(5);
 /// Marks the provider's refresh token of a login from the terminal.
 const OF_DEVICE: &str = "device~";
 const NO_REFRESH_TOKEN: &str = "Logins bring no refresh token, so an ended account keeps its session for up to 12 hours. Allow refresh tokens at the provider, or set prompt = \"consent\" under [login]";
+const NO_GROUPS_AT_RENEWAL: &str = "A renewal brought neither an ID token nor groups, so its session keeps its rights for up to 12 hours and then ends. Have the provider put the groups into the user info";
 
 pub(crate) fn api_tag() -> ApiTag {
     const ERRORS: &[Code] =
@@ -108,9 +109,12 @@ async fn device(State(app): Shared) -> Result<axum::Json<DeviceLogin>, Problem> 
     let report = |error| reported(&app, true, error);
     let provider = ProviderClient::discover(settings(&app)?, true).await.map_err(report)?;
     Box::pin(provider.device_login()).await.map_err(report)?.map(axum::Json).map_err(|why| {
-let detail = format!("the identity provider refuses the device flow with {why}: allow it for this client there, or set 'device_client_id'");
-app.control.jobs.note(&logins_job(true), Err(Failure::new(Severity::Hint, format!("'microtome login' fails, because {detail}"))));
-Problem::new(Code::Conflict, detail) })
+        let advice = "allow it for this client there, or set 'device_client_id'";
+        let detail = format!("the identity provider refuses the device flow with {why}: {advice}");
+        let hint = Failure::new(Severity::Hint, format!("'microtome login' fails, because {detail}"));
+        app.control.jobs.note(&logins_job(true), Err(hint));
+        Problem::new(Code::Conflict, detail)
+    })
 }
 
 async fn finish(
@@ -128,7 +132,7 @@ async fn finish(
     let Some(claims) = Box::pin(ask(&app, is_device, proof, &mut refresh_token)).await? else {
         return Ok(axum::Json(None));
     };
-    let mut login = provider_groups::admit(&app, settings(&app)?, &claims.values).await?;
+    let mut login = provider_groups::admit(&app, settings(&app)?, &claims).await?;
     let user = login.person.user.clone();
     let confirmation = Confirmation { until: Timestamp::now().plus_millis(UNCONFIRMED_MS), refresh_token };
     let refresh = RefreshToken::generate(&SessionId::from_random(rand::random())).with(Some(confirmation));
@@ -196,11 +200,16 @@ async fn follow_account(app: &App, user: &UserId, refresh_token: &mut String) ->
     let of_device = sent.strip_prefix(OF_DEVICE);
     let claims = ask(app, of_device.is_some(), Proof::Refresh(of_device.unwrap_or(&sent)), refresh_token).await?;
     let claims = claims.ok_or_else(|| forbidden("the identity provider has not renewed the login"))?;
-    // The account exists, and what was not stated stays as it was (OpenID Connect Core, 12.2).
+    // A renewal needs no ID token (OpenID Connect Core, 12.2). The account exists, but its groups are not confirmed.
     if !claims.has_id_token && find_claim(&claims.values, &settings.groups_claim).is_none() {
-        return Ok(());
+        if !settings.uses_groups() {
+            return Ok(());
+        }
+        let hint = format!("{NO_GROUPS_AT_RENEWAL}. {}", claims.describe());
+        app.control.jobs.note(&renewals_job(), Err(Failure::new(Severity::Hint, &hint)));
+        return Err(Problem::new(Code::Unavailable, hint));
     }
-    let login = provider_groups::admit(app, settings, &claims.values).await?;
+    let login = provider_groups::admit(app, settings, &claims).await?;
     if login.person.user != *user {
         return Err(forbidden("the identity provider has answered for another person"));
     }
