@@ -48,7 +48,7 @@ pub enum ClientError {
         source: io::Error,
     },
     /// The upload no longer exists on its node.
-    #[error("the upload at {url} is gone: it was deleted, or its node lost it. Upload the file again")]
+    #[error("the upload at {url} is gone: it was deleted, or its node lost it or its disk. Upload the file again")]
     UploadGone {
         /// The upload's address.
         url: String,

@@ -1,4 +1,4 @@
-//! Sends readers round a slow disk, to another replica.
+//! Sends readers round a slow disk, to another replica, and uploaders away from one that hangs.
 
 use super::redirect::redirect_to;
 use crate::{
@@ -6,7 +6,7 @@ use crate::{
     storage::disk::latency::{DiskLatency, LAG},
 };
 use axum::{http::Uri, response::Response};
-use microtome_proto::MaterialId;
+use microtome_proto::{Code, MaterialId, Problem};
 use std::{future::pending, time::Duration};
 use tokio::time::sleep;
 
@@ -14,6 +14,8 @@ use tokio::time::sleep;
 const PARAMETER: &str = "slow=";
 /// Locations are cached for this long.
 const RETRY_DELAY: Duration = Duration::from_secs(1);
+/// Longer than Linux takes to reset a disk, because the upload has to begin again.
+const UPLOAD_PATIENCE: Duration = Duration::from_secs(60);
 
 /// Returns the response of `local`, or a redirect if that waits for the disk and another node has the material.
 pub(super) async fn serve_or_redirect(
@@ -52,6 +54,18 @@ pub(super) async fn first_of<T, F: Future<Output = Option<T>>>(
         biased;
         done = local => done,
         done = elsewhere => done,
+    }
+}
+
+/// Returns once the upload's disk has hung for so long that its client had better begin again on another.
+pub(super) async fn stuck_upload(node: &Node, id: &MaterialId) -> Problem {
+    loop {
+        sleep(LAG).await;
+        if let Some(upload) = node.transfers.uploads.get(id)
+            && upload.disk_wait() >= UPLOAD_PATIENCE
+        {
+            return Problem::new(Code::Gone, format!("the disk with the upload of {id} hangs: upload the file again"));
+        }
     }
 }
 

@@ -32,7 +32,7 @@ impl OtherHosts {
         }
         let host =
             Authority::try_from(request.headers().get(header::HOST)?.as_bytes()).ok()?.host().to_ascii_lowercase();
-        if !others.contains(&host) {
+        if !others.contains(host.trim_end_matches('.')) {
             return None;
         }
         Some(Problem {

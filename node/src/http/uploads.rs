@@ -4,7 +4,7 @@
 //! HEAD on a completed upload returns the full length as long as the replica exists, so that a client that lost the
 //! last response learns that it is done.
 
-use super::{file, redirect::redirect_upload};
+use super::{detour, file, redirect::redirect_upload};
 use crate::{
     node::Node,
     spawn_helpers::in_task,
@@ -79,7 +79,12 @@ async fn handle(node: &Arc<Node>, id: &MaterialId, method: &Method, request: Req
         let caller = Caller::of(request.extensions())?;
         node.grants.require_upload(caller, id, created_at).await?;
     }
-    match dispatch(node, id, method, request).await {
+    let result = tokio::select! {
+        biased;
+        result = dispatch(node, id, method, request) => result,
+        problem = detour::stuck_upload(node, id) => Err(problem),
+    };
+    match result {
         // A check may have rejected the upload while this request was waiting.
         Err(problem) if problem.code == Code::Gone => Err(rejection().unwrap_or(problem)),
         result => result,

@@ -7,6 +7,7 @@ from concurrent.futures import ThreadPoolExecutor
 from urllib.parse import urlsplit
 
 import pytest
+import requests
 from node_rack import Rack
 from other_services import Hook
 from servers import eventually
@@ -91,7 +92,7 @@ def test_a_node_refuses_the_host_of_another(tmp_path):
         for node in range(2):
             cluster.kill(node)
             cluster.start_node(node, MICROTOME_NODE_PUBLIC_URL=f"https://node-{node}.lab.example")
-        eventually(lambda: cluster.at_node("/readyz", Host="Node-1.lab.example:443").status_code == 421)
+        eventually(lambda: cluster.at_node("/readyz", Host="Node-1.lab.example.:443").status_code == 421)
         for host in ["node-0.lab.example", "alias.lab.example"]:
             assert cluster.at_node("/readyz", Host=host).ok
 
@@ -119,3 +120,18 @@ def test_replicas_that_read_errors_have_marked_are_cleared_when_their_disk_retur
         cluster.reload("ab")
         eventually(lambda: not list(tmp_path.glob("b/materials/*/damaged.json")))
         cluster.expect_only("ab")
+
+
+def test_an_upload_is_sent_away_from_a_disk_that_hangs(tmp_path):
+    with SickDisks(tmp_path, "a") as cluster:
+        headers = {"Authorization": f"Bearer {cluster.token}", "Tus-Resumable": "1.0.0"}
+        url = requests.post(f"{cluster.url}/v1/uploads", headers=headers | {"Upload-Length": "9000000"}).headers[
+            "Location"
+        ]
+        headers |= {"Content-Type": "application/offset+octet-stream"}
+        assert requests.patch(url, b"first", headers=headers | {"Upload-Offset": "0"}).ok
+        cluster.sicken("a")
+        assert (
+            "hangs: upload" in requests.patch(url, b"more", headers=headers | {"Upload-Offset": "5"}, timeout=150).text
+        )
+        assert requests.head(url, headers=headers, timeout=60).status_code == 410

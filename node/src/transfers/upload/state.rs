@@ -68,6 +68,11 @@ impl Upload {
         self.incoming.spec()
     }
 
+    /// How long the oldest operation on its disk has waited.
+    pub(crate) fn disk_wait(&self) -> Duration {
+        self.incoming.layout().latency.longest_wait()
+    }
+
     /// The final size, or the maximum size while it is [deferred](Self::is_size_deferred).
     pub(crate) fn size(&self) -> u64 {
         self.incoming.size()
