@@ -105,7 +105,7 @@ impl Obstacle {
                 format!("{}. Add a node, or see 'microtome materials population --help'", UnplacedReason::NoNode)
             }
             Self::NoSource => {
-                "no node has an intact replica. Bring back a node that has one, or delete the material".to_owned()
+                "no node has an intact replica. Bring back a node or disk that has one. Delete the material only if none can return".to_owned()
             }
             Self::Queue => "other clones go first (copies_max, copies_per_node_max)".to_owned(),
             Self::Run(run) => format!("the run {run} has not ended. Wait, or run 'microtome runs cancel {run}'"),
