@@ -139,8 +139,9 @@ impl DiskLatency {
 
     /// Returns when a reader that begins now had better ask another replica.
     pub async fn until_overdue(&self) {
+        // A browser sends six requests at a time, so the waits add up. This one is enough for what is in memory.
         if !self.is_sick() {
-            sleep(LAG).await;
+            sleep(POLL_INTERVAL).await;
         }
         while !self.lags() {
             sleep(POLL_INTERVAL).await;
