@@ -63,13 +63,24 @@ async fn change(
         ids.extend(materials_of(context, &names::case(context, &case).await?).await?);
     }
     change_each(context, &ids, done, async |id| {
-        let material = context.client.patch_hold(id, patch).await?;
+        let material = context.client.patch_hold(id, &without_shortening(context, id, patch).await?).await?;
         if patch.legal_hold == Some(None) && material.hold.keep_until.is_some() {
             note(&format!("{id} still has a date until which it is kept: add --date to remove that"));
         }
         Ok(material)
     })
     .await
+}
+
+async fn without_shortening(context: &Context, id: &MaterialId, patch: &PatchHold) -> anyhow::Result<PatchHold> {
+    let Some(wanted @ Some(_)) = patch.keep_until else { return Ok(patch.clone()) };
+    let present = context.client.material(id).await?.hold.keep_until;
+    if present > wanted {
+        note(&format!(
+            "{id} keeps its later date. To shorten its hold, first run 'microtome materials release --date'"
+        ));
+    }
+    Ok(PatchHold { keep_until: Some(present.max(wanted)), ..patch.clone() })
 }
 
 async fn materials_of(context: &Context, case: &CaseId) -> anyhow::Result<Vec<MaterialId>> {
