@@ -227,6 +227,7 @@ impl<'a> ProviderClient<'a> {
         let fields = [("grant_type", "authorization_code"), ("code", "microtome-checks-its-secret")];
         match self.post::<Value>(&self.discovery.token_endpoint, &fields).await? {
             Err(refusal) if refusal.is_of_client() => Err(refused_client(&refusal)),
+            Err(refusal) if matches!(refusal.code.as_str(), "" | "unsupported_grant_type") => Err(failing(refusal)),
             _ => Ok(()),
         }
     }

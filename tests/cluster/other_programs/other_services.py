@@ -139,6 +139,8 @@ class Provider(Service):
     def respond(self, request):
         if self.refusal:
             return self.refusal
+        if request.command == "POST" and "no token endpoint" in self.habits:
+            return 404, ""
         if request.command == "POST":
             return self.respond_to_client(request, dict(parse_qsl(request.text)))
         if request.path == "/jwks_uri":

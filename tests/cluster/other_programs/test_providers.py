@@ -79,6 +79,9 @@ def test_a_session_outlasts_lost_answers_and_administrators_learn_of_the_rest(tm
             token = token_of(renew(cluster, token))
         assert re.search("neither an ID token nor groups.*401", cluster.run("status", check=False))
 
+        provider.habits = {"no token endpoint"}
+        assert "token_endpoint: 404" in cluster.run("cluster", "test", check=False)
+        provider.habits = set()
         provider.secret = "new"
         assert "out of date" in provider.log_in(cluster).text
         assert "out of date" in cluster.run("status", check=False)

@@ -162,24 +162,31 @@ impl NotificationSender {
         let (format, url) = self.webhook_of(to).map_err(DeliveryError::transient)?;
         let mut body = webhook_formats::body(format, content, rendered);
         let teams = self.alert_webhooks.get(&WebhookFormat::Teams);
-        if webhook_formats::is_teams(&url) || teams.is_some_and(|teams| teams.as_str() == url.as_str()) {
+        let is_teams = webhook_formats::is_teams(&url) || teams.is_some_and(|teams| teams.as_str() == url.as_str());
+        if is_teams {
             webhook_formats::add_card(&mut body, rendered);
         }
         let http = self.http.as_ref().map_err(DeliveryError::transient)?;
         let sent = self.webhook_keys.signed_post(http, url, id, body.to_string()).send().await;
         // The URL may contain a secret.
         let response = sent.map_err(|error| DeliveryError::transient(root_cause(&error.without_url())))?;
-        outcome_of(response).await
+        outcome_of(response, is_teams || format == WebhookFormat::Slack).await
     }
 }
 
-async fn outcome_of(mut response: Response) -> Result<(), DeliveryError> {
+/// A connector of Teams, the API of Slack and the login page of a proxy all refuse with the status 200.
+fn is_refusal_of_chat(body: &[u8]) -> bool {
+    body.starts_with(b"Webhook message delivery failed")
+        || serde_json::from_slice::<serde_json::Value>(body).is_ok_and(|answer| answer["ok"] == false)
+        || body.trim_ascii_start().starts_with(b"<")
+}
+
+async fn outcome_of(mut response: Response, is_chat: bool) -> Result<(), DeliveryError> {
     let start = match timeout(BODY_WAIT, response.chunk()).await {
         Ok(Ok(Some(start))) => start,
         _ => Default::default(),
     };
-    // A connector of Teams reports its failures with the status 200.
-    if response.status().is_success() && !start.starts_with(b"Webhook message delivery failed") {
+    if response.status().is_success() && !(is_chat && is_refusal_of_chat(&start)) {
         return Ok(());
     }
     let mut text = String::from_utf8_lossy(&start).into_owned();
