@@ -192,7 +192,7 @@ mod tests {
         let text = ClientError::Problem(Problem::new(Code::NoSpace, "no node has 7 bytes.")).to_string();
         assert_eq!(
             text,
-            "No node has enough free space: no node has 7 bytes (no_space). Delete materials, add a node, or lower the population."
+            "No node has enough free space: no node has 7 bytes (no_space). Delete materials, add a node, or lower the population. But first see 'microtome status': a failed disk counts as full."
         );
     }
 }

@@ -206,7 +206,7 @@ codes! {
         "Retry in a moment, or use another server.";
     /// No node has enough free space for the material.
     NoSpace = "no_space", 507, "No node has enough free space",
-        "Delete materials, add a node, or lower the population.";
+        "Delete materials, add a node, or lower the population. But first see 'microtome status': a failed disk counts as full.";
     /// The space's total or per-owner quota would be exceeded.
     QuotaExceeded = "quota_exceeded", 507, "The space's quota is exceeded",
         "Delete files in the space, or ask its administrator for a larger quota ('microtome spaces set').";
