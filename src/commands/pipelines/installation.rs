@@ -87,6 +87,9 @@ pub(crate) async fn install(context: &Context, options: InstallArgs) -> anyhow::
 /// To a new version, every file is unprocessed.
 async fn name_schedules(context: &Context, pipeline: &Pipeline) {
     let Some((name, _)) = pipeline.name.split_once('@') else { return };
+    if context.client.pipeline(name).await.is_ok_and(|newest| newest.id != pipeline.id) {
+        return;
+    }
     let Ok(schedules) = context.client.schedules().await else { return };
     for schedule in schedules.items.iter().filter(|schedule| schedule.enabled && schedule.batch.pipeline == name) {
         note(&format!(
