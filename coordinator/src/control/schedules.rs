@@ -4,14 +4,17 @@ use super::Control;
 use crate::{
     control::leader_timer::LeaderTimer,
     core::{
-        background::records::{Failure, Job},
+        background::records::{Failure, Job, Severity},
         command::Command,
         pipelines::commands::{PipelineCommand, ScheduledAction},
         recovery::review::restore_state,
         runs::lost_rights::stopped,
         schedules::{
             due::{due, is_missed, next, prepare, scheduled_action},
-            obstacles::{CLOCK_CORRECTED, MISSED, has_lost_its_owner, is_obstacle, is_too_far_ahead, lacks_node},
+            obstacles::{
+                CLOCK_CORRECTED, MISSED, has_lost_its_owner, has_only_failures, is_obstacle, is_too_far_ahead,
+                lacks_node,
+            },
             owed::HandledArrivals,
             records::{ScheduleRecord, Schedules},
         },
@@ -94,8 +97,14 @@ async fn fire(
 
 fn note(control: &Control, id: &ScheduleId, record: &ScheduleRecord, obstacle: Option<&str>) {
     let lack = control.with_snapshot(|snapshot| lacks_node(&snapshot, record)).unwrap_or_default();
-    let obstacle = obstacle.or(lack.as_deref());
-    control.jobs.note(&Job::schedule(id, &record.definition.name), obstacle.map(Failure::fault).map_or(Ok(()), Err));
+    let outcome = if let Some(obstacle) = obstacle.or(lack.as_deref()) {
+        Err(Failure::fault(obstacle))
+    } else if let Ok(Some(hint)) = control.group.read(|view| has_only_failures(view, record)) {
+        Err(Failure::new(Severity::Hint, hint))
+    } else {
+        Ok(())
+    };
+    control.jobs.note(&Job::schedule(id, &record.definition.name), outcome);
 }
 
 async fn check_all(control: &Control) -> Result<(), StateError> {

@@ -94,7 +94,11 @@ pub(super) struct CommonRunArgs {
 impl CommonRunArgs {
     /// Returns the destination of the output files.
     pub(super) fn destination(&self) -> Option<Destination> {
-        Some(Destination { space: self.to.clone()?, key: self.key.clone()? })
+        let key = self.key.clone()?;
+        if key.contains("{name}") && !key.contains("{key}") && !key.contains("{run}") {
+            note("with {name}, the results of files with equal names replace each other: {key} keeps folders apart");
+        }
+        Some(Destination { space: self.to.clone()?, key })
     }
 
     /// Parses the parameters using the pipeline's parameter schema, so that numeric-looking strings stay strings.

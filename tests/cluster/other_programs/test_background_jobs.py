@@ -45,6 +45,8 @@ def test_a_failed_recipient_is_named_with_its_reason_until_a_test_reaches_it(off
     office.restart_coordinator()
     eventually(lambda: "no_service at …" in office.run("status", check=False))
     assert 'job_last_failure_seconds{topic="recipient"' in office.request("/metrics").text
+    office.slack.refusal = 200, {"ok": False, "error": "not_authed"}
+    assert "not_authed" in office.run("cluster", "test", check=False)
     office.slack.refusal = None
     assert "It last failed at" in office.run("cluster", "test")
     eventually(lambda: "All is well" in office.run("status", check=False))
@@ -142,6 +144,8 @@ def test_answers_say_what_was_understood(office):
     material = office.scan("a.svs", "--space", "study", "--key", "cohort/a.svs", "--token", office.tokens["reader"])
     for word in ["cohort", "shift"]:
         assert material in office.run("find", word)
+    long_hold = office.run("materials", "hold", office.scan("held.svs"), "--until", "10y")
+    assert office.run("materials", "hold", long_hold.split()[1].rstrip(":"), "--until", "2s") == long_hold
     (office.folder / "armoured").write_text("-----BEGIN AGE ENCRYPTED FILE-----\n")
     with pytest.raises(AssertionError, match="armour of"):
         office.run("cluster", "restore", "armoured", "--data-dir", "new")
@@ -158,3 +162,11 @@ def test_a_schedule_whose_runs_no_node_takes_has_stopped(office):
     office.start_node(0, MICROTOME_NODE_RUNS_MAX="0")
     office.run("schedules", "add", "arrival", "tissue", "--space", "study")
     eventually(lambda: "runs_max above 0" in office.evidence("schedule"))
+
+
+def test_a_schedule_whose_runs_all_fail_is_not_said_to_work(office):
+    (office.folder / "a.svs").write_text("no slide")
+    office.put("a.svs", "--space", "study")
+    office.run("schedules", "add", "arrival", "tissue", "--space", "study")
+    eventually(lambda: "No run in batch-1" in office.run("status", check=False))
+    assert "stopped" not in office.run("schedules", "ls")

@@ -1,6 +1,6 @@
 //! Turns the record of a background job into evidence.
 
-use super::records::{Job, JobRecord, Severity};
+use super::records::{Job, JobKind, JobRecord, Severity};
 use crate::alerts::{check::Check, conditions::alert_key_of};
 use microtome_proto::{Timestamp, evidence::Evidence};
 
@@ -32,6 +32,9 @@ impl JobRecord {
         let worked = self.succeeded_at.map(|at| format!(". It last worked at {at}")).unwrap_or_default();
         let summary = format!("{title} fails: {reason}{given_up}{worked}");
         match failure.severity {
+            Severity::Hint if matches!(kind, JobKind::Schedule) => {
+                check.not_set_up(reason, "'microtome runs ls' says why.")
+            }
             Severity::Hint => check.not_set_up(reason, "See the manual's provider-login.md."),
             Severity::Pause if at.millis_since(since) < PAUSE_MAX_MS => {
                 check.awaited(format!("{title} is delayed: {reason}"))

@@ -77,3 +77,14 @@ pub fn lacks_node(snapshot: &ClusterSnapshot<'_>, record: &ScheduleRecord) -> Re
         .lacking_node(&snapshot.statuses()?)
         .map(|node| format!("its batch {batch} waits for {node}")))
 }
+
+/// Says so if its last batch has only failed runs. The cause may be its files, so the schedule has not stopped.
+pub fn has_only_failures(view: &dyn StateReader, record: &ScheduleRecord) -> Result<Option<String>, StateError> {
+    let Some(id) = &record.last_batch else { return Ok(None) };
+    let Some(batch) = view.get_record::<Batches>(id)? else { return Ok(None) };
+    if batch.runs.failed == 0 || batch.runs.done > 0 || batch.runs.open() > 0 {
+        return Ok(None);
+    }
+    let name = &record.definition.name;
+    Ok(Some(format!("No run in {id} of the schedule '{name}' has succeeded")))
+}

@@ -3,7 +3,7 @@
 use super::records::{ScheduleRecord, Schedules};
 use crate::{
     access::{Action, Resource, Subject},
-    background::records::{Job, JobRecords},
+    background::records::{Job, JobRecords, Severity},
     state::reader::{StateError, TableReader as _},
     view_context::ClusterSnapshot,
 };
@@ -39,7 +39,11 @@ impl ClusterSnapshot<'_> {
     fn full_schedule(&self, id: ScheduleId, record: ScheduleRecord) -> Result<FullSchedule, StateError> {
         let job = self.view.get_record::<JobRecords>(&Job::schedule(&id, &record.definition.name).key())?;
         let mut added = ScheduleAdditions::default();
-        added.stopped = job.and_then(|job| Some(job.failure()?.reason.clone()));
+        if let Some(failure) = job.as_ref().and_then(|job| job.failure())
+            && failure.severity != Severity::Hint
+        {
+            added.stopped = Some(failure.reason.clone());
+        }
         Ok(FullSchedule::new(present_schedule(id, record), added))
     }
 }
