@@ -84,7 +84,7 @@ pub struct FolderOptions {
     pub without_authentication: bool,
     /// The disk that must be mounted. Defaults to the one that the system is configured to mount there, if any.
     pub require_mount: Option<RequireMount>,
-    /// How long a disk may hang before the node goes on without it. Defaults to [`DISK_TIMEOUT`](crate::DISK_TIMEOUT).
+    /// How long a disk may hang before the node goes on without it. Defaults to `DISK_TIMEOUT`.
     pub disk_timeout: Option<Duration>,
 }
 

@@ -1,11 +1,10 @@
 //! The components of a running node. Only `http` and `agent` see all of them.
 
 use crate::{
-    access::{access_log::AccessLog, grant_cache::GrantCache},
+    access::{access_log::AccessLog, grant_cache::GrantCache, misdirected::OtherHosts},
     archive::Archives,
     dicom_receiver::Inbox,
     health::HealthChecks,
-    http::misdirected::OtherHosts,
     pixels::PixelEngine,
     replicas::{scrub::Scrub, store::ReplicaStore, unknown::Recovery},
     runs::RunExecutor,

@@ -34,8 +34,11 @@ impl ConfigLayers {
         for id in ids {
             match self.coordinator(&ConfigFlags { id: Some(id), ..ConfigFlags::default() }) {
                 Ok(config) => {
-                    config.check_start().and_then(|()| config.check_clients()).unwrap_or_else(|error| validated.add_error(&error));
-                    
+                    config
+                        .check_start()
+                        .and_then(|()| config.check_clients())
+                        .unwrap_or_else(|error| validated.add_error(&error));
+
                     let issuers: Vec<_> = config.auth.providers.iter().map(|one| one.policy.issuer.as_str()).collect();
                     if !issuers.is_empty() {
                         self.effective.record_derived("AUTH_PROVIDERS", issuers.join(", "), "[[auth.providers]]");

@@ -162,7 +162,10 @@ mod tests {
         for operation in tags::all().into_iter().flat_map(|tag| tag.operations) {
             let is_under = |prefixes: &[&str]| prefixes.iter().any(|prefix| operation.path.starts_with(prefix));
             let expected = match (operation.method, operation.id) {
-                (_, "listUsers" | "holdMaterial" | "listSites" | "forgetSite" | "showWebhookSecret" | "testServices") => true,
+                (
+                    _,
+                    "listUsers" | "holdMaterial" | "listSites" | "forgetSite" | "showWebhookSecret" | "testServices",
+                ) => true,
                 _ if is_under(&["/v1/admission-keys", "/v1/standby", "/v1/conflicts", "/v1/materials/{id}/refill"]) => {
                     true
                 }

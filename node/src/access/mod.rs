@@ -3,3 +3,4 @@
 pub(crate) mod access_log;
 pub(crate) mod confirmation;
 pub(crate) mod grant_cache;
+pub(crate) mod misdirected;

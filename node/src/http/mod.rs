@@ -7,7 +7,6 @@ mod detour;
 mod dicom_store;
 mod dicom_store_report;
 mod file;
-pub(crate) mod misdirected;
 mod pixels;
 mod preconditions;
 mod range;

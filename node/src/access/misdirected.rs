@@ -25,7 +25,7 @@ impl OtherHosts {
         *self.0.write() = others;
     }
 
-    pub(super) fn refusal(&self, request: &Request) -> Option<Problem> {
+    pub(crate) fn refusal(&self, request: &Request) -> Option<Problem> {
         let others = self.0.read();
         if others.is_empty() || request.uri().path().starts_with("/internal/") {
             return None;
