@@ -10,6 +10,7 @@ use crate::{
     archive,
     arrivals::settle::keep_listed,
     cluster::id_allocation::next_counter,
+    intake::records::PendingIntake,
     materials::{
         lineage::Lineage,
         records::{MaterialRecord, Materials, MaterialsByAge},
@@ -118,6 +119,10 @@ pub(super) fn write_mirrored(
 ) -> Result<(), StateError> {
     if let Some(before) = before {
         release_key(txn, id, before)?;
+        // In a merge, only this site may have queued it.
+        if before.is_scan() && !after.is_scan() {
+            txn.remove::<PendingIntake>(id);
+        }
     }
 
     descriptions::track(txn, at, id, before, &mut after)?;

@@ -15,8 +15,9 @@ use crate::{
     schedules::records::{ScheduleRecord, Schedules},
     standby::merge::Versions,
     state::{
+        catalog::CommonRecords,
         index_updates::reindex,
-        reader::{StateError, StateReader, TableReader as _},
+        reader::{StateError, StateReader, TableReader as _, stored_key},
         transaction::StateTransaction,
     },
 };
@@ -25,10 +26,44 @@ use microtome_proto::{BatchId, PipelineId, RunId, ScheduleId, run::RunState};
 mirror_as_stored!(DeletedInputs, |id| "The deleted input {id}", merge_without_conflicts!(););
 mirror_as_stored!(RemovedVersions, |title| "The removed pipeline {title}");
 mirror_as_stored!(RunProvenances, |run| "The provenance of {run}", merge_without_conflicts!(););
-mirror_as_stored!(RunsByBatch, |(batch, _)| "A run of {batch}");
+mirror_as_stored!(
+    RunsByBatch,
+    |(batch, _)| "A run of {batch}",
+    fn merge(
+        txn: &mut StateTransaction<'_>,
+        _: &Import,
+        (batch, run): &(BatchId, RunId),
+        versions: &mut Versions<()>,
+    ) -> Result<Option<()>, ApplyError> {
+        if versions.ours.is_none() && uncount_repeated_run(txn, batch, run)? {
+            versions.remarks.push(format!("the standby has repeated {run}, so this batch no longer counts it"));
+            return Ok(None);
+        }
+        Ok(versions.merged(txn))
+    }
+);
 mirror_as_stored!(RunsByDedupKey, |key| "The earlier result {key}", merge_without_conflicts!(););
 mirror_as_stored!(Submitters, |id| "The submitter of {id}");
 mirror_as_stored!(OwedArrivals, |(schedule, _)| "A file that waits for {schedule}");
+
+/// A batch of the first site may have reused a run that has another state here. Returns whether it had.
+fn uncount_repeated_run(txn: &mut StateTransaction<'_>, batch: &BatchId, run: &RunId) -> Result<bool, ApplyError> {
+    // Runs are merged earlier, so this is the other site's version.
+    let theirs = txn.get_record::<CommonRecords>(&stored_key::<Runs>(run))?.flatten();
+    let Some(theirs): Option<RunRecord> = super::parse(theirs.as_deref())? else { return Ok(false) };
+    let Some(ours) = txn.get_record::<Runs>(run)? else { return Ok(false) };
+    let Some(mut record) = txn.get_record::<Batches>(batch)? else { return Ok(false) };
+    if ours.state == theirs.state || ours.options.batch.as_ref() == Some(batch) {
+        return Ok(false);
+    }
+    let tally = &mut record.runs;
+    let outcome = if theirs.state == RunState::Done { &mut tally.done } else { &mut tally.failed };
+    for count in [outcome, &mut tally.earlier, &mut tally.total] {
+        *count = count.saturating_sub(1);
+    }
+    txn.put::<Batches>(batch, &record)?;
+    Ok(true)
+}
 
 /// An attempt belongs to one cluster's node. The next one deletes the files that it has made.
 fn off_its_node(run: RunRecord) -> RunRecord {

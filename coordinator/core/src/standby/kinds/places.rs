@@ -75,7 +75,7 @@ impl Mirrored for Spaces {
     fn merge(
         txn: &mut StateTransaction<'_>,
         _: &Import,
-        _: &String,
+        name: &String,
         versions: &mut Versions<SpaceRecord>,
     ) -> Result<Option<SpaceRecord>, ApplyError> {
         if let Some(ours) = &versions.ours
@@ -101,6 +101,16 @@ impl Mirrored for Spaces {
         {
             space.settings.hide = theirs.settings.hide;
             versions.remarks.push("of the two policies, the one that hides more was then taken".to_owned());
+        }
+        if let Some(space) = &mut space {
+            for address in std::mem::take(&mut space.settings.former_addresses) {
+                match txn.get_record::<FormerAddresses>(&address)? {
+                    Some(other) if other != *name => versions
+                        .remarks
+                        .push(format!("'{address}' was not taken, because the standby has it for the space {other}")),
+                    _ => space.settings.former_addresses.push(address),
+                }
+            }
         }
         Ok(space)
     }

@@ -48,7 +48,7 @@ impl Expected {
     pub(super) fn add<T: Table>(&mut self, key: &T::Key, record: &T::Record) {
         let key = stored_key::<T>(key);
         let record = stored_record::<T>(&key, record).unwrap();
-        assert!(self.0.insert(key, record).is_none(), "two records with one key");
+        assert!(self.0.insert(key, record).is_none(), "two records with one key in {}", std::any::type_name::<T>());
     }
 }
 
