@@ -104,7 +104,15 @@ impl Mirrored for Users {
             // A provider's user has the same id wherever they log in first.
             theirs.created_at = ours.created_at;
         }
-        let Some(mut user) = versions.merged(txn) else {
+        let merged = versions.merged(txn);
+        if versions.ours.as_ref().is_some_and(administers)
+            && !merged.as_ref().is_some_and(administers)
+            && !has_other_administrator(txn, id)?
+        {
+            let advice = "If none is left, appoint one with a token from 'microtome cluster token'";
+            versions.remarks.push(format!("the first site has removed the standby's last administrator. {advice}"));
+        }
+        let Some(mut user) = merged else {
             for (_, team) in txn
                 .scan_keys::<TeamsOfUser>(&key_encoding::numbered(id.as_str()), None)
                 .collect::<Result<Vec<_>, _>>()?
@@ -125,6 +133,20 @@ impl Mirrored for Users {
         }
         Ok(Some(user))
     }
+}
+
+fn administers(user: &UserRecord) -> bool {
+    user.administrator && !user.disabled && !user.service
+}
+
+fn has_other_administrator(view: &dyn StateReader, id: &UserId) -> Result<bool, StateError> {
+    for entry in view.scan_records::<Users>(&[], None) {
+        let (other, user) = entry?;
+        if other != *id && administers(&user) {
+            return Ok(true);
+        }
+    }
+    Ok(false)
 }
 
 fn end_lost_access(
