@@ -138,9 +138,9 @@ fn soak() -> Outcome {
     let seed = UNIX_EPOCH.elapsed().unwrap_or_default().as_secs().to_string();
     let simulated = || {
         step(
-            &format!("placement and arrival histories with PROPTEST_RNG_SEED={seed}"),
+            &format!("simulated histories with PROPTEST_RNG_SEED={seed}"),
             tests()
-                .args(["--lib", "--", "placement_histories", "arrival_histories", "intake_accuracy"])
+                .args(["--lib", "--", "placement_histories", "arrival_histories", "two_sites", "intake_accuracy"])
                 .env("INTAKE_SLIDES", "100000")
                 .envs([("PROPTEST_CASES", "300"), ("PROPTEST_RNG_SEED", &seed)]),
         )
