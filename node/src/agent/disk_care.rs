@@ -126,7 +126,19 @@ async fn release_drained(node: &Node) -> bool {
             tracing::warn!(%error, "cannot release a drained data folder");
         }
     }
-    is_home_drained && node.runs.statuses().is_empty()
+    is_home_drained && node.runs.statuses().is_empty() && successors_know_home(Arc::clone(&node.store)).await
+}
+
+/// Otherwise the next home would neither fetch the files of this one nor release it.
+async fn successors_know_home(store: Arc<ReplicaStore>) -> bool {
+    let check = blocking(move || {
+        let recorded = store.identity.folders();
+        let mut successors =
+            store.blobs.disks().into_iter().filter(|disk| !disk.is_draining() && !disk.layout.latency.hangs());
+        Ok(successors
+            .all(|disk| recorded.contains(disk.layout.root()) && store.identity.is_copied_to(&disk.layout.identity())))
+    });
+    matches!(timeout(CHECK_INTERVAL, check).await, Ok(Ok(true)))
 }
 
 async fn drain(store: Arc<ReplicaStore>) {

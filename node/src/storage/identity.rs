@@ -212,14 +212,15 @@ impl Identity {
         self.change(|stored| IdentityFile { folders, ..stored })
     }
 
+    /// Whether the file of another data folder is up to date. Blocks.
+    pub(crate) fn is_copied_to(&self, path: &Path) -> bool {
+        std::fs::read(path).is_ok_and(|bytes| read(&bytes).as_ref() == Ok(&*self.stored.read()))
+    }
+
     /// Brings the file of another data folder up to date. Blocks.
     pub(crate) fn copy_to(&self, path: &Path) -> io::Result<()> {
         let stored = self.stored.read().clone();
-        if std::fs::read(path).is_ok_and(|bytes| read(&bytes).as_ref() == Ok(&stored)) {
-            Ok(())
-        } else {
-            store(path, &stored)
-        }
+        if self.is_copied_to(path) { Ok(()) } else { store(path, &stored) }
     }
 
     fn change(&self, change: impl FnOnce(IdentityFile) -> IdentityFile) -> io::Result<()> {
