@@ -125,9 +125,9 @@ def test_replicas_that_read_errors_have_marked_are_cleared_when_their_disk_retur
 def test_an_upload_is_sent_away_from_a_disk_that_hangs(tmp_path):
     with SickDisks(tmp_path, "a") as cluster:
         headers = {"Authorization": f"Bearer {cluster.token}", "Tus-Resumable": "1.0.0"}
-        url = requests.post(f"{cluster.url}/v1/uploads", headers=headers | {"Upload-Length": "9000000"}).headers[
-            "Location"
-        ]
+        size = {"Upload-Length": "9000000"}
+        # A node takes uploads only some time after it has registered.
+        url = eventually(lambda: requests.post(f"{cluster.url}/v1/uploads", headers=headers | size)).headers["Location"]
         headers |= {"Content-Type": "application/offset+octet-stream"}
         assert requests.patch(url, b"first", headers=headers | {"Upload-Offset": "0"}).ok
         cluster.sicken("a")
