@@ -62,7 +62,8 @@ impl Agent {
 
     /// Moves a replica whose id belongs to another material to a new id, and schedules another inventory.
     async fn rename_misnamed(&self, material: MaterialId, blake3: String) {
-        let (node, id) = (Arc::clone(&self.node), material.clone());
+        let node = Arc::clone(&self.node);
+        let id = material.clone();
         match timeout(DISK_WAIT, blocking(move || node.store.blobs.rename_misnamed(&id, &blake3))).await {
             Ok(Ok(_)) | Err(_) => self.node.store.inventory_outdated.store(true, Ordering::Relaxed),
             Ok(Err(error)) => {

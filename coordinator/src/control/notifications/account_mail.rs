@@ -64,7 +64,8 @@ impl AccountMailer {
             );
             return;
         };
-        let (to, email) = (to.to_owned(), Email { link: None, subject: subject.to_owned(), text });
+        let to = to.to_owned();
+        let email = Email { link: None, subject: subject.to_owned(), text };
         let jobs = Arc::clone(&self.jobs);
         tokio::spawn(async move {
             let id = random_id();
