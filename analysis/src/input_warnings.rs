@@ -1,7 +1,7 @@
 //! Says when a slide is not what an analysis is made for.
 
 use crate::{
-    Analysis, AnalysisError, PixelSize, Request,
+    Analysis, AnalysisError, Calibration, PixelSize, Region, Request,
     calibration::{Background, HIDDEN_GLASS, HOW_TO_CORRECT},
     colour_sample::{Appearance, appearance},
     output::RenderedOutputs,
@@ -26,6 +26,7 @@ pub(crate) fn input_warnings(
         warnings.retain(|warning| warning != HIDDEN_GLASS);
     }
     if calibration.background != Background::Dark {
+        warnings.extend(about_glass(analysis, calibration, request.region).map(str::to_owned));
         if let Some(wrong_stain) = about_stain(analysis, appearance(request, &outputs.places)?, outputs) {
             warnings.insert(0, wrong_stain.to_owned());
         } else {
@@ -36,6 +37,18 @@ pub(crate) fn input_warnings(
     }
     warnings.extend(about_scale(analysis, calibration.pixel_size));
     Ok(warnings)
+}
+
+fn about_glass(analysis: Analysis, calibration: &Calibration, region: Option<&Region>) -> Option<&'static str> {
+    match analysis {
+        Analysis::Ihc | Analysis::Stain if calibration.has_film(region) => Some(
+            "Some glass beside the tissue is grey, from thin ink, a bubble or uneven light. Stains there measure too high. Clean the slide, or choose a region away from it.",
+        ),
+        Analysis::Tissue if calibration.is_faint(region) => Some(
+            "Much of the tissue is hardly darker than the glass, so some of it may have been missed. Compare the mask with the slide.",
+        ),
+        _ => None,
+    }
 }
 
 fn about_stain(analysis: Analysis, appearance: Appearance, outputs: &RenderedOutputs) -> Option<&'static str> {

@@ -24,7 +24,7 @@ const RIPPLE_MAX: f64 = 0.015;
 /// An even area counts from this share of what is lit.
 const EVEN_SHARE_MIN: f64 = 0.05;
 /// Tissue is seldom even over this many cells to each side.
-const BARE_RADIUS: usize = 2;
+pub(super) const BARE_RADIUS: usize = 2;
 /// Even glass is at least this bright, beside the brightest places.
 const SHADE_MIN: f64 = 0.8;
 /// A shade dims all channels alike.
@@ -150,6 +150,10 @@ pub(super) fn brightest_of(colours: &mut [Colour]) -> Colour {
     let first = (colours.len() as f64 * (1.0 - BRIGHTEST_SHARE)) as usize;
     colours.select_nth_unstable_by_key(first, |colour| (brightness(*colour), *colour));
     median(colours[first..].to_vec())
+}
+
+pub(super) fn bare_cells(cells: &Grid<Colour>) -> Grid<bool> {
+    even_cells(cells).shrunk(BARE_RADIUS)
 }
 
 fn even_cells(cells: &Grid<Colour>) -> Grid<bool> {

@@ -3,6 +3,7 @@
 //! It is a function of the slide alone, so shards, the check of a scan, the viewer and programs all find the same.
 
 mod cells;
+mod doubts;
 mod fine_mask;
 mod glass;
 pub(crate) mod holes;

@@ -73,6 +73,9 @@ impl PixelSize {
         let um = self.mean();
         let [across, down] = self.um;
         let reason = match (self.source, objective(slide)) {
+            (SizeSource::Given, _) if um < USUAL_UM_MIN => {
+                format!("The given pixel size of {um:.3} µm was used, but hardly any scanner has one so small.")
+            }
             (SizeSource::Given, _) => return None,
             (SizeSource::File, Some(power)) if !USUAL_CAMERA_PIXELS_UM.contains(&(um * power)) => {
                 format!("The file's pixel size of {um:.3} µm was used, but it does not fit its {power}× objective.")

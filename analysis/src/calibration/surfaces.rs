@@ -66,7 +66,7 @@ impl Tint {
         [0, 1, 2].map(|channel| self.whitened[channel][usize::from(colour[channel])])
     }
 
-    fn strength(&self, colour: Colour) -> u8 {
+    pub(super) fn strength(&self, colour: Colour) -> u8 {
         let colour = self.whiten(colour);
         brightest(colour) - darkest(colour) + (u8::MAX - brightest(colour)) / DARKNESS_DIVISOR
     }
@@ -79,7 +79,7 @@ impl Tint {
     }
 
     /// Lenses give dark things a little colour, and mounting medium is yellowish.
-    fn is_coloured(&self, colour: Colour) -> bool {
+    pub(super) fn is_coloured(&self, colour: Colour) -> bool {
         let colour = self.whiten(colour);
         let chroma = brightest(colour) - darkest(colour);
         let absorbs_green = brightest(colour) - colour[1] >= GLASS_TINT_MAX / 2;

@@ -8,6 +8,7 @@ use crate::{
     colour_sample::{PIXEL_UM, fields},
     counter_grid::CellCounts,
     grid::{Grid, Patch},
+    nuclei::FoundNuclei,
 };
 
 /// Fewer positive cells cannot move the score by more than a point.
@@ -25,6 +26,7 @@ const GREY_BALANCE_MIN: f64 = 0.85;
 /// Red chromogens separate into DAB and eosin. These are the least ratios of eosin to DAB, for AEC and for fast red.
 const REDDISH_MIN: f64 = 0.145;
 const RED_MIN: f64 = 0.5;
+const UNDECIDED_SHARE_MAX: f64 = 0.05;
 /// A share of fewer pixels says nothing.
 const PIXELS_MIN: f64 = 100.0;
 
@@ -91,6 +93,31 @@ pub(super) fn about_positives(
         doubts.push("Much of the brown is finer than nuclei, as DAB on membranes or in cytoplasm is, or a pigment such as melanin. It counts as positive: compare the drawn cells with the slide.");
     }
     Ok(doubts)
+}
+
+/// Gaps in the tissue may owe their tint to the lamp or to a little DAB. This says when that matters.
+pub(super) fn about_gaps(request: &Request<'_>, nuclei: &FoundNuclei) -> Result<Option<&'static str>, AnalysisError> {
+    let calibration = request.calibration()?;
+    let [red, ..] = calibration.glass;
+    let [_, _, tint] = Stains::behind([red; 3]).of(calibration.glass);
+    if tint <= 0 || calibration.has_bare_glass() {
+        return Ok(None);
+    }
+    let threshold = request.parameters.dab_weak;
+    let undecided = threshold - f64::from(tint) * UNIT..threshold;
+    let mut share = Share::default();
+    nuclei.for_each(|nucleus| {
+        share.count(undecided.contains(&nucleus.dab()));
+        Ok(())
+    })?;
+
+    Ok(if share.exceeds(UNDECIDED_SHARE_MAX) {
+        Some(
+            "There is no bare glass, and the gaps in the tissue are brownish. If that is DAB and not the lamp, the score is more than 5 points too low. Scan some glass with the tissue.",
+        )
+    } else {
+        None
+    })
 }
 
 impl Signs {

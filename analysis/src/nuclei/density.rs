@@ -13,7 +13,7 @@ use serde_json::json;
 /// Minimum tissue fraction for reporting a density. With less, a single nucleus would give a very high one.
 const TISSUE_MIN: f64 = 0.1;
 /// Below this mean optical density in the nuclei that were found, many others are too pale.
-const HAEMATOXYLIN_MIN: f64 = 0.25;
+const HAEMATOXYLIN_MIN: f64 = 0.33;
 /// Boundaries between the density classes, in nuclei per mm².
 const STEPS: [f64; 5] = [500.0, 1500.0, 3000.0, 5000.0, 8000.0];
 
@@ -79,11 +79,17 @@ pub(crate) fn merge(request: &Request<'_>, parts: Vec<PartialResult>) -> Result<
 
 fn about_stain(nuclei: &FoundNuclei) -> Result<Option<&'static str>, AnalysisError> {
     let mut haematoxylin = 0.0;
+    let mut brown = 0.0;
     nuclei.for_each(|nucleus| {
         haematoxylin += f64::from(nucleus.stains[0]) / 1e3;
+        brown += nucleus.dab();
         Ok(())
     })?;
-    Ok(if haematoxylin < HAEMATOXYLIN_MIN * nuclei.counts.sums()[NUCLEI] as f64 {
+    Ok(if brown > haematoxylin {
+        Some(
+            "What was counted is brown rather than blue. It may be pigment, or the file has red and blue exchanged. Compare the drawn cells with the slide.",
+        )
+    } else if haematoxylin < HAEMATOXYLIN_MIN * nuclei.counts.sums()[NUCLEI] as f64 {
         Some("The haematoxylin is pale or has faded, so nuclei may be missed. Compare the drawn cells with the slide.")
     } else {
         None

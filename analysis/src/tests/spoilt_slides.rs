@@ -112,3 +112,43 @@ fn pink_glass_is_no_tissue() {
     let fraction = |lamp| analyse(Analysis::Tissue, &covered(lamp, |_, _| true))["fraction"].as_f64().unwrap();
     assert!((fraction([1.0, 0.88, 0.96]) - fraction([1.0; 3])).abs() < 0.01);
 }
+
+#[test]
+fn a_grey_film_is_named_where_it_reaches_the_tissue() {
+    let slide = covered([0.8; 3], |x, _| (200..400).contains(&x));
+    assert!(warnings(&analyse(Analysis::Ihc, &slide)).contains("thin ink"));
+    let beside = analyse_in(Analysis::Ihc, &slide, &json!([[[576, 0], [900, 0], [900, 900], [576, 900]]]));
+    assert_eq!(warnings(&beside), "");
+}
+
+#[test]
+fn faint_tissue_is_named() {
+    let picture = RgbImage::from_fn(SIDE, SIDE, |x, _| Rgb(if x < 400 { [236, 226, 235] } else { [240; 3] }));
+    assert!(warnings(&analyse(Analysis::Tissue, &slide_of(&picture, 0.5))).contains("hardly darker"));
+}
+
+#[test]
+fn brownish_gaps_are_named_if_the_score_depends_on_them() {
+    let warning = |marker: fn(f64) -> [f64; 3]| {
+        let mut field = image::imageops::crop_imm(&immunostain(marker), 160, 160, 640, 640).to_image();
+        field.pixels_mut().for_each(|pixel| pixel[2] -= pixel[2] / 7);
+        warnings(&analyse(Analysis::Ihc, &slide_of(&field, 0.5)))
+    };
+    assert_eq!(warning(in_nuclei), "");
+    assert!(warning(|distance| in_nuclei(distance).map(|density| 0.15 * density)).contains("gaps"));
+}
+
+#[test]
+fn pale_nuclei_and_exchanged_channels_are_named() {
+    let warning = |nucleus: [u8; 3], around: [u8; 3]| {
+        let picture = RgbImage::from_fn(SIDE, SIDE, |x, y| match (x, (x % 32).max(y % 32)) {
+            (..200, _) => Rgb([240; 3]),
+            (_, ..14) => Rgb(nucleus),
+            _ => Rgb(around),
+        });
+        warnings(&analyse(Analysis::Nuclei, &slide_of(&picture, 0.5)))
+    };
+    assert_eq!(warning([60, 30, 100], [220, 160, 215]), "");
+    assert!(warning([100, 30, 50], [215, 160, 220]).contains("exchanged"));
+    assert!(warning([150, 125, 190], [230, 195, 228]).contains("faded"));
+}

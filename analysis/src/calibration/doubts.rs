@@ -1,0 +1,59 @@
+//! Signs that the glass or the mask of a slide is not to be trusted.
+
+use super::{Calibration, GLASS_TINT_MAX, Surface, glass, surfaces::Tint};
+use crate::{Region, grid::Grid};
+
+/// Under a film that lets less of the light through, a score is several points too high.
+const FILM_LIGHT_MAX: f64 = 0.9;
+/// A film this near to tissue probably goes on over it.
+const FILM_REACH_UM: f64 = 40.0;
+/// The least share of the bare glass beside the tissue.
+const FILM_SHARE_MIN: f64 = 0.1;
+const FILM_CELLS_MIN: usize = 30;
+/// If this share of the tissue barely stands out, much more is taken for glass.
+const FAINT_SHARE_MAX: f64 = 0.4;
+const BARE_SHARE_MIN: f64 = 0.02;
+
+impl Calibration {
+    /// Whether some of the glass beside the tissue is grey: from thin ink, a bubble or uneven light.
+    pub(crate) fn has_film(&self, region: Option<&Region>) -> bool {
+        let tint = Tint::new(&self.cells, self.background, self.glass);
+        let colours = &self.cells.colours;
+        let stained = colours.with(&self.tissue_in(region), |colour, is_tissue| is_tissue && tint.is_coloured(colour));
+        let near = stained.grown(self.cells.across(FILM_REACH_UM) + glass::BARE_RADIUS + 1);
+        let grey = colours.with(&self.surfaces, |colour, surface| {
+            matches!(surface, Surface::Glass | Surface::Tissue) && !tint.is_coloured(colour)
+        });
+        let beside = glass::bare_cells(colours).with(&near, bool::min).with(&grey, bool::min);
+        let limit = FILM_LIGHT_MAX * f64::from(glass::brightness(self.glass));
+        let dark = colours.with(&beside, |colour, is_beside| is_beside && f64::from(glass::brightness(colour)) < limit);
+        dark.count() >= FILM_CELLS_MIN && dark.count() as f64 > FILM_SHARE_MIN * beside.count() as f64
+    }
+
+    pub(crate) fn is_faint(&self, region: Option<&Region>) -> bool {
+        let tint = Tint::new(&self.cells, self.background, self.glass);
+        let tissue = self.tissue_in(region);
+        let faint = self
+            .cells
+            .colours
+            .with(&tissue, |colour, is_tissue| is_tissue && tint.strength(colour) <= 2 * GLASS_TINT_MAX);
+        faint.count() as f64 > FAINT_SHARE_MAX * tissue.count() as f64
+    }
+
+    /// Otherwise the colour of the glass is that of small gaps in the tissue.
+    pub(crate) fn has_bare_glass(&self) -> bool {
+        let bare = glass::bare_cells(&self.cells.colours);
+        bare.with(&self.surfaces, |is_bare, surface| is_bare && surface == Surface::Glass).count() as f64
+            > BARE_SHARE_MIN * bare.values.len() as f64
+    }
+
+    fn tissue_in(&self, region: Option<&Region>) -> Grid<bool> {
+        let mut tissue = self.surfaces.map(|surface| surface == Surface::Tissue);
+        if let Some(region) = region {
+            for (place, is_tissue) in tissue.values.iter_mut().enumerate() {
+                *is_tissue = *is_tissue && region.contains_point(self.cells.centre(place));
+            }
+        }
+        tissue
+    }
+}
