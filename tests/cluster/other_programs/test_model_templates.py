@@ -210,3 +210,22 @@ def test_one_score_that_the_model_describes(lab, slide):
     result = lab.json("run", "described", slide, "--follow")["result"]
     assert result["classes"] == {"not purple": 6, "purple": 3} and "warnings" not in result
     assert "no probabilities" in failure(lab, "described", slide, "--param=score=probability")
+
+
+@pytest.mark.parametrize(
+    "name, shape, outputs, reason",
+    [("last", "224, 224, 3", "", "channels last"), ("two", "3, 224, 224", ", float[1, 3] more", "several outputs")],
+)
+def test_a_model_of_another_shape_is_refused(lab, slide, name, shape, outputs, reason):
+    model = onnx.parser.parse_model(f"""
+        <ir_version: 8, opset_import: ["": 17]>
+        colour (float[1, {shape}] tiles) => (float[1, n] scores{outputs})
+        {{
+            scores = ReduceMean <axes = [2, 3], keepdims = 0> (tiles)
+            more = Neg (scores)
+        }}
+    """)
+    lab.run("pipelines", "new", name, "--template=onnx")
+    onnx.save(model, lab.folder / name / "model.onnx")
+    lab.run("pipelines", "install", name)
+    assert reason in failure(lab, name, slide)

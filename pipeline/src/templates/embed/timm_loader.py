@@ -105,5 +105,10 @@ def fill(network: torch.nn.Module, weights: Weights) -> None:
 
 def side_of(network: torch.nn.Module, config: dict[str, Any]) -> int:
     built_for = getattr(getattr(network, "patch_embed", None), "img_size", None)
-    stated = network.pretrained_cfg | config.get("pretrained_cfg", {})
+    stated = config.get("pretrained_cfg", {})
+    if "input_size" not in stated:
+        stated = network.pretrained_cfg
+    # Some networks are trained on smaller pictures than they are used on. Patches have 224 pixels by default.
+    if not built_for and 224 in (stated.get("test_input_size") or []):
+        return 224
     return int((built_for or stated["input_size"])[-1])
