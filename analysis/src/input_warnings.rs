@@ -44,6 +44,9 @@ fn about_glass(analysis: Analysis, calibration: &Calibration, region: Option<&Re
         Analysis::Ihc | Analysis::Stain if calibration.has_film(region) => Some(
             "Some glass beside the tissue is grey, from thin ink, a bubble or uneven light. Stains there measure too high. Clean the slide, or choose a region away from it.",
         ),
+        Analysis::Nuclei | Analysis::Ihc | Analysis::Tissue if calibration.is_framed(region) => Some(
+            "Much of the tissue borders on black that was not scanned, and its rim there may be left out. Crop the black, or choose a region away from it.",
+        ),
         Analysis::Tissue if calibration.is_faint(region) => Some(
             "Much of the tissue is hardly darker than the glass, so some of it may have been missed. Compare the mask with the slide.",
         ),

@@ -1,6 +1,9 @@
 //! Signs that the glass or the mask of a slide is not to be trusted.
 
-use super::{Calibration, GLASS_TINT_MAX, Surface, glass, surfaces::Tint};
+use super::{
+    Calibration, GLASS_TINT_MAX, Surface, glass,
+    surfaces::{Tint, UNSCANNED_MAX},
+};
 use crate::{Region, grid::Grid};
 
 /// Under a film that lets less of the light through, a score is several points too high.
@@ -12,6 +15,7 @@ const FILM_SHARE_MIN: f64 = 0.1;
 const FILM_CELLS_MIN: usize = 30;
 /// If this share of the tissue barely stands out, much more is taken for glass.
 const FAINT_SHARE_MAX: f64 = 0.4;
+const FRAMED_SHARE_MAX: f64 = 0.05;
 const BARE_SHARE_MIN: f64 = 0.02;
 
 impl Calibration {
@@ -28,6 +32,16 @@ impl Calibration {
         let limit = FILM_LIGHT_MAX * f64::from(glass::brightness(self.glass));
         let dark = colours.with(&beside, |colour, is_beside| is_beside && f64::from(glass::brightness(colour)) < limit);
         dark.count() >= FILM_CELLS_MIN && dark.count() as f64 > FILM_SHARE_MIN * beside.count() as f64
+    }
+
+    /// Whether much of the tissue lies beside black that was not scanned, against which no nucleus stands out.
+    pub(crate) fn is_framed(&self, region: Option<&Region>) -> bool {
+        let frame = self.cells.colours.with(&self.surfaces, |colour, surface| {
+            surface == Surface::Debris && glass::brightest(colour) <= UNSCANNED_MAX
+        });
+        let tissue = self.tissue_in(region);
+        let beside = frame.grown(self.cells.across(FILM_REACH_UM)).with(&tissue, bool::min);
+        beside.count() as f64 > FRAMED_SHARE_MAX * tissue.count() as f64
     }
 
     pub(crate) fn is_faint(&self, region: Option<&Region>) -> bool {

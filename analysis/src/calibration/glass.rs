@@ -95,7 +95,10 @@ fn brightest_background(cells: &Grid<Colour>) -> (Background, Colour) {
     let is_pink = f64::from(colour[1]) < GREEN_IN_GAPS_MIN * peak && colour[1] == darkest(colour);
     let is_glass = is_pale && (is_bare || !is_pink);
     let has_white = white.count() as f64 > EVEN_SHARE_MIN * cells.values.len() as f64;
-    let is_mostly_black = 2 * (lit.len() + left_out.count()) < cells.values.len();
+    // Dense H&E lets no green through either, but it is nowhere black, and has gaps.
+    let black = cells.map(|colour| brightest(colour) <= BLACK_MAX).count();
+    let is_stain = 10 * black < cells.values.len() && 10 * lit.len() > cells.values.len();
+    let is_mostly_black = 2 * (lit.len() + left_out.count()) < cells.values.len() && !is_stain;
     if is_mostly_black && !(is_glass && is_even) && !has_white {
         (Background::Dark, [u8::MAX; 3])
     } else if is_glass {
@@ -156,7 +159,7 @@ pub(super) fn bare_cells(cells: &Grid<Colour>) -> Grid<bool> {
     even_cells(cells).shrunk(BARE_RADIUS)
 }
 
-fn even_cells(cells: &Grid<Colour>) -> Grid<bool> {
+pub(super) fn even_cells(cells: &Grid<Colour>) -> Grid<bool> {
     let sums = cells.map(brightness);
     sums.grown(1).with(&sums.shrunk(1), |high, low| f64::from(high - low) <= RIPPLE_MAX * f64::from(high))
 }

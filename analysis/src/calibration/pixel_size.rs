@@ -76,6 +76,9 @@ impl PixelSize {
             (SizeSource::Given, _) if um < USUAL_UM_MIN => {
                 format!("The given pixel size of {um:.3} µm was used, but hardly any scanner has one so small.")
             }
+            (SizeSource::Given, _) if slide.stated_mpp().is_some_and(is_oblong) => {
+                return Some("The given pixel size was used for both sides, but the file says that its pixels are not square. If the file is right, remove the correction.".to_owned());
+            }
             (SizeSource::Given, _) => return None,
             (SizeSource::File, Some(power)) if !USUAL_CAMERA_PIXELS_UM.contains(&(um * power)) => {
                 format!("The file's pixel size of {um:.3} µm was used, but it does not fit its {power}× objective.")
@@ -86,7 +89,7 @@ impl PixelSize {
             (SizeSource::File, None) if is_of_a_printer(um) => {
                 format!("The file's pixel size of {um:.1} µm was used, but it looks like the resolution of a printer.")
             }
-            (SizeSource::File, _) if across.max(down) > ASPECT_MAX * across.min(down) => {
+            (SizeSource::File, _) if is_oblong((across, down)) => {
                 format!(
                     "The file's pixel size of {across:.3} × {down:.3} µm was used, but scanners have square pixels."
                 )
@@ -101,6 +104,10 @@ impl PixelSize {
         };
         Some(format!("{reason} {HOW_TO_CORRECT}"))
     }
+}
+
+fn is_oblong((across, down): (f64, f64)) -> bool {
+    across.max(down) > ASPECT_MAX * across.min(down)
 }
 
 fn objective(slide: &Slide) -> Option<f64> {

@@ -2,7 +2,7 @@
 
 use super::{
     Cells,
-    glass::{Background, Colour, brightest, brightness, darkest},
+    glass::{Background, Colour, brightest, brightness, darkest, even_cells},
 };
 use crate::grid::{Grid, Patch};
 
@@ -15,13 +15,15 @@ const VIVID_MIN: u8 = 30;
 /// Fluorescence is this much brighter than its background.
 const SIGNAL_MIN: u8 = 12;
 /// No ink is as black as what a scanner fills in.
-const UNSCANNED_MAX: u8 = 14;
+pub(super) const UNSCANNED_MAX: u8 = 14;
 /// Things within twice this distance are judged together, so that a black nucleus among others is no dust.
 const NEAR_UM: f64 = 24.0;
 /// A stroke fades out within this distance.
 const SMEAR_UM: f64 = 80.0;
 /// The least share of coloured cells in tissue.
 const COLOURED_SHARE_MIN: f64 = 0.15;
+/// The least share of even cells in a stroke of pale ink.
+const WASH_SHARE_MIN: f64 = 0.4;
 /// An edge is this many times as long as wide, and lies in this share of the slide along its border.
 const EDGE_ASPECT_MIN: usize = 15;
 const EDGE_ZONE: f64 = 0.15;
@@ -100,6 +102,12 @@ pub(super) fn sort(cells: &Cells, tint: &Tint, ink: Option<&Grid<bool>>) -> Grid
             if is_frame || is_edge(&patch, ink.sides(), EDGE_ASPECT_MIN) { Surface::Debris } else { Surface::Ink },
         );
     }
+    // A narrow frame is no ink. The cells beside it are partly black.
+    for patch in unscanned.grown(1).patches() {
+        if patch.reaches_border(ink.sides()) && (0..2).any(|axis| patch.sides[axis] == ink.sides()[axis]) {
+            surfaces.fill(&patch, Surface::Debris);
+        }
+    }
     let is_long = |patch: &Patch| patch.sides[0].max(patch.sides[1]) >= cells.across(SHADOW_UM_MIN);
     for patch in shadows(cells, tint, &surfaces)
         .patches()
@@ -108,6 +116,7 @@ pub(super) fn sort(cells: &Cells, tint: &Tint, ink: Option<&Grid<bool>>) -> Grid
     {
         surfaces.fill(&patch, Surface::Debris);
     }
+    mark_pale_ink(cells, tint, &mut surfaces);
     let rest = surfaces.map(|surface| surface == Surface::Tissue);
     let coloured = cells.colours.with(&rest, |colour, is_rest| is_rest && tint.is_coloured(colour));
     let near_ink = surfaces.map(|surface| surface == Surface::Ink).grown(cells.across(SMEAR_UM));
@@ -121,6 +130,19 @@ pub(super) fn sort(cells: &Cells, tint: &Tint, ink: Option<&Grid<bool>>) -> Grid
         }
     }
     surfaces
+}
+
+/// Pale blue ink has the hue of haematoxylin, but on bare glass no structure.
+fn mark_pale_ink(cells: &Cells, tint: &Tint, surfaces: &mut Grid<Surface>) {
+    let even_blue = cells.colours.with(&even_cells(&cells.colours), |colour, is_even| {
+        let [red, green, blue] = tint.whiten(colour);
+        is_even && red < green && blue.saturating_sub(red) >= VIVID_MIN
+    });
+    for patch in surfaces.map(|surface| surface == Surface::Tissue).patches() {
+        if even_blue.count_in(&patch) as f64 > WASH_SHARE_MIN * patch.places.len() as f64 {
+            surfaces.fill(&patch, Surface::Ink);
+        }
+    }
 }
 
 /// The edge of the glass casts a shadow that has a little colour, but no structure.

@@ -87,7 +87,7 @@ fn about_stain(nuclei: &FoundNuclei) -> Result<Option<&'static str>, AnalysisErr
     })?;
     Ok(if brown > haematoxylin {
         Some(
-            "What was counted is brown rather than blue. It may be pigment, or the file has red and blue exchanged. Compare the drawn cells with the slide.",
+            "What was counted is brown rather than blue. The haematoxylin may be weak beside the eosin or a pigment, or the file has red and blue exchanged. Compare the drawn cells with the slide.",
         )
     } else if haematoxylin < HAEMATOXYLIN_MIN * nuclei.counts.sums()[NUCLEI] as f64 {
         Some("The haematoxylin is pale or has faded, so nuclei may be missed. Compare the drawn cells with the slide.")

@@ -79,7 +79,9 @@ fn the_white_or_black_of_what_was_not_scanned_is_no_glass() {
     for fill in [0.0, 1.045, 100.0] {
         let slide = covered([fill; 3], |x, y| x.min(y) < 128 || y >= 832);
         assert_eq!(Calibration::of(&slide).unwrap().glass, [240; 3]);
-        assert_eq!(warnings(&analyse(Analysis::Ihc, &slide)), "");
+        let warning = warnings(&analyse(Analysis::Ihc, &slide));
+        // The black is only 16 µm from the tissue.
+        assert!(if fill == 0.0 { warning.contains("not scanned") } else { warning.is_empty() }, "{warning}");
     }
 }
 
@@ -123,7 +125,9 @@ fn a_grey_film_is_named_where_it_reaches_the_tissue() {
 
 #[test]
 fn faint_tissue_is_named() {
-    let picture = RgbImage::from_fn(SIDE, SIDE, |x, _| Rgb(if x < 400 { [236, 226, 235] } else { [240; 3] }));
+    let picture = RgbImage::from_fn(SIDE, SIDE, |x, y| {
+        Rgb(if x.abs_diff(480).pow(2) + y.abs_diff(480).pow(2) < 40_000 { [236, 226, 235] } else { [240; 3] })
+    });
     assert!(warnings(&analyse(Analysis::Tissue, &slide_of(&picture, 0.5))).contains("hardly darker"));
 }
 
@@ -151,4 +155,28 @@ fn pale_nuclei_and_exchanged_channels_are_named() {
     assert_eq!(warning([60, 30, 100], [220, 160, 215]), "");
     assert!(warning([100, 30, 50], [215, 160, 220]).contains("exchanged"));
     assert!(warning([150, 125, 190], [230, 195, 228]).contains("faded"));
+}
+
+#[test]
+fn a_narrow_black_frame_is_no_tissue_and_is_named() {
+    let mut field = image::imageops::crop_imm(&immunostain(in_nuclei), 160, 160, 640, 640).to_image();
+    field.enumerate_pixels_mut().filter(|(x, y, _)| *x.min(y) < 32).for_each(|(_, _, pixel)| pixel.0 = [0; 3]);
+    let slide = slide_of(&field, 0.5);
+    assert_eq!(Calibration::of(&slide).unwrap().surface_at([10.0, 300.0]), Surface::Debris);
+    assert!(warnings(&analyse(Analysis::Ihc, &slide)).contains("not scanned"));
+}
+
+#[test]
+fn pale_blue_ink_on_glass_has_no_cells() {
+    let mut wider =
+        RgbImage::from_fn(1300, SIDE, |x, _| Rgb(if (1000..1100).contains(&x) { [144, 168, 220] } else { [240; 3] }));
+    image::imageops::replace(&mut wider, &immunostain(in_nuclei), 0, 0);
+    let result = analyse(Analysis::Ihc, &slide_of(&wider, 0.5));
+    assert!(result["cells"] == 400 && warnings(&result).contains("pen ink"), "{result}");
+}
+
+#[test]
+fn dense_tissue_is_no_fluorescence() {
+    let picture = RgbImage::from_fn(SIDE, SIDE, |x, _| Rgb(if x % 64 < 48 { [90, 20, 110] } else { [220, 130, 200] }));
+    assert!(!warnings(&analyse(Analysis::Tissue, &slide_of(&picture, 0.5))).contains("fluorescence"));
 }

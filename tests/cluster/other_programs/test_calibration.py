@@ -135,3 +135,10 @@ def test_nan_keeps_the_outputs_and_a_failure_has_its_last_error(site):
     assert "NaN" in row["nan@1.0.0.warnings"]
     assert len(site.get(f"runs/{row['nan@1.0.0.run']}")["outputs"]) == 1
     assert row["fails@1.0.0.reason"].startswith("ValueError: the stain is unknown")
+
+
+def test_a_given_size_warns_if_the_pixels_are_oblong(site):
+    file = io.BytesIO()
+    tifffile.imwrite(file, TISSUE, tile=(256, 256), resolution=(40_000, 20_000), resolutionunit="centimeter")
+    material = store(site, "oblong", file.getvalue())
+    assert "not square" in str(result(site, "tissue", material, "--param=mpp=0.25")["warnings"])
