@@ -32,6 +32,15 @@ const RECORDS_PER_ENTRY: u64 = 16;
 const UNSAVED_ENTRIES_MAX: u64 = 50_000;
 /// Memory for changes at which a snapshot is always taken.
 pub(super) const CHANGED_BYTES_MAX: usize = 64 << 20;
+/// The snapshot of a smaller state is cheap, and changes take several times their size while sled saves them.
+const CHANGED_BYTES_MIN: usize = 12 << 20;
+const CHANGED_BYTES_PER_RECORD: usize = 12;
+
+/// Whether the changes take enough memory for a snapshot.
+pub(super) fn has_many_changes(state: &State) -> bool {
+    let in_proportion = state.records() as usize * CHANGED_BYTES_PER_RECORD;
+    state.changed_bytes() >= in_proportion.clamp(CHANGED_BYTES_MIN, CHANGED_BYTES_MAX)
+}
 
 /// Whether the log has grown enough for a snapshot. A snapshot writes all records, so a larger state amortises it over
 /// more entries.
@@ -115,10 +124,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
     async fn try_create_snapshot_builder(&mut self, force: bool) -> Option<StateSnapshotBuilder> {
         let newest = self.snapshots.newest().map_or(0, |snapshot| snapshot.header().index);
         let entries = self.position.applied.map_or(0, |applied| applied.index).saturating_sub(newest);
-        if !force
-            && !is_worth_a_snapshot(entries, self.state.records())
-            && self.state.changed_bytes() < CHANGED_BYTES_MAX
-        {
+        if !force && !is_worth_a_snapshot(entries, self.state.records()) && !has_many_changes(&self.state) {
             return None;
         }
         Some(self.get_snapshot_builder().await)

@@ -1,6 +1,6 @@
 //! What a running coordinator does for its store apart from writes, and how it closes the store.
 
-use super::{RaftGroup, state_machine::CHANGED_BYTES_MAX};
+use super::{RaftGroup, state_machine::has_many_changes};
 use crate::{CoordinatorError, core::compat::since, store::StoreError};
 use std::{convert::Infallible, io, sync::Arc, time::Duration};
 use tokio::{task::spawn_blocking, time::sleep};
@@ -24,7 +24,7 @@ impl RaftGroup {
                 self.mark_up_to_date().await?;
             }
             // A few large entries can fill the memory, and raft itself only counts entries.
-            if self.state().changed_bytes() >= CHANGED_BYTES_MAX {
+            if has_many_changes(self.state()) {
                 // This fails only if raft has stopped, which is reported elsewhere.
                 let _ = self.raft().trigger().snapshot().await;
             }
