@@ -49,21 +49,28 @@ impl FromStr for IgnoreRule {
 
 /// All rules; the last one that matches decides.
 #[derive(Debug)]
-pub(crate) struct IgnoreList(Vec<IgnoreRule>);
+pub struct IgnoreList(Vec<IgnoreRule>);
 
 impl IgnoreList {
     /// The defaults, and then `more`.
-    pub(crate) fn new(more: &[IgnoreRule]) -> Self {
+    pub fn new(more: &[IgnoreRule]) -> Self {
         let defaults = DEFAULTS.iter().filter_map(|text| text.parse().ok());
         Self(defaults.chain(more.iter().cloned()).collect())
     }
 
     /// Whether a relative path is ignored. A pattern with a slash matches the whole path, any other only the name.
-    pub(crate) fn contains(&self, path: &Path) -> bool {
+    pub fn contains(&self, path: &Path) -> bool {
         let name = path.file_name().unwrap_or_default();
         // Hidden files are usually incomplete or private to another program.
         let is_hidden = name.as_encoded_bytes().starts_with(b".") && !name.to_str().is_some_and(is_zarr_metadata);
         let matches = |pattern: &Pattern| {
+            // Most names are settled by their last letter, which is much quicker than a glob.
+            if let (Some(wanted), Some(last)) = (pattern.as_str().as_bytes().last(), name.as_encoded_bytes().last())
+                && wanted.is_ascii_alphanumeric()
+                && !wanted.eq_ignore_ascii_case(last)
+            {
+                return false;
+            }
             if pattern.as_str().contains('/') {
                 pattern.matches_path_with(path, OPTIONS)
             } else {
