@@ -5,9 +5,13 @@ use microtome_slide::is_zarr_metadata;
 use std::{ffi::OsStr, path::Path, str::FromStr};
 
 /// Patterns that are ignored by default.
-const DEFAULTS: [&str; 13] = [
+const DEFAULTS: [&str; 17] = [
     "$RECYCLE.BIN",
     "System Volume Information",
+    "#recycle",
+    "#snapshot",
+    "@eaDir",
+    "@Recycle",
     "Thumbs.db",
     "desktop.ini",
     "~$*",
