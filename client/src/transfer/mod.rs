@@ -9,7 +9,8 @@ mod context;
 mod event_subscription;
 pub mod export;
 pub mod failure;
-mod folder_reading;
+#[doc(hidden)]
+pub mod folder_reading;
 mod ignore_rules;
 pub mod import;
 mod observer;

@@ -34,6 +34,8 @@ struct Member {
     header_at: u64,
     /// The checksum of the file's first bytes, and their number.
     checksum: Mutex<(Crc, u64)>,
+    /// Stands in if checksums are not computed.
+    known_checksum: u32,
 }
 
 impl ZipOfFiles {
@@ -55,7 +57,14 @@ impl ZipOfFiles {
                 after,
                 &[0; 16],
             ];
-            let member = Member { header: header.concat(), path, file, header_at: at, checksum: Mutex::default() };
+            let member = Member {
+                header: header.concat(),
+                path,
+                file,
+                header_at: at,
+                checksum: Mutex::default(),
+                known_checksum: 0,
+            };
             at = member.descriptor_at() + DESCRIPTOR_LEN;
             members.push(member);
         }
@@ -70,9 +79,24 @@ impl ZipOfFiles {
         Self { has_checksums: false, directory: OnceLock::new(), ..self }
     }
 
+    /// Returns the checksum of each file. This is quick after the archive has been read.
+    ///
+    /// # Errors
+    /// Fails if a file cannot be read.
+    pub fn checksums(&self) -> io::Result<Vec<u32>> {
+        self.members.iter().map(Member::finish_checksum).collect()
+    }
+
+    /// Takes the [`checksums`](Self::checksums) of the same files, so that any part can be read without the others.
+    #[must_use]
+    pub fn with_checksums(mut self, checksums: &[u32]) -> Self {
+        self.members.iter_mut().zip(checksums).for_each(|(member, checksum)| member.known_checksum = *checksum);
+        self.without_checksums()
+    }
+
     /// Returns a member's checksum and its two equal sizes, as the descriptor has them.
     fn checksum_and_sizes(&self, member: &Member) -> io::Result<([u8; 4], Vec<u8>)> {
-        let checksum = if self.has_checksums { member.finish_checksum()? } else { 0 };
+        let checksum = if self.has_checksums { member.finish_checksum()? } else { member.known_checksum };
         Ok((checksum.to_le_bytes(), member.file.len().to_le_bytes().repeat(2)))
     }
 

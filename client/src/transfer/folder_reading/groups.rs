@@ -1,34 +1,33 @@
 //! Groups the scanned files that together are one slide, so that they settle and are uploaded together.
 
-use super::scan::FileVersion;
-use crate::transfer::slide_files::{
-    Members, STRAY_FILES_MAX, STRAY_LEN_MAX, has_series_beside, is_dicom, open, parent,
+use super::{
+    scan::FileVersion,
+    tree::{FileTree, LocalFiles},
 };
+use crate::transfer::slide_files::{Members, STRAY_FILES_MAX, STRAY_LEN_MAX, has_series_beside, parent};
 use microtome_slide::is_zarr_metadata;
 use std::{
     collections::{BTreeMap, HashMap, HashSet},
     ffi::OsStr,
-    fs::File,
-    io::Read as _,
     path::{Path, PathBuf},
 };
 
 /// A file, or a slide of several. Paths are relative to the scanned folder.
 #[derive(Debug, Clone)]
-pub(crate) struct FolderItem {
+pub struct FolderItem {
     /// The file, a slide's main file, which may not exist yet, or the folder of a DICOM slide or an OME-Zarr.
-    pub(crate) path: PathBuf,
-    pub(crate) version: FileVersion,
+    pub path: PathBuf,
+    pub version: FileVersion,
     /// The files of a slide. Empty for a single file.
-    pub(crate) parts: Vec<(PathBuf, FileVersion)>,
+    pub parts: Vec<(PathBuf, FileVersion)>,
 }
 
 impl FolderItem {
-    pub(crate) const fn single(path: PathBuf, version: FileVersion) -> Self {
+    pub const fn single(path: PathBuf, version: FileVersion) -> Self {
         Self { path, version, parts: Vec::new() }
     }
 
-    pub(crate) fn of_parts(path: PathBuf, parts: Vec<(PathBuf, FileVersion)>) -> Self {
+    pub fn of_parts(path: PathBuf, parts: Vec<(PathBuf, FileVersion)>) -> Self {
         let versions = || parts.iter().map(|(_, version)| version);
         let version = FileVersion {
             // Differs from the version of the main file alone.
@@ -50,7 +49,7 @@ struct FileFacts {
 }
 
 #[derive(Debug, Default)]
-pub(crate) struct SlideGroups {
+pub struct SlideGroups {
     facts: HashMap<(PathBuf, FileVersion), FileFacts>,
     /// Groups that turned out not to be slides.
     ordinary: HashSet<FileVersion>,
@@ -79,6 +78,15 @@ impl SlideGroups {
 
     /// Takes sorted files, and returns sorted items.
     pub(crate) fn group(&mut self, root: &Path, files: Vec<(PathBuf, FileVersion)>) -> Vec<FolderItem> {
+        self.group_in(&LocalFiles, root, files)
+    }
+
+    pub fn group_in(
+        &mut self,
+        tree: &dyn FileTree,
+        root: &Path,
+        files: Vec<(PathBuf, FileVersion)>,
+    ) -> Vec<FolderItem> {
         let mut known = std::mem::take(&mut self.facts);
         // By file or folder, the main file of its slide.
         let (mut owners, mut dicom_folders) = (HashMap::<PathBuf, PathBuf>::new(), HashMap::new());
@@ -90,7 +98,7 @@ impl SlideGroups {
             let facts = known
                 .remove(file)
                 .filter(|facts| facts.members.as_ref().is_none_or(|members| members.missing.is_empty()));
-            let facts = facts.unwrap_or_else(|| FileFacts::read(&root.join(path)));
+            let facts = facts.unwrap_or_else(|| FileFacts::read(tree, &root.join(path)));
             if let Some(members) = facts.members.as_ref().filter(|_| !owners.contains_key(path)) {
                 owners.extend(
                     members
@@ -140,17 +148,18 @@ impl SlideGroups {
 }
 
 impl FileFacts {
-    fn read(file: &Path) -> Self {
+    fn read(tree: &dyn FileTree, file: &Path) -> Self {
         let name = file.file_name().unwrap_or_default().to_string_lossy().to_lowercase();
         // The index and the data files begin with their version.
         let mut start = [0; 4];
         let is_data = (name.starts_with("data") || name.starts_with("index")) && name.ends_with(".dat");
-        let has_version =
-            is_data && File::open(file).and_then(|mut file| file.read_exact(&mut start)).is_ok() && &start == b"01.0";
-        let source = open(file);
+        let source = tree.open(file);
+        let has_version = is_data
+            && source.as_ref().is_some_and(|source| source.read_exact_at(&mut start, 0).is_ok())
+            && &start == b"01.0";
         Self {
-            members: source.as_ref().and_then(|source| Members::of_opened(file, source)),
-            is_dicom: source.as_ref().is_some_and(is_dicom),
+            members: source.and_then(|source| Members::of_opened(tree, file, &*source)),
+            is_dicom: tree.is_dicom(file),
             is_mirax_part: has_version || name == "slidedat.ini",
         }
     }

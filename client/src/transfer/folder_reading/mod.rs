@@ -1,7 +1,14 @@
-//! The one way to read a folder, for `put`, `import` and `watch`: which files count, and which of them are one slide.
+//! The one way to read a folder, for `put`, `import`, `watch` and sources: which files count, and which of them are one slide.
 
 mod groups;
 mod scan;
+mod tree;
 
-pub(crate) use groups::{FolderItem, SlideGroups};
-pub(crate) use scan::{FileVersion, FolderEntry, find_files, scan};
+#[cfg(unix)]
+pub use super::watch::open_writers::names_open_for_writing;
+pub use super::{ignore_rules::IgnoreList, put::keys_from_file_names::derived_key, watch::open_writers::find_writer};
+pub use groups::{FolderItem, SlideGroups};
+pub(crate) use scan::find_files;
+pub use scan::{FileVersion, FolderEntry, IGNORED, scan};
+pub use tree::FileTree;
+pub(crate) use tree::LocalFiles;

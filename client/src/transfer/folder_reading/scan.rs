@@ -11,24 +11,24 @@ use std::{
     path::{Path, PathBuf},
 };
 
-const IGNORED: &str = "hidden or unfinished files and folders";
+pub const IGNORED: &str = "hidden or unfinished files and folders";
 const LINKS: &str = "symbolic links (--follow-links stores what they lead to)";
 const SPECIAL: &str = "devices, sockets and pipes";
 
 /// Identifies one version of a file.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub(crate) struct FileVersion {
-    pub(crate) inode: u64,
-    pub(crate) size: u64,
+pub struct FileVersion {
+    pub inode: u64,
+    pub size: u64,
     /// Nanoseconds since 1970.
-    pub(crate) modified: i64,
+    pub modified: i64,
     /// The time of the last status change (ctime), which programs cannot set. 0 in the logs of earlier releases.
     #[serde(default)]
-    pub(crate) changed: i64,
+    pub changed: i64,
 }
 
 impl FileVersion {
-    pub(crate) fn of(path: &Path, metadata: &Metadata) -> Self {
+    pub fn of(path: &Path, metadata: &Metadata) -> Self {
         Self {
             inode: file_id(path, metadata).inode,
             size: metadata.len(),
@@ -59,7 +59,7 @@ pub(crate) fn find_files(folder: &Path, ignored: &IgnoreList, observer: &dyn Obs
 
 /// A result of scanning a folder.
 #[derive(Debug)]
-pub(crate) enum FolderEntry {
+pub enum FolderEntry {
     /// The path is relative.
     File(PathBuf, FileVersion),
     Failed(PathBuf, io::Error),
@@ -67,7 +67,7 @@ pub(crate) enum FolderEntry {
 }
 
 /// Scans a folder recursively. Files are sorted by path.
-pub(crate) fn scan(root: &Path, ignored: &IgnoreList, follow_links: bool) -> Vec<FolderEntry> {
+pub fn scan(root: &Path, ignored: &IgnoreList, follow_links: bool) -> Vec<FolderEntry> {
     let (mut found, mut results) = (Vec::new(), Vec::new());
     // Each folder carries its ancestors, to detect symbolic link cycles.
     let mut folders = vec![(PathBuf::new(), Vec::new())];
@@ -97,7 +97,8 @@ pub(crate) fn scan(root: &Path, ignored: &IgnoreList, follow_links: bool) -> Vec
                 continue;
             }
             // On NTFS, the entry of a file that is being written has an outdated size.
-            let metadata = match entry.path().symlink_metadata() {
+            let metadata = if cfg!(windows) { entry.path().symlink_metadata() } else { entry.metadata() };
+            let metadata = match metadata {
                 Ok(metadata) if metadata.is_symlink() && follow_links => fs::metadata(root.join(&path)),
                 metadata => metadata,
             };

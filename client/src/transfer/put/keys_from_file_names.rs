@@ -48,7 +48,7 @@ pub(super) fn path_to_string(path: &Path) -> String {
 }
 
 /// Returns the key for a relative path whose sender has asked for none. It fails only if it would be too long.
-pub(crate) fn derived_key(path: &Path) -> Option<String> {
+pub fn derived_key(path: &Path) -> Option<String> {
     clean_key(&path_to_string(path).replace(char::is_control, "_")).ok()
 }
 

@@ -7,7 +7,7 @@ mod folder;
 mod folder_plan;
 mod folder_slides;
 mod hashed_source;
-mod keys_from_file_names;
+pub(super) mod keys_from_file_names;
 mod local_node;
 pub(crate) mod renames;
 mod report;

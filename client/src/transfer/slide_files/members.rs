@@ -1,8 +1,11 @@
 //! Finds the files on disk that belong to a slide's main file.
 
 use super::folders::open;
-use crate::transfer::ignore_rules::IgnoreList;
-use microtome_slide::{ARCHIVE_FILES_MAX, FileSource, companion_paths};
+use crate::transfer::{
+    folder_reading::{FileTree, LocalFiles},
+    ignore_rules::IgnoreList,
+};
+use microtome_slide::{ARCHIVE_FILES_MAX, ReadAt, companion_paths};
 use std::{
     collections::{BTreeMap, BTreeSet},
     fs, io,
@@ -24,23 +27,23 @@ pub(crate) struct Members {
 impl Members {
     /// Returns `None` if the file needs no others, or is too damaged to tell.
     pub(crate) fn of(main: &Path) -> Option<Self> {
-        Self::of_opened(main, &open(main)?)
+        Self::of_opened(&LocalFiles, main, &open(main)?)
     }
 
-    pub(crate) fn of_opened(main: &Path, source: &FileSource) -> Option<Self> {
+    pub(crate) fn of_opened(tree: &dyn FileTree, main: &Path, source: &dyn ReadAt) -> Option<Self> {
         let folder = parent(main);
         let mut members = Self::default();
         let mut names = named_by(main, source);
         let mut listings = BTreeMap::new();
         // One file of a set may only point to the file that names the others.
         if let [only] = &names[..]
-            && let Some(path) = resolve(folder, only, &mut listings)
-            && let Some(source) = open(&folder.join(&path))
+            && let Some(path) = resolve(tree, folder, only, &mut listings)
+            && let Some(source) = tree.open(&folder.join(&path))
         {
-            names.extend(named_by(&path, &source));
+            names.extend(named_by(&path, &*source));
         }
         for name in names {
-            match resolve(folder, &name, &mut listings) {
+            match resolve(tree, folder, &name, &mut listings) {
                 Some(path) if Some(path.as_os_str()) == main.file_name() => {}
                 Some(path) => drop(members.found.insert(path)),
                 None => members.missing.push(name),
@@ -78,7 +81,7 @@ pub(crate) fn parent(path: &Path) -> &Path {
 }
 
 /// Returns the names in a folder, in order, without those that folder uploads leave out.
-pub(super) fn list(folder: &Path) -> io::Result<Vec<PathBuf>> {
+pub(crate) fn list(folder: &Path) -> io::Result<Vec<PathBuf>> {
     let ignored = IgnoreList::new(&[]);
     let mut names =
         fs::read_dir(folder)?.map(|entry| Ok(PathBuf::from(entry?.file_name()))).collect::<io::Result<Vec<_>>>()?;
@@ -87,21 +90,26 @@ pub(super) fn list(folder: &Path) -> io::Result<Vec<PathBuf>> {
     Ok(names)
 }
 
-fn named_by(file: &Path, source: &FileSource) -> Vec<String> {
+fn named_by(file: &Path, source: &dyn ReadAt) -> Vec<String> {
     let name = file.file_name().unwrap_or_default().to_string_lossy();
     companion_paths(&name, source).unwrap_or_default()
 }
 
 /// Finds a path from a file, in any letter case. It must stay below `folder`.
-fn resolve(folder: &Path, name: &str, listings: &mut BTreeMap<PathBuf, Vec<PathBuf>>) -> Option<PathBuf> {
+fn resolve(
+    tree: &dyn FileTree,
+    folder: &Path,
+    name: &str,
+    listings: &mut BTreeMap<PathBuf, Vec<PathBuf>>,
+) -> Option<PathBuf> {
     let mut path = PathBuf::new();
     for part in Path::new(&name.replace('\\', "/")).components().filter(|part| *part != Component::CurDir) {
         let Component::Normal(part) = part else { return None };
-        if folder.join(&path).join(part).exists() {
+        if tree.has(&folder.join(&path).join(part)) {
             path.push(part);
         } else {
             let lower = part.to_string_lossy().to_lowercase();
-            let names = listings.entry(path.clone()).or_insert_with(|| list(&folder.join(&path)).unwrap_or_default());
+            let names = listings.entry(path.clone()).or_insert_with(|| tree.names_in(&folder.join(&path)));
             path.push(names.iter().find(|name| name.to_string_lossy().to_lowercase() == lower)?);
         }
     }

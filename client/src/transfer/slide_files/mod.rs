@@ -4,7 +4,7 @@ mod folders;
 mod members;
 
 pub(crate) use folders::{STRAY_FILES_MAX, STRAY_LEN_MAX, has_series_beside, is_dicom, open};
-pub(crate) use members::{Members, parent};
+pub(crate) use members::{Members, list, parent};
 
 use crate::{
     FileKey, FileSource, Source,

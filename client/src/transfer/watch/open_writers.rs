@@ -1,28 +1,40 @@
 //! Finds programs that are still writing a file. On macOS, which has no `/proc`, none are found.
 
+#[cfg(unix)]
+use std::{collections::HashSet, ffi::OsString, path::PathBuf};
 use std::{fs, path::Path};
 
 /// Returns a local process that has the file open for writing, among those that the user may inspect.
 #[cfg(unix)]
-pub(super) fn find_writer(path: &Path) -> Option<String> {
+pub fn find_writer(path: &Path) -> Option<String> {
     let id_of = |path: &Path| Some(crate::local_fs::file_id(path, &fs::metadata(path).ok()?));
     let (name, id) = (path.file_name()?, id_of(path)?);
-    let processes = fs::read_dir("/proc").ok()?.flatten();
+    // Compare the name first, because `stat` blocks on a hung file system.
+    let (process, ..) = open_for_writing().find(|(_, link, open)| open == name && id_of(link) == Some(id))?;
+    let program = fs::read_to_string(process.join("comm")).unwrap_or_default();
+    Some(format!("{} (process {})", program.trim(), process.file_name()?.display()))
+}
+
+/// Only for a file with one of these names is [`find_writer`] worth its time.
+#[cfg(unix)]
+pub fn names_open_for_writing() -> HashSet<OsString> {
+    open_for_writing().map(|(_, _, name)| name).collect()
+}
+
+/// Gives the folder of each file's process, its link there, and its name.
+#[cfg(unix)]
+fn open_for_writing() -> impl Iterator<Item = (PathBuf, PathBuf, OsString)> {
+    let entries = |folder: &Path| fs::read_dir(folder).into_iter().flatten().flatten();
     let numbered = |entry: &fs::DirEntry| entry.file_name().as_encoded_bytes().iter().all(u8::is_ascii_digit);
-    for process in processes.filter(numbered) {
-        let process = process.path();
-        for open in fs::read_dir(process.join("fd")).into_iter().flatten().flatten() {
-            // Compare the name first, because `stat` blocks on a hung file system.
-            let has_same_name = fs::read_link(open.path()).is_ok_and(|target| target.file_name() == Some(name));
-            let is_same_file = || id_of(&open.path()) == Some(id);
-            if has_same_name && is_same_file() && is_open_for_writing(&process.join("fdinfo").join(open.file_name())) {
-                let program = fs::read_to_string(process.join("comm")).unwrap_or_default();
-                let id = process.file_name().unwrap_or_default().to_string_lossy().into_owned();
-                return Some(format!("{} (process {id})", program.trim()));
+    entries(Path::new("/proc")).filter(numbered).map(|entry| entry.path()).flat_map(move |process| {
+        entries(&process.join("fd")).filter_map(move |open| {
+            let target = fs::read_link(open.path()).ok()?;
+            if !target.is_absolute() || !is_open_for_writing(&process.join("fdinfo").join(open.file_name())) {
+                return None;
             }
-        }
-    }
-    None
+            Some((process.clone(), open.path(), target.file_name()?.to_owned()))
+        })
+    })
 }
 
 /// Whether an open file's flags allow writing: `O_WRONLY` is 1 and `O_RDWR` 2.
@@ -35,7 +47,7 @@ fn is_open_for_writing(fdinfo: &Path) -> bool {
 
 /// Windows refuses to exclude writers while there is one.
 #[cfg(windows)]
-pub(super) fn find_writer(path: &Path) -> Option<String> {
+pub fn find_writer(path: &Path) -> Option<String> {
     use std::os::windows::fs::OpenOptionsExt as _;
     const SHARE_READ_AND_DELETE: u32 = 1 | 4;
     const SHARING_VIOLATION: i32 = 32;
