@@ -204,6 +204,7 @@ impl StateBuilder {
             notify: None,
         };
         let record = MaterialRecord {
+            source: None,
             population_at_source: None,
             set_aside: None,
             sequence,

@@ -7,7 +7,8 @@ use crate::{
 use bytes::Bytes;
 use microtome_proto::{
     Code, Problem,
-    material::{Material, ReplicaState},
+    material::{Material, MaterialState, ReplicaState},
+    source::UNVERIFIED_TAG_SUFFIX,
 };
 use rand::seq::SliceRandom as _;
 use std::{
@@ -23,6 +24,7 @@ use tokio::{
 
 /// Time for a replica to start responding before the next one is tried.
 const REPLICA_TIMEOUT: Duration = Duration::from_secs(5);
+const HASH_POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// Maximum number of chunks queued for the disk.
 const CHUNKS_AHEAD: usize = 32;
 
@@ -47,7 +49,7 @@ impl Client {
         range: Option<Range<u64>>,
         writer: &mut (impl AsyncWrite + Unpin + Send),
     ) -> Result<u64, ClientError> {
-        ensure_uploaded(material)?;
+        let material = &self.hashed(material).await?;
         let whole = range.is_none();
         let range = range.map_or(0..material.size, |range| range.start..range.end.min(material.size));
         let mut reader = ReplicaReader::new(self, material, range.clone(), replicas(material), 0);
@@ -76,7 +78,7 @@ impl Client {
         to: &Path,
         progress: &(dyn Fn(u64) + Send + Sync),
     ) -> Result<Downloaded, ClientError> {
-        ensure_uploaded(material)?;
+        let material = &self.hashed(material).await?;
         let part_path = part_path(to, material);
         let size = material.size;
         let mut part = blocking(move || PartialDownload::open(part_path, size)).await?;
@@ -101,15 +103,25 @@ impl Client {
         blocking(move || part.publish(&to)).await?;
         Ok(Downloaded { size, resumed_from })
     }
-}
 
-/// An incomplete upload has no hash, and its length may be unknown and reported as 0.
-fn ensure_uploaded(material: &Material) -> Result<(), ClientError> {
-    if material.blake3.is_some() {
-        return Ok(());
+    /// Returns the material with its hash. For a file in a source, that may mean waiting.
+    async fn hashed(&self, material: &Material) -> Result<Material, ClientError> {
+        let mut material = material.clone();
+        while material.blake3.is_none() {
+            if material.state == MaterialState::Receiving
+                || material.state == MaterialState::Deleting
+                || !material.replicas.is_empty()
+            {
+                let detail = format!("{} is still being uploaded", material.id);
+                return Err(ClientError::Problem(Problem::new(Code::Conflict, detail)));
+            }
+            // A file that is read is hashed before the others. This also fails if it is offline.
+            self.stream(with_range(generated_requests::get_file(&material.id), Some(0..1))).await?;
+            tokio::time::sleep(HASH_POLL_INTERVAL).await;
+            material = self.material(&material.id).await?;
+        }
+        Ok(material)
     }
-    let detail = format!("{} is still being uploaded", material.id);
-    Err(ClientError::Problem(Problem::new(Code::Conflict, detail)))
 }
 
 fn verify_hash(material: &Material, hasher: &blake3::Hasher) -> Result<(), ClientError> {
@@ -258,7 +270,7 @@ impl<'a> ReplicaReader<'a> {
         let stream = self.client.with_deadline(REPLICA_TIMEOUT).stream(call).await?;
         let expected = self.material.blake3.as_deref();
         let tag = stream.etag().map(|tag| tag.trim_start_matches("W/").trim_matches('"'));
-        if tag.is_some() && expected.is_some() && tag != expected {
+        if tag.is_some_and(|tag| !tag.ends_with(UNVERIFIED_TAG_SUFFIX)) && expected.is_some() && tag != expected {
             return Err(ClientError::protocol(stream.server(), "a different file under the same ID"));
         }
         if stream.offset() != Some(self.range.start) {

@@ -416,6 +416,21 @@ pub(crate) fn register_site(body: &impl Serialize) -> Result<Call, ClientError> 
 /// Forgets a replication that was given up.
 pub(crate) fn forget_site(id: impl Display) -> Call { Call::new(Method::DELETE, format!("/v1/sites/{id}", id = segment(id))) }
 
+/// Lists all sources.
+pub(crate) fn list_sources() -> Call { Call::new(Method::GET, "/v1/sources") }
+
+/// Shows a source and its last scan.
+pub(crate) fn show_source(space: impl Display) -> Call { Call::new(Method::GET, format!("/v1/sources/{space}", space = segment(space))) }
+
+/// Attaches a source, or changes it.
+pub(crate) fn attach_source(space: impl Display, body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::PUT, format!("/v1/sources/{space}", space = segment(space))).json(body) }
+
+/// Stops reading a source.
+pub(crate) fn detach_source(space: impl Display) -> Call { Call::new(Method::POST, format!("/v1/sources/{space}/detach", space = segment(space))) }
+
+/// Requests a scan.
+pub(crate) fn scan_source(space: impl Display, body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::POST, format!("/v1/sources/{space}/scans", space = segment(space))).json(body) }
+
 /// Lists the spaces that the caller has access to, by name.
 pub(crate) fn list_spaces() -> Call { Call::new(Method::GET, "/v1/spaces") }
 

@@ -32,6 +32,7 @@ mod materials;
 mod node_credentials;
 mod sites;
 mod slides;
+mod sources;
 mod studies;
 #[rustfmt::skip]
 mod generated_requests;

@@ -2,7 +2,8 @@
 
 use crate::{
     AlertSettings, ArchivePolicy, CoordinatorError, RaftSettings, backup::SavedConfiguration,
-    control::notifications::NotificationSender, login::AccountSettings, raft::RaftGroup,
+    control::notifications::NotificationSender, core::sources::roots::SourceRoot, login::AccountSettings,
+    raft::RaftGroup,
 };
 use microtome_proto::{
     CoordinatorId,
@@ -89,6 +90,8 @@ pub struct Config {
     pub alerts: AlertSettings,
     /// Which materials go to which archive.
     pub archives: Vec<ArchivePolicy>,
+    /// Where sources may lie.
+    pub source_roots: Vec<SourceRoot>,
 }
 
 /// Settings for e-mail and webhook notifications.
@@ -150,6 +153,7 @@ impl Default for Config {
             accounts: AccountSettings::default(),
             alerts: AlertSettings::default(),
             archives: Vec::new(),
+            source_roots: Vec::new(),
         }
     }
 }

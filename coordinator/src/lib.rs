@@ -35,6 +35,7 @@ pub use config::{Config, NotificationSettings, Smtp};
 pub use error::CoordinatorError;
 pub use login::{AccountSettings, UnusedAccountPolicy, openid_connect::LoginProvider};
 pub use microtome_core as core;
+pub use microtome_core::sources::roots::SourceRoot;
 pub use microtome_server::{
     Tls, join,
     private_folders::set_private_umask,

@@ -57,6 +57,8 @@ pub struct Config {
     pub dicom: DicomConfig,
     /// The archives, by name.
     pub archives: BTreeMap<String, ArchiveConfig>,
+    /// Where sources may lie.
+    pub sources: crate::sources::SourcesConfig,
     /// Maximum number of concurrent runs. 0 disables runs.
     pub runs_max: usize,
     /// Settings for running package programs.
@@ -237,6 +239,7 @@ mod tests {
             checks: None,
             dicom: DicomConfig::default(),
             archives: Default::default(),
+            sources: Default::default(),
             runs_max: 2,
             programs: ProgramSettings::default(),
             scrub_bytes_per_s: 0,

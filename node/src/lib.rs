@@ -10,8 +10,9 @@
 //! |---|---|
 //! | `dicom_json`, `error`, `spawn_helpers` | shared by all |
 //! | `storage` | the data folders, and verified reads |
+//! | `sources` | files that are read where they are |
 //! | `replicas`, `pixels` | reports, repair and scrub; tiles and regions |
-//! | `access`, `archive`, `runs` | grants and the record of reads; copies in archives; analyses |
+//! | `access`, `archive`, `runs`, `source_upkeep` | grants and the record of reads; copies in archives; analyses; scans and hashes |
 //! | `transfers`, `dicom_receiver` | uploads, clones and deletion; slides from DICOM senders |
 //! | `config`, `health` | settings; checks for the leader |
 //! | `node` | all components |
@@ -33,18 +34,24 @@ mod node;
 mod pixels;
 mod replicas;
 mod runs;
+mod source_upkeep;
+mod sources;
 mod spawn_helpers;
 mod start;
 mod storage;
 mod transfers;
 
 pub use agent::disk_care::DISK_TIMEOUT;
-pub use archive::{ArchiveConfig, ArchiveLocation, S3Bucket, age};
+pub use archive::{ArchiveConfig, age};
 pub use config::{Config, FolderOptions};
 pub use dicom_receiver::{DicomConfig, DicomSender};
 pub use error::NodeError;
 pub use microtome_server::mount_check::RequireMount;
 pub use runs::{Grant, ProgramResources, ProgramSettings};
+pub use sources::SourcesConfig;
 pub use start::run;
-pub use storage::hard_link_import::DataFolder;
+pub use storage::{
+    hard_link_import::DataFolder,
+    outside::{OutsideLocation, S3Bucket},
+};
 pub use transfers::upload_check::CheckConfig;

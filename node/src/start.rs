@@ -21,6 +21,8 @@ use crate::{
         tickets::Tickets,
     },
     runs::RunExecutor,
+    source_upkeep,
+    sources::Sources,
     spawn_helpers,
     storage::{
         blobs::RepairContext,
@@ -147,6 +149,7 @@ async fn run_with_one_home(
     node.store.tasks.spawn(scrub::run(Arc::clone(&node.scrub), scrub_settings(&config)));
     node.store.tasks.spawn(scrub::expire_checksums(Arc::clone(&node.store)));
     node.store.tasks.spawn(Arc::clone(&node.runs).clean_up());
+    node.store.tasks.spawn(source_upkeep::run(Arc::clone(&node.store), Arc::clone(&node.pixels)));
     node.store.empty_trash();
 
     if let Some(ready) = ready {
@@ -254,6 +257,7 @@ pub(crate) fn open(
         .with_nodes_apart(tls_for(Peer::Server)?);
     let store = Arc::new(ReplicaStore {
         tickets: Tickets::new(&auth),
+        sources: Sources::new(&config.sources, &layout, &space, &client, &blobs.open_files),
         locator: Locator::new(&client, &url, &config.proxy),
         identity,
         url,

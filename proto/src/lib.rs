@@ -60,6 +60,7 @@ pub mod share;
 pub mod sheet;
 pub mod site;
 pub mod slide;
+pub mod source;
 pub mod space;
 #[doc(hidden)]
 pub mod standby;

@@ -199,6 +199,10 @@ pub const fn full_read_timeout(size: u64) -> std::time::Duration {
 
 /// Files and folders that the main file of a slide may name, if they are to keep their own paths.
 pub const SLIDE_PARTS_MAX: usize = 2_000;
+/// Files that the report of a scan names of each kind.
+pub const SCAN_EXAMPLES_MAX: usize = 20;
+/// Files in one source. A scan keeps their paths in memory.
+pub const SOURCE_FILES_MAX: usize = 5_000_000;
 /// Longest filter, in bytes. Percent-encoded, it fits into a request's head.
 pub const FILTER_LEN_MAX: usize = 16 << 10;
 /// Maximum conditions, negations and brackets of a filter. A list is one condition.

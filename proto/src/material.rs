@@ -276,6 +276,9 @@ pub struct MaterialAdditions {
     /// The names in `metadata` whose values were set after the upload. They count as clinical data.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub attached: Vec<String>,
+    /// Set if its file lies in a source. Its population is 0 until it is given replicas.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub source: Option<crate::source::InSource>,
 }
 
 /// The later fields of [`CreateMaterial`].

@@ -31,6 +31,9 @@ pub struct StandbyState {
     pub files: u64,
     /// Their size.
     pub bytes: u64,
+    /// The number of its files in sources that have yet to be hashed. They are mirrored afterwards.
+    #[serde(default)]
+    pub unverified: u64,
     /// The number of conflicts that nobody has dismissed.
     pub conflicts: u64,
 }

@@ -56,6 +56,8 @@ fn documented() -> Vec<Limit> {
         "a space's members": SPACE_MEMBERS_MAX "";
         "a file's key": FILE_KEY_LEN_MAX "bytes";
         "`parts` of a slide": SLIDE_PARTS_MAX "files";
+        "files in a source": SOURCE_FILES_MAX "";
+        "paths in the report of a scan": SCAN_EXAMPLES_MAX "of each kind";
         "former addresses": FORMER_ADDRESSES_MAX "path prefixes", FORMER_ADDRESS_LEN_MAX "bytes";
         "headers of a write": CONDITION_TAGS_MAX "quoted ETags";
         "a region": REGION_PIXELS_MAX "Mi";

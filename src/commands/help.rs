@@ -9,6 +9,7 @@ const GROUPS: &[(&str, &[&str])] = &[
         "Daily commands",
         &[
             "demo",
+            "serve /mnt/slides",
             "login ada",
             "put slide.svs",
             "get m-0123 -o slide.svs",
@@ -73,7 +74,7 @@ mod tests {
             let parsed = Cli::command().try_get_matches_from(["microtome"].into_iter().chain(example.split(' ')));
             with_example.insert(parsed.expect(example).subcommand_name().unwrap().to_owned());
         }
-        assert!(with_example.len() <= 25 && overview().lines().all(|line| line.len() <= 100), "it fits a screen");
+        assert!(with_example.len() <= 26 && overview().lines().all(|line| line.len() <= 100), "it fits a screen");
         let cli = Cli::command();
         let visible = cli.get_subcommands().filter(|command| !command.is_hide_set());
         assert_eq!(with_example, visible.map(|command| command.get_name().to_owned()).collect());

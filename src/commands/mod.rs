@@ -24,6 +24,8 @@ mod schedules;
 #[cfg(servers)]
 mod serve;
 mod shares;
+#[cfg(servers)]
+mod single_server;
 mod slides;
 mod spaces;
 mod status;
@@ -92,6 +94,9 @@ enum Command {
     /// Start a local demo cluster with a slide
     #[cfg(servers)]
     Demo(demo::DemoArgs),
+    /// Show the slides of a folder, without copying them
+    #[cfg(servers)]
+    Serve(single_server::ServeArgs),
     /// Log in with a password or the identity provider
     Login(login::LoginArgs),
     /// Upload files and folders, or resume
@@ -176,6 +181,7 @@ impl Command {
             | Self::Slides(slides::SlidesCommand::LocalFile(_)) => false,
             #[cfg(servers)]
             Self::Demo(_)
+            | Self::Serve(_)
             | Self::Coordinators(coordinators::CoordinatorsCommand::Serve(_))
             | Self::Nodes(nodes::NodesCommand::Serve(_))
             | Self::Pipelines(pipelines::PipelinesCommand::New(_) | pipelines::PipelinesCommand::Pack(_)) => false,
@@ -248,6 +254,8 @@ pub(crate) async fn run(program: Cli) -> anyhow::Result<()> {
     match program.command {
         #[cfg(servers)]
         Command::Demo(options) => Box::pin(demo::run(context.terminal, options)).await,
+        #[cfg(servers)]
+        Command::Serve(options) => Box::pin(single_server::run(context.terminal, options)).await,
         Command::Login(options) => login::log_in(context, options).await,
         Command::Put(options) => Box::pin(put::run(context, options)).await,
         Command::Get(options) => Box::pin(daily_verbs::get(context, options)).await,

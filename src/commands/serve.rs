@@ -199,7 +199,7 @@ fn reload_on_hangup(
 }
 
 /// Operators reload all servers of a machine at once.
-fn ignore_hangups() -> io::Result<()> {
+pub(super) fn ignore_hangups() -> io::Result<()> {
     let mut hangup = signal(SignalKind::hangup())?;
     tokio::spawn(async move {
         while hangup.recv().await.is_some() {
@@ -222,19 +222,27 @@ impl ServerArgs {
 }
 
 fn prepare(common: &ServerArgs) -> anyhow::Result<ConfigLayers> {
-    // Keep materials, logs and passwords private from other local users.
-    set_private_umask();
     if let Some(parent) = common.exit_with_parent {
         exit_with(parent)?;
     }
-    log_to_stderr(common.log_format)?;
-    #[cfg(target_env = "gnu")]
-    crate::freed_memory::release_every(crate::freed_memory::INTERVAL);
-    let layers = ConfigLayers::load(common.config.as_deref())?;
-    Ok(layers)
+    prepare_process(common.log_format, "info")?;
+    Ok(ConfigLayers::load(common.config.as_deref())?)
 }
 
-fn log_warnings(layers: &ConfigLayers) {
+/// For a server that runs in its user's terminal.
+pub(super) fn prepare_quietly() -> Result<(), ConfigError> {
+    prepare_process(LogFormat::Text, "warn")
+}
+
+fn prepare_process(format: LogFormat, level: &str) -> Result<(), ConfigError> {
+    // Keep materials, logs and passwords private from other local users.
+    set_private_umask();
+    #[cfg(target_env = "gnu")]
+    crate::freed_memory::release_every(crate::freed_memory::INTERVAL);
+    log_to_stderr(format, level)
+}
+
+pub(super) fn log_warnings(layers: &ConfigLayers) {
     if cfg!(unoptimised) {
         tracing::warn!("{UNOPTIMISED}");
     }
@@ -257,7 +265,7 @@ async fn announce(terminal: Terminal, name: &str, url: Option<String>, listening
 }
 
 /// Returns a token that SIGTERM or SIGINT cancels. A second signal exits immediately.
-fn stop_on_signal() -> anyhow::Result<CancellationToken> {
+pub(super) fn stop_on_signal() -> anyhow::Result<CancellationToken> {
     let stop = CancellationToken::new();
     let (mut terminate, mut interrupt) = (signal(SignalKind::terminate())?, signal(SignalKind::interrupt())?);
     let trigger = stop.clone();
@@ -277,12 +285,12 @@ fn stop_on_signal() -> anyhow::Result<CancellationToken> {
     Ok(stop)
 }
 
-fn log_to_stderr(format: LogFormat) -> Result<(), ConfigError> {
+fn log_to_stderr(format: LogFormat, level: &str) -> Result<(), ConfigError> {
     let filter = match env::var("MICROTOME_LOG") {
         Ok(text) if !text.is_empty() => EnvFilter::try_new(&text).map_err(|error| {
             ConfigError::at("MICROTOME_LOG", format!("'{text}' is not a valid log filter: {error}"))
         })?,
-        _ => EnvFilter::new("info,openraft=error,s3s=off"),
+        _ => EnvFilter::new(format!("{level},openraft=error,s3s=off")),
     };
     // Spans print nothing themselves, and traces need them at any level.
     let filter = format!("{SPANS}=info").parse().into_iter().fold(filter, EnvFilter::add_directive);

@@ -3,7 +3,7 @@
 use super::{ConfigError, ConfigLayers, file::ConfigValue, systemd_credentials};
 use crate::user_input::values::ConfigDuration;
 use microtome_coordinator::ArchivePolicy;
-use microtome_node::{ArchiveConfig, ArchiveLocation, S3Bucket};
+use microtome_node::{ArchiveConfig, OutsideLocation, S3Bucket};
 use microtome_proto::internal::ArchiveLayout;
 use serde::Deserialize;
 use std::{collections::BTreeMap, path::Path};
@@ -27,6 +27,17 @@ pub(crate) struct ArchiveSection {
     encryption_key_file: ConfigValue<String>,
     scrub_every: Option<ConfigDuration>,
     second_copy: Option<Box<Self>>,
+}
+
+/// What an archive and a source say alike.
+pub(super) struct LocationKeys<'a> {
+    pub(super) kind: &'a str,
+    pub(super) location: &'a Spanned<String>,
+    pub(super) endpoint: &'a ConfigValue<String>,
+    pub(super) region: &'a Option<String>,
+    pub(super) access_key_id: &'a Option<String>,
+    pub(super) secret_key_file: &'a ConfigValue<String>,
+    pub(super) checksums: Option<bool>,
 }
 
 impl ArchiveSection {
@@ -103,11 +114,24 @@ impl ConfigLayers {
         self.file.archives.iter().map(locate).collect()
     }
 
-    fn archive_location(&self, section: &ArchiveSection) -> Result<ArchiveLocation, ConfigError> {
-        let invalid = |message| self.invalid_archive(&section.location, message);
+    fn archive_location(&self, section: &ArchiveSection) -> Result<OutsideLocation, ConfigError> {
+        let ArchiveSection { location, endpoint, region, access_key_id, secret_key_file, .. } = section;
+        self.outside_location(&LocationKeys {
+            kind: "archive",
+            location,
+            endpoint,
+            region,
+            access_key_id,
+            secret_key_file,
+            checksums: section.checksums,
+        })
+    }
+
+    pub(super) fn outside_location(&self, section: &LocationKeys<'_>) -> Result<OutsideLocation, ConfigError> {
+        let invalid = |message: &str| self.invalid_archive(section.location, message);
         let location = section.location.get_ref().trim();
         if Path::new(location).is_absolute() {
-            return Ok(ArchiveLocation::Folder(location.into()));
+            return Ok(OutsideLocation::Folder(location.into()));
         }
         let path = location.split_once("://").filter(|(scheme, _)| scheme.eq_ignore_ascii_case("s3"));
         let path =
@@ -115,13 +139,13 @@ impl ConfigLayers {
         let (bucket, prefix) =
             path.ok_or_else(|| invalid("location must be an absolute path or s3://BUCKET/FOLDER"))?;
         let (Some(access_key_id), Some(secret_key_file)) = (&section.access_key_id, &section.secret_key_file) else {
-            return Err(invalid("an S3 archive needs 'access_key_id' and 'secret_key_file'"));
+            return Err(invalid(&format!("an S3 {} needs 'access_key_id' and 'secret_key_file'", section.kind)));
         };
         let is_url = |text: &str| reqwest::Url::parse(text).is_ok_and(|url| matches!(url.scheme(), "http" | "https"));
         if let Some(endpoint) = section.endpoint.as_ref().filter(|endpoint| !is_url(endpoint.get_ref())) {
             return Err(self.invalid_archive(endpoint, "endpoint must be a URL such as https://s3.lab.example"));
         }
-        Ok(ArchiveLocation::S3(S3Bucket {
+        Ok(OutsideLocation::S3(S3Bucket {
             bucket: bucket.to_owned(),
             prefix: prefix.to_owned(),
             endpoint: section.endpoint.as_ref().map(|url| url.get_ref().trim_end_matches('/').to_owned()),

@@ -117,6 +117,7 @@ impl ConfigLayers {
             accounts: self.accounts()?,
             alerts: self.alerts()?,
             archives: self.archive_policies()?,
+            source_roots: self.source_roots()?,
         })
     }
 

@@ -2,7 +2,7 @@
 
 use super::{
     ConfigError, SettingOrigin, alerts::AlertsSection, archives::ArchiveSection, folder_list::FolderList,
-    pipeline_programs_and_notifications::GrantSection, require_mount::MountSetting,
+    pipeline_programs_and_notifications::GrantSection, require_mount::MountSetting, sources::SourceSection,
 };
 use crate::user_input::values::{ConfigDuration, Size};
 use microtome_proto::text;
@@ -35,6 +35,8 @@ pub(crate) struct ConfigFile {
     pub(crate) messages: MessagesSection,
     pub(crate) alerts: AlertsSection,
     pub(crate) archives: BTreeMap<String, ArchiveSection>,
+    #[serde(default)]
+    pub(crate) sources: BTreeMap<String, SourceSection>,
     /// The file's name and text, for line numbers in errors.
     #[serde(skip)]
     source: ConfigSource,
@@ -184,6 +186,7 @@ pub(crate) struct NodeSection {
     pub(crate) uploads_expire_after: ConfigValue<ConfigDuration>,
     pub(crate) runs_max: ConfigValue<usize>,
     pub(crate) scrub_rate: ConfigValue<Size>,
+    pub(crate) source_cache: ConfigValue<Size>,
     pub(crate) scrub_every: ConfigValue<ConfigDuration>,
     pub(crate) disk_timeout: ConfigValue<ConfigDuration>,
     pub(crate) coordinators: ConfigValue<Vec<String>>,

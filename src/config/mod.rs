@@ -18,6 +18,7 @@ mod redacted_for_backup;
 mod require_mount;
 mod reverse_proxy;
 mod setting_validation;
+mod sources;
 mod systemd_credentials;
 mod tls;
 mod traces;

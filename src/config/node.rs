@@ -76,6 +76,7 @@ impl ConfigLayers {
             checks: self.checks()?,
             dicom: self.dicom()?,
             archives: self.archive_configs()?,
+            sources: self.sources()?,
             uploads_expire_after: Some(expire_after.value.0).filter(|after| !after.is_zero()),
             runs_max: setting_validation::runs_max(&runs_max)?,
             programs: self.programs(&folders)?,

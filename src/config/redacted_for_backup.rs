@@ -33,7 +33,7 @@ impl ConfigLayers {
 }
 
 fn without_secrets(file: &ConfigFile) -> SavedConfiguration {
-    let ConfigFile { auth, login, tls, messages, alerts, archives, .. } = file;
+    let ConfigFile { auth, login, tls, messages, alerts, archives, sources, .. } = file;
     let mut text = file.text().to_owned();
     let mut left_out = Vec::new();
     let values: [&ConfigValue<String>; SECRETS.len()] = [
@@ -67,6 +67,7 @@ fn without_secrets(file: &ConfigFile) -> SavedConfiguration {
                 &login.device_client_secret_file,
             ])
             .chain(archives.values().flat_map(ArchiveSection::secret_files))
+            .chain(sources.values().map(|source| &source.secret_key_file))
             .flatten()
             .map(|file| format!("the file {}", file.get_ref())),
     );

@@ -80,6 +80,7 @@ pub(crate) const VARIABLES: &[&str] = &[
     "NODE_UPLOADS_EXPIRE_AFTER",
     "NODE_RUNS_MAX",
     "NODE_SCRUB_RATE",
+    "NODE_SOURCE_CACHE",
     "NODE_SCRUB_EVERY",
     "NODE_DISK_TIMEOUT",
     "NODE_COORDINATORS",

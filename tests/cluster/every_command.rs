@@ -10,7 +10,7 @@ use std::{collections::BTreeMap, fs};
 const SCRIPT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/cluster/every_command.txt");
 const SECRET: &str = "a secret for every command";
 /// These start servers. The tests in `installed` and of the page run them.
-const TESTED_ELSEWHERE: [&str; 4] = ["cluster setup", "coordinators serve", "demo", "nodes serve"];
+const TESTED_ELSEWHERE: [&str; 5] = ["cluster setup", "coordinators serve", "demo", "nodes serve", "serve"];
 
 /// Returns the commands under `parent` that have none under them.
 fn listed_commands(cluster: &Cluster, parent: &[&str]) -> Vec<String> {
@@ -24,10 +24,12 @@ fn listed_commands(cluster: &Cluster, parent: &[&str]) -> Vec<String> {
 #[tokio::test(flavor = "multi_thread")]
 async fn every_command_works_and_prints_json() {
     let (specs, archive) = (loopback(3), tempfile::tempdir().unwrap());
+    let source = tempfile::tempdir().unwrap();
     let settings = format!(
         "secret = {SECRET:?}\n[accounts]\nregistration = 'open'\n\
-         [alerts]\ndisk_percent = 100\n[archives.cold]\nlocation = {:?}\n",
-        archive.path()
+         [alerts]\ndisk_percent = 100\n[archives.cold]\nlocation = {:?}\n[sources.root]\nlocation = {:?}\n",
+        archive.path(),
+        source.path()
     );
     let cluster = Cluster::start_with(&specs[..1], &specs[1..], &settings, Some(token(SECRET))).await;
     let (second_site, folder) = (Cluster::start(1, 1).await, cluster.dir.path());
@@ -38,7 +40,10 @@ async fn every_command_works_and_prints_json() {
     let point = r#"{"type": "Feature", "properties": {}, "geometry": {"type": "Point", "coordinates": [1, 2]}}"#;
     fs::write(folder.join("point.geojson"), point).unwrap();
 
-    let mut values = BTreeMap::from([("$site", second_site.coordinators[0].url.clone())]);
+    let mut values = BTreeMap::from([
+        ("$site", second_site.coordinators[0].url.clone()),
+        ("$source", source.path().display().to_string()),
+    ]);
     let (script, mut untested) = (fs::read_to_string(SCRIPT).unwrap(), listed_commands(&cluster, &[]));
     for line in script.lines().filter(|line| !line.is_empty() && !line.starts_with('#')) {
         let (command, expected) = line.split_once(" => ").unwrap_or((line, ""));

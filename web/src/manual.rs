@@ -78,6 +78,7 @@ const PAGES: &[(&str, &str)] = pages![
     "selections.md",
     "settings.md",
     "shares.md",
+    "sources.md",
     "spaces.md",
     "swift.md",
     "tables.md",

@@ -146,7 +146,11 @@ fn soak() -> Outcome {
         )
     };
     let arrivals = || step("arrival histories", scenarios().arg("histories_of_arrivals").env("ARRIVAL_SEEDS", &seeds));
-    run_all(1, &[&chaos, &simulated, &histories, &arrivals, &connections, &|| openapi_conformance::check(&[])])
+    let sources = || step("source histories", scenarios().arg("sources_lose_no_work").env("SOURCE_HISTORIES", "12"));
+    run_all(
+        1,
+        &[&chaos, &simulated, &histories, &arrivals, &sources, &connections, &|| openapi_conformance::check(&[])],
+    )
 }
 
 type Check<'a> = &'a (dyn Fn() -> Outcome + Sync);

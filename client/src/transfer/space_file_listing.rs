@@ -45,3 +45,13 @@ pub(crate) async fn list_space(context: &Context, space: &str) -> Result<Option<
     }
     Ok(Some(contents))
 }
+
+/// Whether it is a file in a source that can be copied once it is hashed.
+pub(crate) fn awaits_hash(file: &Material) -> bool {
+    file.blake3.is_none() && matches!(file.state, MaterialState::Ready | MaterialState::Degraded)
+}
+
+/// Whether it is a file in a source that cannot be read there, and has no replica.
+pub(crate) fn is_offline(file: &Material) -> bool {
+    file.state == MaterialState::Unavailable && file.replicas.is_empty()
+}

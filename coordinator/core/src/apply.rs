@@ -145,6 +145,7 @@ fn dispatch(txn: &mut StateTransaction<'_>, proposal: &Proposal, command: &Comma
             Ok(Outcome::Done)
         }
         Command::SetAttributes(table) => crate::attributes::apply::set(txn, at, proposal.by.as_ref(), table),
+        Command::Source { space, step } => crate::sources::apply::apply(txn, at, space, step),
         Command::S3(command) => s3::apply::apply(txn, at, command),
         Command::Share(command) => shares::apply::apply(txn, at, command),
         Command::Recovery(command) => recovery::apply::apply(txn, at, command),

@@ -24,8 +24,8 @@ use super::{
 };
 use crate::{
     accounts::provider_login::ProviderLogin, admission::commands::AdmissionCommand, arrivals::commands::ArrivalCommand,
-    attributes::apply::AttributeRows, intake::commands::IntakeCommand, standby::commands::StandbyCommand,
-    worklist::commands::WorklistCommand,
+    attributes::apply::AttributeRows, intake::commands::IntakeCommand, sources::commands::SourceCommand,
+    standby::commands::StandbyCommand, worklist::commands::WorklistCommand,
 };
 use microtome_proto::{
     CaseId, ClusterId, Generation, MaterialId, NodeId, RunId, Timestamp,
@@ -173,6 +173,10 @@ pub enum Command {
         case: Option<CaseId>,
     },
     SetAttributes(AttributeRows),
+    Source {
+        space: String,
+        step: SourceCommand,
+    },
     /// Moves a material to the trash.
     TrashMaterial {
         material: MaterialId,

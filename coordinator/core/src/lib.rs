@@ -58,6 +58,7 @@ pub mod search;
 pub mod second_sites;
 pub mod selection;
 pub mod shares;
+pub mod sources;
 pub mod spaces;
 pub mod standby;
 pub mod state;

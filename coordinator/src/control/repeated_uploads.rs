@@ -103,7 +103,10 @@ impl Control {
         to: &MaterialId,
     ) -> Result<(), Problem> {
         let record = self.record(to)?;
-        if record.is_deleted() || self.look(|state| state.is_present(to, &record))? {
+        if record.is_deleted()
+            || record.present_source().is_some()
+            || self.look(|state| state.is_present(to, &record))?
+        {
             return Ok(());
         }
         Box::pin(self.return_bytes(from, upload, to, &record)).await

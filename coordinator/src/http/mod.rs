@@ -36,6 +36,7 @@ mod s3;
 mod search;
 mod shares;
 mod sites;
+mod sources;
 mod spaces;
 mod spool;
 mod standby;

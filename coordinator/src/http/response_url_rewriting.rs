@@ -35,7 +35,14 @@ pub(super) fn rewrite<T: HasAddresses>(client: &ClientAddresses, value: &mut T) 
 
 impl HasAddresses for FullMaterial {
     fn addresses(&mut self) -> Vec<&mut String> {
-        self.base.replicas.iter_mut().map(|replica| &mut replica.url).chain(&mut self.base.upload_url).collect()
+        let readers = self.added.source.iter_mut().flat_map(|source| &mut source.readers);
+        self.base
+            .replicas
+            .iter_mut()
+            .map(|replica| &mut replica.url)
+            .chain(&mut self.base.upload_url)
+            .chain(readers)
+            .collect()
     }
 }
 

@@ -123,6 +123,7 @@ fn internal_routes(app: &Arc<App>) -> Router {
         .route("/internal/v1/shares/resolve", post(shares::links::resolve))
         .route("/internal/v1/accesses", post(audit::handlers::record_accesses))
         .route("/internal/v1/nodes/{id}/credential", post(internal::node_credentials::renew))
+        .route("/internal/v1/nodes/{id}/sources", post(super::sources::node_calls::answer))
         .route("/internal/v1/nodes/{id}/tickets", post(internal::node_credentials::ticket))
         .route("/internal/v1/materials/{id}/redirect", post(internal::node_credentials::redirect_token))
         .route("/internal/v1/join/uses", post(internal::join::record_use))

@@ -421,6 +421,7 @@ mod tests {
     async fn the_inventory_omits_a_replica_that_is_being_deleted() {
         let dir = tempfile::tempdir().unwrap();
         let config = Config {
+            sources: crate::SourcesConfig::default(),
             listen: "127.0.0.1:0".to_owned(),
             url: None,
             data_dir: dir.path().to_owned(),

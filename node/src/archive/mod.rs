@@ -17,6 +17,6 @@ mod store;
 mod upload;
 
 pub(crate) use active_jobs::ArchiveJobs;
-pub use config::{ArchiveConfig, ArchiveLocation, S3Bucket};
+pub use config::ArchiveConfig;
 pub(crate) use error::ArchiveError;
 pub(crate) use store::{Archives, is_second_copy};

@@ -2,7 +2,7 @@
 
 use super::{
     age::SecretKeys,
-    config::{ArchiveConfig, ArchiveLocation, S3Bucket},
+    config::ArchiveConfig,
     error::ArchiveError,
     location::{FILE, LEAVES, LISTED_MAX, Location, Storage, object, preview_object},
     upload::parts,
@@ -10,6 +10,7 @@ use super::{
 use crate::{
     replicas::{scrub::ScrubSettings, store::ReplicaStore},
     spawn_helpers::blocking,
+    storage::outside::{OutsideLocation, S3Bucket},
 };
 use bytes::Bytes;
 use futures_util::{
@@ -21,32 +22,17 @@ use microtome_proto::{
     MaterialId,
     archive::{ArchiveListing, Preview},
     internal::{ARCHIVE_SOURCE_PREFIX, ArchiveDeletion, ExpectedArchive, VersionedManifest},
-    text,
 };
 use microtome_server::mount_check::missing_mount;
-use object_store::{
-    BackoffConfig, ClientOptions, RetryConfig,
-    aws::{AmazonS3Builder, Checksum},
-    local::LocalFileSystem,
-    prefix::PrefixStore,
-};
+use object_store::{local::LocalFileSystem, prefix::PrefixStore};
 use parking_lot::Mutex;
 use std::{
     collections::{BTreeMap, BTreeSet},
-    fs,
     ops::Range,
     path::PathBuf,
     sync::Arc,
-    time::Duration,
 };
 
-const REQUEST_TIMEOUT: Duration = Duration::from_secs(300);
-/// Retries of one request, which end before the leader stops waiting. Jobs are repeated too.
-const RETRIES: RetryConfig = RetryConfig {
-    backoff: BackoffConfig { init_backoff: Duration::from_millis(200), max_backoff: Duration::from_secs(2), base: 3.0 },
-    max_retries: 30,
-    retry_timeout: Duration::from_secs(6),
-};
 /// Follows an archive's name in a clone's source.
 const SECOND_COPY: &str = " (second copy)";
 
@@ -87,8 +73,8 @@ impl Archives {
             let config = archives.config(&name)?;
             let keys = config.encryption_key_file.as_deref().map(SecretKeys::read).transpose()?.map(Arc::new);
             let location = match config.locations.get(index) {
-                Some(ArchiveLocation::Folder(folder)) => open_folder(folder.clone()),
-                Some(ArchiveLocation::S3(bucket)) => archives.open_bucket((name, index), bucket),
+                Some(OutsideLocation::Folder(folder)) => open_folder(folder.clone()),
+                Some(OutsideLocation::S3(bucket)) => archives.open_bucket((name, index), bucket),
                 None => {
                     Err(ArchiveError::Failed(format!("this node's configuration has no [archives.{name}.second_copy]")))
                 }
@@ -99,28 +85,12 @@ impl Archives {
     }
 
     fn open_bucket(&self, key: (String, usize), bucket: &S3Bucket) -> Result<Location, ArchiveError> {
-        let unreadable = |error: String| ArchiveError::Failed(format!("{}: {error}", bucket.secret_key_file.display()));
-        let secret = fs::read(&bucket.secret_key_file).map_err(|error| unreadable(error.to_string()))?;
-        let secret = text::decode(secret).map_err(|error| unreadable(error.to_string()))?.trim().to_owned();
+        let secret = bucket.secret()?;
         let mut clients = self.clients.lock();
         if let Some((_, location)) = clients.get(&key).filter(|(used, _)| *used == secret) {
             return Ok(location.clone());
         }
-        // Explicit keys keep the library from asking a cloud's metadata service for credentials.
-        let mut builder = AmazonS3Builder::new()
-            .with_bucket_name(&bucket.bucket)
-            .with_region(&bucket.region)
-            .with_access_key_id(&bucket.access_key_id)
-            .with_secret_access_key(&secret)
-            .with_client_options(ClientOptions::new().with_allow_http(true).with_timeout(REQUEST_TIMEOUT))
-            .with_retry(RETRIES);
-        if bucket.sends_checksums {
-            builder = builder.with_checksum_algorithm(Checksum::SHA256);
-        }
-        if let Some(endpoint) = &bucket.endpoint {
-            builder = builder.with_endpoint(endpoint);
-        }
-        let objects = Arc::new(PrefixStore::new(builder.build()?, bucket.prefix.as_str()));
+        let objects = Arc::new(PrefixStore::new(bucket.client(&secret)?, bucket.prefix.as_str()));
         let address = format!("s3://{}/{}", bucket.bucket, bucket.prefix).trim_end_matches('/').to_owned();
         let location = Location { address, storage: Storage::Bucket(objects.clone()), objects, keys: None };
         clients.insert(key, (secret, location.clone()));

@@ -5,7 +5,10 @@ use crate::{
     node::Node,
     storage::disk::latency::{DiskLatency, LAG},
 };
-use axum::{http::Uri, response::Response};
+use axum::{
+    http::Uri,
+    response::{IntoResponse as _, Response},
+};
 use microtome_proto::{Code, MaterialId, Problem};
 use std::{future::pending, time::Duration};
 use tokio::time::sleep;
@@ -24,8 +27,22 @@ pub(super) async fn serve_or_redirect(
     uri: &Uri,
     local: impl Future<Output = Response>,
 ) -> Response {
-    let Some(blob) = node.store.blobs.get(id) else { return local.await };
-    first_of(&blob.latency, local, || Box::pin(redirect(node, id, uri))).await
+    let blob = match node.store.open(id).await {
+        Ok(Some(blob)) => blob,
+        Ok(None) => return local.await,
+        Err(problem) => return problem.into_response(),
+    };
+    let elsewhere = async || {
+        let other = redirect(node, id, uri).await;
+        if other.is_some() || node.store.blobs.get(id).is_some() {
+            return other;
+        }
+        while !blob.latency.hangs() {
+            sleep(LAG).await;
+        }
+        Some(Problem::new(Code::Unavailable, format!("the source of {id} does not answer")).into_response())
+    };
+    first_of(&blob.latency, local, || Box::pin(elsewhere())).await
 }
 
 /// Also asks `elsewhere` once the disk is overdue, and returns the first result.

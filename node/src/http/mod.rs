@@ -48,7 +48,6 @@ use microtome_server::{
     routes::{Ready, Routes, assemble, not_found},
 };
 use std::sync::{Arc, atomic::AtomicU32};
-use tokio::sync::Notify;
 
 /// Builds the router with all routes of the node.
 pub(crate) fn router(node: &Arc<Node>) -> Router {
@@ -68,11 +67,12 @@ pub(crate) fn router(node: &Arc<Node>) -> Router {
     let servers = Router::new()
         .route("/internal/v1/uploads", post(reservations_and_replicas::reserve))
         .route("/internal/v1/uploads/combined", post(reservations_and_replicas::reserve_combined))
-        .route("/internal/v1/orders/due", post(orders_due).with_state(Arc::clone(&node.orders_due)))
+        .route("/internal/v1/orders/due", post(orders_due))
         .route("/internal/v1/runs/{run}/{attempt}/logs/{stream}", get(run_logs::read).with_state(runs()))
         .route("/internal/v1/packages/{pipeline}/{material}", get(package_documents::read).with_state(runs()))
         .route("/internal/v1/copies/unknown", get(recovery::unknown))
         .route("/internal/v1/blobs/{id}/leaves", get(reservations_and_replicas::leaves))
+        .route("/internal/v1/blobs/{id}/hashes", get(reservations_and_replicas::hashes))
         .route("/internal/v1/blobs/{id}/content", get(reservations_and_replicas::content))
         .route("/internal/v1/blobs/{id}/inspection", get(reservations_and_replicas::content))
         .route("/internal/v1/blobs/{id}/scan", get(reservations_and_replicas::scan))
@@ -140,8 +140,9 @@ async fn health(State(node): State<Arc<Node>>) -> axum::Json<HealthReport> {
 }
 
 /// Triggers an immediate heartbeat to fetch new orders.
-async fn orders_due(State(orders_due): State<Arc<Notify>>) -> StatusCode {
-    orders_due.notify_one();
+async fn orders_due(State(node): State<Arc<Node>>) -> StatusCode {
+    node.orders_due.notify_one();
+    node.store.sources.poll_due.notify_one();
     StatusCode::NO_CONTENT
 }
 

@@ -18,6 +18,10 @@ pub(crate) async fn redirect_to_replica(node: &Node, id: &MaterialId, uri: &Uri)
     if node.store.is_upload_part(id) {
         return Problem::new(Code::NotFound, format!("there is no material {id}")).into_response();
     }
+    // The other readers have the same file, and would send the reader back.
+    if node.store.blobs.get(id).is_none() && node.store.sources.get(id).is_some() {
+        return Problem::new(Code::Unavailable, format!("{id} cannot be read from its source")).into_response();
+    }
     match &*node.store.locator.locate(id).await {
         // A coordinator starts the restore.
         Ok(located) if located.archived => redirect_to_coordinator(node, uri),

@@ -13,6 +13,7 @@ use crate::{
 use axum::body::Body;
 use bytes::Bytes;
 use futures_util::{StreamExt as _, stream};
+use microtome_proto::media_type::is_slide_archive;
 use microtome_slide::{ReadAt as _, ZipOfFiles, redaction::Overlay};
 use std::{
     io,
@@ -63,11 +64,13 @@ enum ReadMethod {
 /// Streams `range`. The first piece is read before returning, so that an early failure can still become an error or a
 /// redirect. A later failure aborts the connection, so that the client notices the truncation.
 pub(super) async fn body(blob: Arc<Blob>, range: Range<u64>, reader: ReaderKind) -> io::Result<Body> {
+    require_checksums(&blob, &range)?;
     stream_from(range, reader, move |budget| BodySource::open(blob, reader, budget)).await
 }
 
 /// Like [`body`], for the user of a share.
 pub(super) async fn shared_body(blob: Arc<Blob>, overlay: Option<Overlay>, range: Range<u64>) -> io::Result<Body> {
+    require_checksums(&blob, &range)?;
     let open = move |budget| BodySource { overlay, ..BodySource::open(blob, ReaderKind::User, budget) };
     stream_from(range, ReaderKind::User, open).await
 }
@@ -77,6 +80,18 @@ pub(super) async fn zip_body(blob: Arc<Blob>, zip: ZipOfFiles, range: Range<u64>
     let open =
         move |budget| BodySource { method: ReadMethod::Zip(zip), ..BodySource::open(blob, ReaderKind::User, budget) };
     stream_from(range, ReaderKind::User, open).await
+}
+
+/// The archive of a slide in a source lacks the checksums of its files until it is hashed. Its first byte is known, and
+/// clients ask for that to have it hashed soon.
+fn require_checksums(blob: &Blob, range: &Range<u64>) -> io::Result<()> {
+    if blob.is_unhashed() && range.end > 1 && is_slide_archive(&blob.manifest().replica.media_type) {
+        return Err(io::Error::new(
+            io::ErrorKind::ResourceBusy,
+            "this slide of several files is not yet verified: view it or use 'microtome get' to have that done first",
+        ));
+    }
+    Ok(())
 }
 
 async fn stream_from(

@@ -4,6 +4,7 @@ use super::{file, replica_body::ReaderKind, uploads::set_expires};
 use crate::{
     node::Node,
     replicas::surplus,
+    sources::hashes::Hashes,
     spawn_helpers::{blocking, in_task},
     storage::{
         blobs::{Blob, hash_tree},
@@ -23,7 +24,7 @@ use microtome_proto::{
     intake::ScanReport,
     internal::{CombinedCalls, Inspection, Reserve},
 };
-use microtome_server::extract::{Json, Path};
+use microtome_server::extract::{Json, Path, Query};
 use std::sync::Arc;
 
 /// Leaves per body chunk (1 MiB).
@@ -65,7 +66,9 @@ async fn reserve_one(node: &Arc<Node>, reserve: Reserve) -> Result<Option<Timest
 
 /// All leaves of the hash tree.
 pub(super) async fn leaves(State(node): State<Arc<Node>>, Path(id): Path<MaterialId>) -> Result<Response, Problem> {
-    let blob = require_replica(&node, &id)?;
+    // A file in a source may have got its hash just now.
+    node.store.sources.expect_changes();
+    let blob = require_whole(&node, &id).await?;
     let count = hash_tree::group_count(blob.len());
     let starts = (0..count).step_by(LEAVES_PER_CHUNK as usize);
     let parts = stream::iter(starts).then(move |start| {
@@ -86,7 +89,7 @@ pub(super) async fn data(
     method: Method,
     headers: HeaderMap,
 ) -> Result<Response, Problem> {
-    let blob = require_replica(&node, &id)?;
+    let blob = require_whole(&node, &id).await?;
     file::range_response(&blob, &method, &headers, ReaderKind::Node).await.map_err(|error| disk::problem(&error))
 }
 
@@ -95,14 +98,14 @@ pub(super) async fn content(
     State(node): State<Arc<Node>>,
     Path(id): Path<MaterialId>,
 ) -> Result<axum::Json<Inspection>, Problem> {
-    node.pixels.inspect(require_replica(&node, &id)?).await.map(axum::Json)
+    node.pixels.inspect(require_whole(&node, &id).await?).await.map(axum::Json)
 }
 
 pub(super) async fn scan(
     State(node): State<Arc<Node>>,
     Path(id): Path<MaterialId>,
 ) -> Result<axum::Json<ScanReport>, Problem> {
-    node.pixels.scan_report(require_replica(&node, &id)?).await.map(axum::Json)
+    node.pixels.scan_report(require_whole(&node, &id).await?).await.map(axum::Json)
 }
 
 /// Responds once the whole replica is read. A missing one is not `not_found`, which older nodes say of this route.
@@ -114,4 +117,23 @@ pub(super) async fn verify(State(node): State<Arc<Node>>, Path(id): Path<Materia
 
 pub(super) fn require_replica(node: &Node, id: &MaterialId) -> Result<Arc<Blob>, Problem> {
     node.store.blobs.get(id).ok_or_else(|| Problem::new(Code::NotFound, format!("this node has no replica of {id}")))
+}
+
+/// A file in a source will do too.
+async fn require_whole(node: &Node, id: &MaterialId) -> Result<Arc<Blob>, Problem> {
+    node.store.open(id).await?.map_or_else(|| require_replica(node, id), Ok)
+}
+
+#[derive(serde::Deserialize)]
+pub(super) struct HashesQuery {
+    blake3: String,
+}
+
+/// The hashes of a file in a source, if the node has them.
+pub(super) async fn hashes(
+    State(node): State<Arc<Node>>,
+    Query(query): Query<HashesQuery>,
+) -> Result<Vec<u8>, Problem> {
+    let stored = blocking(move || Hashes::stored_bytes(&node.store.sources.hashes_of(&query.blake3)?)).await;
+    stored.map_err(|_| Problem::new(Code::NotFound, "this node lacks these hashes"))
 }

@@ -52,6 +52,7 @@ pub(super) async fn for_node(
     Path((id, hide)): Path<(MaterialId, Redaction)>,
     headers: HeaderMap,
 ) -> Result<Response, Problem> {
+    node.store.open(&id).await?;
     let missing = || Problem::new(Code::NotFound, format!("this node has no replica of {id}"));
     respond(&node, node.transfers.readable(&id).ok_or_else(missing)?, hide, "", &Method::GET, &headers).await
 }

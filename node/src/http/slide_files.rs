@@ -96,7 +96,7 @@ pub(super) async fn download_zip(
 
 /// Returns `None` unless this node has the whole material.
 pub(super) async fn open(node: &Node, id: &MaterialId) -> Result<Option<(Arc<Blob>, SlideArchive)>, Problem> {
-    let Some(blob) = node.store.blobs.get(id) else { return Ok(None) };
+    let Some(blob) = node.store.open(id).await? else { return Ok(None) };
     let source = BlockingReader(Arc::clone(&blob));
     let listed = blocking(move || Ok(SlideArchive::open(&source))).await.map_err(|error| disk::problem(&error))?;
     Ok(Some((blob, listed.map_err(|error| pixels::problem(id, &error))?)))

@@ -1,14 +1,18 @@
 //! The node's replicas, and its connection to the coordinators that assign them.
 
 use super::material_locator::Locator;
-use crate::storage::{
-    data_folders::DataFolders,
-    disk::{self, DataLayout, DiskSpace},
-    disk_set::{Blobs, Disk},
-    identity::Identity,
+use crate::{
+    sources::Sources,
+    storage::{
+        blobs::Blob,
+        data_folders::DataFolders,
+        disk::{self, DataLayout, DiskSpace},
+        disk_set::{Blobs, Disk},
+        identity::Identity,
+    },
 };
 use microtome_client::{BandwidthLimit, Client, ClientError};
-use microtome_proto::{MaterialId, NodeId, internal::ReplicaReport};
+use microtome_proto::{MaterialId, NodeId, Problem, internal::ReplicaReport};
 use microtome_server::CallCombiner;
 use parking_lot::Mutex;
 use std::{
@@ -28,6 +32,7 @@ pub(crate) struct ReplicaStore {
     /// Complete replicas.
     pub(crate) blobs: Blobs,
     pub(crate) folders: DataFolders,
+    pub(crate) sources: Arc<Sources>,
     pub(crate) clone_limit: BandwidthLimit,
     pub(crate) archive_limit: Arc<BandwidthLimit>,
     /// Set when the disk differs from the cluster state, so that the inventory is reported again.
@@ -52,6 +57,20 @@ impl ReplicaStore {
     /// The node's id; `None` before it was first registered.
     pub(crate) fn id(&self) -> Option<NodeId> {
         self.identity.node()
+    }
+
+    /// Returns the complete replica, or else the file in a source once that is [open](Self::open).
+    pub(crate) fn whole(&self, id: &MaterialId) -> Option<Arc<Blob>> {
+        self.blobs.get(id).or_else(|| self.sources.get(id))
+    }
+
+    /// Like [`Self::whole`], but first opens a file in a source.
+    pub(crate) async fn open(&self, id: &MaterialId) -> Result<Option<Arc<Blob>>, Problem> {
+        if let Some(replica) = self.blobs.get(id) {
+            return Ok(Some(replica));
+        }
+        self.sources.open(id).await?;
+        Ok(self.whole(id))
     }
 
     /// Whether the local replica is an upload part. Users cannot read parts.

@@ -67,7 +67,8 @@ async fn attempt(
     let cleared = crate::spawn_helpers::blocking(move || microtome_pipeline::remove_tree(&path)).await;
     cleared.map_err(|error| AttemptError::Rejected(format!("cannot empty the working folder: {error}")))?;
     let program = RunProgram::resolve(runs, job, folder, handle).await?;
-    let inputs = LocalInput::all(&runs.store, job, folder, handle).await?;
+    let needs_paths = !matches!(program, RunProgram::Analysis(..));
+    let inputs = LocalInput::all(&runs.store, job, needs_paths, folder, handle).await?;
     report_unless_stopped(runs, node_id, job, handle, &RunReport::Started { attempt: job.attempt }).await?;
 
     handle.set_label(program.label());

@@ -20,6 +20,7 @@ use microtome_client::ClientError;
 use microtome_proto::{Code, MaterialId, Problem, material::StorageOptions, token::Transfer};
 use microtome_slide::{FileSource, ReadAt, Selection, Slide, SlideError};
 use std::{
+    io::Write as _,
     path::{Path, PathBuf},
     sync::{
         Arc,
@@ -29,6 +30,7 @@ use std::{
 
 /// Buffer size for verification.
 const BUFFER_LEN: usize = 1 << 20;
+const HASH_POLL_INTERVAL: std::time::Duration = std::time::Duration::from_secs(1);
 
 /// A material that stays available locally until this is dropped.
 pub(super) struct LocalInput {
@@ -62,21 +64,71 @@ impl LocalInput {
         if let Some(blob) = store.blobs.get(id) {
             let path = link_input(blob.folder().join(crate::storage::blobs::FILE), folder, id).await;
             let path = path.map_err(|error| AttemptError::Rejected(format!("cannot link the input {id}: {error}")))?;
-            let manifest = blob.manifest();
-            return Ok(Self {
-                id: id.clone(),
-                name: blob.name(),
-                size: manifest.size,
-                media_type: manifest.replica.media_type.clone(),
-                storage_options: blob.storage_options(),
-                pixel_size: None,
-                unpacked: None,
-                location: InputLocation::Replica { path, blob },
-            });
+            return Ok(Self::of_blob(blob, path));
         }
         handle.set_label("copying inputs");
+        if let Some(input) = Self::in_source(store, id, folder, handle).await? {
+            return input.copied(store, handle).await;
+        }
         let fetching = Box::pin(Self::fetch(store, id, folder, handle));
         handle.unless_stopped(fetching).await.ok_or(AttemptError::Stopped)?
+    }
+
+    fn of_blob(blob: Arc<Blob>, path: PathBuf) -> Self {
+        let manifest = blob.manifest();
+        Self {
+            id: manifest.replica.material.clone(),
+            name: blob.name(),
+            size: manifest.size,
+            media_type: manifest.replica.media_type.clone(),
+            storage_options: blob.storage_options(),
+            pixel_size: None,
+            unpacked: None,
+            location: InputLocation::Replica { path, blob },
+        }
+    }
+
+    /// Nothing lies at its path before it is [copied](Self::copied).
+    async fn in_source(
+        store: &ReplicaStore,
+        id: &MaterialId,
+        folder: &Path,
+        handle: &AttemptHandle,
+    ) -> Result<Option<Self>, AttemptError> {
+        store.sources.expect_changes();
+        while store.blobs.get(id).is_none() {
+            match handle.unless_stopped(store.open(id)).await.ok_or(AttemptError::Stopped)? {
+                Ok(Some(blob)) if blob.is_unhashed() => tokio::time::sleep(HASH_POLL_INTERVAL).await,
+                Ok(blob) => return Ok(blob.map(|blob| Self::of_blob(blob, folder.join(format!("source-{id}"))))),
+                Err(problem) if problem.code == Code::NotReady => {}
+                Err(problem) => return Err(AttemptError::Rejected(problem.detail)),
+            }
+            handle.set_label("verifying inputs");
+        }
+        Ok(None)
+    }
+
+    /// A program that opened the file in its source would not notice a change.
+    async fn copied(self, store: &ReplicaStore, handle: &AttemptHandle) -> Result<Self, AttemptError> {
+        let reservation =
+            store.space.try_reserve(self.size).map_err(|error| AttemptError::Rejected(error.to_string()))?;
+        let progress = handle.clone();
+        let copy = blocking(move || {
+            let path = self.path().to_owned();
+            std::fs::create_dir_all(path.with_file_name(""))?;
+            let mut file = std::fs::File::create(&path)?;
+            self.read_all(|piece, left| {
+                if progress.step(0.0).is_break() {
+                    return Err(std::io::ErrorKind::Interrupted.into());
+                }
+                reservation.set_left(left);
+                progress.add_bytes_moved(piece.len() as u64);
+                file.write_all(piece)
+            })?;
+            Ok(Self { location: InputLocation::Fetched { path, _reservation: reservation }, ..self })
+        });
+        let copied = handle.unless_stopped(copy).await.ok_or(AttemptError::Stopped)?;
+        copied.map_err(|error| AttemptError::Rejected(format!("cannot copy an input from its source: {error}")))
     }
 
     async fn fetch(
@@ -126,15 +178,18 @@ impl LocalInput {
     pub(super) async fn all(
         store: &ReplicaStore,
         job: &RunJob,
+        needs_paths: bool,
         folder: &Path,
         handle: &AttemptHandle,
     ) -> Result<Vec<Self>, AttemptError> {
         let mut inputs = Vec::new();
         for id in &job.inputs {
-            inputs.push(Self {
-                pixel_size: job.pixel_sizes.get(id).copied(),
-                ..Self::get(store, id, folder, handle).await?
-            });
+            let in_place = if needs_paths { None } else { Self::in_source(store, id, folder, handle).await? };
+            let input = match in_place {
+                Some(input) => input,
+                None => Self::get(store, id, folder, handle).await?,
+            };
+            inputs.push(Self { pixel_size: job.pixel_sizes.get(id).copied(), ..input });
         }
         Ok(inputs)
     }
@@ -152,12 +207,18 @@ impl LocalInput {
 
     /// Reads the whole replica to detect damage and repair it if possible. Blocks.
     pub(super) fn verify(&self) -> std::io::Result<()> {
+        self.read_all(|_, _| Ok(()))
+    }
+
+    /// `take` gets each piece, and the number of bytes after it.
+    fn read_all(&self, mut take: impl FnMut(&[u8], u64) -> std::io::Result<()>) -> std::io::Result<()> {
         let InputLocation::Replica { blob, .. } = &self.location else { return Ok(()) };
         let mut buffer = vec![0; BUFFER_LEN];
         for offset in (0..blob.len()).step_by(BUFFER_LEN) {
             let len = usize::try_from(blob.len() - offset).map_or(BUFFER_LEN, |left| left.min(BUFFER_LEN));
             blob.give_way();
             blob.read_exact_at(&mut buffer[..len], offset)?;
+            take(&buffer[..len], blob.len() - offset - len as u64)?;
         }
         Ok(())
     }

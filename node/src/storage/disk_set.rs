@@ -78,7 +78,7 @@ pub(crate) struct Blobs {
     turn: AtomicUsize,
     pub(crate) may_have_duplicates: Notify,
     reserve: Option<u64>,
-    open_files: Arc<OpenFiles>,
+    pub(crate) open_files: Arc<OpenFiles>,
     repair_context: RepairContext,
 }
 

@@ -8,5 +8,6 @@ pub(crate) mod hard_link_import;
 pub(crate) mod identity;
 pub(crate) mod incoming;
 pub(crate) mod new_transfer;
+pub(crate) mod outside;
 pub(crate) mod read_activity;
 pub(crate) mod roll_call;

@@ -40,7 +40,7 @@ pub(crate) struct Transfers {
 impl Transfers {
     /// Returns a replica that users may read: a complete one, or a clone in progress. Counts as a read for idle expiry.
     pub(crate) fn readable(&self, id: &MaterialId) -> Option<Arc<Blob>> {
-        let blob = self.store.blobs.get(id).or_else(|| self.clones.readable(id));
+        let blob = self.store.whole(id).or_else(|| self.clones.readable(id));
         blob.filter(|blob| !blob.manifest().replica.is_partial()).inspect(|blob| blob.record_read())
     }
 }

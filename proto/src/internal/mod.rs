@@ -56,6 +56,8 @@ mod repeated_uploads;
 mod s3;
 mod server_health;
 mod share_links;
+#[doc(hidden)]
+pub mod sources;
 mod upload_reservation;
 
 pub use crate::compat::internal::*;

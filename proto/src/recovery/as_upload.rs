@@ -44,6 +44,7 @@ impl FullMaterial {
             predecessors: _,
             is_moved: _,
             placed_at: _,
+            source: _,
         } = self.added.clone();
         let request = CreateMaterial {
             name,

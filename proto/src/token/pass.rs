@@ -33,6 +33,8 @@ pub enum Transfer {
     Fetch,
     /// Reading them as a key pair with this policy gets them.
     FetchShared(Redaction),
+    /// Reading only the hashes of a file in a source.
+    FetchHashes,
     /// Sending or cancelling the upload.
     Send,
 }
@@ -90,6 +92,7 @@ impl Transfer {
             (Self::Fetch, "GET", ["internal", "v1", "blobs", id, "data" | "leaves"])
             | (Self::Fetch, "GET", ["v1", "materials", id, "file" | "files"])
             | (Self::Fetch, "POST", ["internal", "v1", "blobs", id, "verify"])
+            | (Self::FetchHashes, "GET", ["internal", "v1", "blobs", id, "hashes"])
             | (Self::Send, "HEAD" | "PATCH" | "DELETE", ["v1", "uploads", id]) => Some(id),
             (Self::FetchShared(policy), "GET", ["internal", "v1", "blobs", id, "shared", hide])
                 if *hide == policy.to_string() =>

@@ -10,7 +10,7 @@ pub(crate) struct BandwidthArgs {
     /// What each node receives for repair, drains, rebalancing and restores, such as 50MB/s, 400Mbit/s or off
     #[arg(long, value_name = "RATE", value_parser = parse_rate)]
     clones: Option<u64>,
-    /// What each node writes to archives and reads to verify them
+    /// What each node writes to archives and reads to verify them and the files in sources
     #[arg(long, value_name = "RATE", value_parser = parse_rate)]
     archives: Option<u64>,
     /// What each 'cluster replicate' reads from this cluster

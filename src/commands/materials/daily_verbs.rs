@@ -25,6 +25,7 @@ use microtome_proto::{
     material::{Material, MaterialState},
     selection::SelectionRow,
     slide::SlideInfo,
+    source::{InSource, SourceFileState},
     space::SpaceFile,
 };
 use std::{
@@ -213,6 +214,10 @@ pub(crate) async fn show(context: &Context, options: ShowArgs) -> anyhow::Result
         pairs.push(("ends", expiry(&material)));
     }
     pairs.extend(material.archive.as_ref().map(|status| ("archive", archive::describe(status))));
+    if let Some(source) = &material.added.source {
+        pairs.push(("source", describe_source(source)));
+        pairs.extend(source.earlier.as_ref().map(|id| ("earlier version", id.to_string())));
+    }
     pairs.extend(describe_hold(&material).map(|hold| ("hold", hold)));
     pairs.extend(material.owner.clone().map(|owner| ("sent by", owner)));
     pairs.extend(material.used_at.map(|used_at| ("last read", time(used_at))));
@@ -239,7 +244,9 @@ pub(crate) async fn show(context: &Context, options: ShowArgs) -> anyhow::Result
         None if material.state == MaterialState::Archived => {
             pairs.push(("viewer", context.client.page_url(&material.view)));
         }
-        None if material.blake3.is_some() => pairs.push(("slide", "no".to_owned())),
+        None if material.blake3.is_some() && material.state != MaterialState::Unavailable => {
+            pairs.push(("slide", "no".to_owned()))
+        }
         None => {}
     }
     context.terminal.pairs(&pairs)?;
@@ -267,6 +274,18 @@ async fn slide_of(context: &Context, material: &Material) -> anyhow::Result<Opti
     }
 }
 
+fn describe_source(source: &InSource) -> String {
+    match source.state {
+        state if source.is_only_copy && source.readers.is_empty() => format!("offline: {}", state.why_offline()),
+        SourceFileState::Present => format!(
+            "has {}, {}",
+            if source.is_only_copy { "the only copy" } else { "a further copy" },
+            if source.is_verified { "verified" } else { "not yet verified" }
+        ),
+        state => state.why_offline().to_owned(),
+    }
+}
+
 fn describe_slide(slide: &SlideInfo) -> String {
     let mpp = slide.mpp_x.map(|mpp| format!(", {mpp} µm per pixel")).unwrap_or_default();
     format!("{}, {} × {} pixels, {} levels{mpp}", slide.vendor, slide.width, slide.height, slide.levels.len())
@@ -274,6 +293,9 @@ fn describe_slide(slide: &SlideInfo) -> String {
 
 /// Formats the live and the target replica count.
 fn replica_count(material: &Material) -> String {
+    if material.population == 0 {
+        return "source".to_owned();
+    }
     format!("{}/{}", material.population_live, material.population)
 }
 
@@ -398,7 +420,11 @@ async fn delete(context: &Context, id: &MaterialId, is_dry_run: bool) -> anyhow:
         };
     }
     announce_results(context, id, "deleted").await.with_context(|| format!("cannot delete {id}"))?;
+    let is_in_source = context.client.material_extended(id).await.is_ok_and(|material| material.added.source.is_some());
     context.client.delete_material(id).await.with_context(|| format!("cannot delete {id}"))?;
+    if is_in_source {
+        note(&format!("the file of {id} stays in its source, so nothing is freed there. Scans will leave it out"));
+    }
     if context.terminal.json {
         context.terminal.record(&serde_json::json!({ "id": id, "deleted": true }))
     } else {

@@ -10,7 +10,13 @@ use crate::{
 };
 use clap::{ArgGroup, Args};
 use microtome_client::transfer::failure::NotFound;
-use microtome_proto::{CaseId, MaterialId, Timestamp, hold::PatchHold, limits::PAGE_ITEMS_MAX, search::MaterialSearch};
+use microtome_proto::{
+    CaseId, Code, MaterialId, Timestamp,
+    hold::PatchHold,
+    limits::PAGE_ITEMS_MAX,
+    material::{Material, MaterialState},
+    search::MaterialSearch,
+};
 
 #[derive(Debug, Args)]
 #[command(mut_arg("ids", |ids| ids.required_unless_present("case")))]
@@ -64,13 +70,30 @@ async fn change(
         ids.extend(materials_of(context, &names::case(context, &case).await?).await?);
     }
     change_each(context, &ids, done, async |id| {
-        let material = context.client.patch_hold(id, &without_shortening(context, id, patch).await?).await?;
+        let material = hold_when_copied(context, id, &without_shortening(context, id, patch).await?).await?;
         if patch.legal_hold == Some(None) && material.hold.keep_until.is_some() {
             note(&format!("{id} still has a date until which it is kept: add --date to remove that"));
         }
         Ok(material)
     })
     .await
+}
+
+/// A file in a source is held only once it has a replica.
+async fn hold_when_copied(context: &Context, id: &MaterialId, patch: &PatchHold) -> anyhow::Result<Material> {
+    loop {
+        let held = context.client.patch_hold(id, patch).await;
+        if held.as_ref().is_err_and(|error| error.code() != Some(Code::Forbidden))
+            && let Ok(material) = context.client.material_extended(id).await
+            && material.state == MaterialState::Degraded
+            && material.added.source.is_some_and(|source| source.is_only_copy)
+        {
+            note(&format!("{id} is being copied from its source: 'microtome status' shows how far"));
+            tokio::time::sleep(std::time::Duration::from_secs(1)).await;
+            continue;
+        }
+        return Ok(held?);
+    }
 }
 
 async fn without_shortening(context: &Context, id: &MaterialId, patch: &PatchHold) -> anyhow::Result<PatchHold> {

@@ -1,6 +1,7 @@
 //! `spaces`: manages spaces, their members and their quotas.
 
 mod export;
+mod sources;
 
 use super::{Context, arguments::names};
 use crate::{
@@ -31,6 +32,14 @@ pub(crate) enum SpacesCommand {
     Rm(SpaceNameArgs),
     /// Export spaces to a folder
     Export(Box<export::ExportArgs>),
+    /// Serve the files of a folder or bucket in a space, without copying them
+    Attach(sources::AttachArgs),
+    /// Look for new, moved, changed and missing files in a space's source
+    Scan(sources::ScanArgs),
+    /// Stop reading a space's source; its materials stay
+    Detach(SpaceNameArgs),
+    /// Show all sources with their last scans
+    Sources,
 }
 
 /// Selects a space by name.
@@ -123,6 +132,10 @@ fn parse_hidden(text: &str) -> Result<(String, Redaction), String> {
 
 pub(crate) async fn run(context: &Context, command: SpacesCommand) -> anyhow::Result<()> {
     match command {
+        SpacesCommand::Attach(args) => Box::pin(sources::attach(context, args)).await,
+        SpacesCommand::Scan(args) => Box::pin(sources::scan(context, args)).await,
+        SpacesCommand::Detach(SpaceNameArgs { name }) => sources::detach(context, &name).await,
+        SpacesCommand::Sources => sources::list(context).await,
         SpacesCommand::Ls => list(context).await,
         SpacesCommand::Show(SpaceNameArgs { name }) => print_space(context, &context.client.space(&name).await?),
         SpacesCommand::Set(set) => {

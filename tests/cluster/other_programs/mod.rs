@@ -82,6 +82,28 @@ fn a_slide_has_one_calibration() {
 }
 
 #[test]
+fn files_are_served_where_they_are() {
+    pytest("test_sources.py", &["bwrap"]);
+}
+
+#[test]
+fn sources_lose_no_work_in_random_histories() {
+    pytest("test_source_histories.py", &[]);
+}
+
+#[test]
+fn buckets_and_network_shares_are_sources() {
+    if test_requirements::require(std::fs::File::open("/dev/fuse").is_ok(), "FUSE") {
+        pytest("test_distant_sources.py", &["garage", "rclone", "fusermount3"]);
+    }
+}
+
+#[test]
+fn one_command_serves_a_folder() {
+    pytest("test_serve.py", &[]);
+}
+
+#[test]
 fn a_study_is_a_table() {
     pytest("test_study.py", &[]);
 }

@@ -2,6 +2,7 @@
 
 import os
 import secrets
+import time
 from collections.abc import Iterator
 from pathlib import Path
 from typing import BinaryIO
@@ -18,10 +19,12 @@ from ._transport import Request, Transport
 from ._upload import Progress
 
 _PIECE_LEN = 1 << 20
+_HASH_POLL_S = 0.5
 
 
 def download(transport: Transport, material: Material, path: Path, overwrite: bool, progress: Progress | None) -> None:
     """Writes to a hidden file beside `path`, which a later call continues, and renames it when it is verified."""
+    material = _hashed(transport, material)
     if os.path.lexists(path) and not overwrite:
         with open(path, "rb") as existing:
             if path.stat().st_size == material.size and _hash_of(existing).hexdigest() == material.blake3:
@@ -41,6 +44,7 @@ def download(transport: Transport, material: Material, path: Path, overwrite: bo
 
 def copy_to(transport: Transport, material: Material, file: BinaryIO, progress: Progress | None) -> None:
     """Appends the bytes of the material that `file` lacks."""
+    material = _hashed(transport, material)
     if material.blake3 is None:
         raise MicrotomeError(f"{material.id} is still being uploaded. Try again when it is complete.")
     hasher, retries = _hash_of(file), Retries(transport.timeout)
@@ -81,3 +85,13 @@ def _hash_of(file: BinaryIO) -> blake3:
     while piece := file.read(_PIECE_LEN):
         hasher.update(piece)
     return hasher
+
+
+def _hashed(transport: Transport, material: Material) -> Material:
+    """Waits for the hash of a file in a source. One that is read is hashed before the others."""
+    path = f"/v1/materials/{segment(material.id)}"
+    while material.blake3 is None and "source" in material.json:
+        transport.send(Request("GET", f"{path}/file", {"Range": "bytes=0-0"}))
+        time.sleep(_HASH_POLL_S)
+        material = Material.from_json(transport.get(path))
+    return material

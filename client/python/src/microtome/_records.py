@@ -14,7 +14,7 @@ def parse_time(text: str) -> datetime:
 
 @dataclass(frozen=True)
 class Material:
-    """A stored file. `size` is in bytes, and `blake3` is None until the upload is complete."""
+    """A stored file. `size` is in bytes, and `blake3` is None until it is uploaded or hashed."""
 
     id: str
     name: str

@@ -13,6 +13,7 @@ mod writer;
 
 pub use follow::{ExportChange, follow};
 
+use super::failure::{FailureKind, ItemsFailed};
 use crate::{
     fetch_all_pages,
     transfer::{Context, failure::WrongUsage},
@@ -111,7 +112,17 @@ impl ExportReport {
 
 /// Brings the folder of one of the spaces up to date.
 pub async fn sync(context: &Context, options: &ExportOptions, space: &str) -> anyhow::Result<ExportReport> {
-    options.tree(context, space)?.sync().await
+    let mut tree = options.tree(context, space)?;
+    let report = tree.sync().await?;
+    if tree.left_out > 0 {
+        let text = format!(
+            "{}. Left out, because they are offline or not yet verified: {}. 'microtome spaces sources' shows when they are ready",
+            report.describe(),
+            tree.left_out
+        );
+        return Err(ItemsFailed { text, kind: FailureKind::PartlyDone }.into());
+    }
+    Ok(report)
 }
 
 impl ExportOptions {

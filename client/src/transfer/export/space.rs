@@ -12,7 +12,7 @@ use crate::transfer::{
     failure::{NotFound, Refused},
     progress::TotalProgress,
     source_restore::SourceRestore,
-    space_file_listing::list_space,
+    space_file_listing::{awaits_hash, is_offline, list_space},
 };
 use anyhow::Context as _;
 use microtome_proto::{
@@ -48,6 +48,8 @@ pub(super) struct SpaceTree<'a> {
     paths: BTreeMap<MaterialId, PathBuf>,
     /// For the slides whose files lie under their own paths.
     part_paths: BTreeMap<MaterialId, Vec<PathBuf>>,
+    /// Files in a source that the last comparison has left out, because they are offline or have no hash yet.
+    pub(super) left_out: usize,
 }
 
 impl<'a> SpaceTree<'a> {
@@ -59,7 +61,17 @@ impl<'a> SpaceTree<'a> {
         store: Option<PathBuf>,
     ) -> Self {
         let (files, paths) = (BTreeMap::new(), BTreeMap::new());
-        Self { context, options, space: space.to_owned(), writer, store, files, paths, part_paths: BTreeMap::new() }
+        Self {
+            context,
+            options,
+            space: space.to_owned(),
+            writer,
+            store,
+            files,
+            paths,
+            part_paths: BTreeMap::new(),
+            left_out: 0,
+        }
     }
 
     /// Compares the whole folder with the space and applies the differences.
@@ -67,7 +79,10 @@ impl<'a> SpaceTree<'a> {
         let space = &self.space.clone();
         let options = self.options;
         let mut materials = match list_space(self.context, space).await? {
-            Some(contents) => contents.files,
+            Some(contents) => {
+                self.left_out = contents.uploads.iter().filter(|file| awaits_hash(file)).count();
+                contents.files
+            }
             // An implicit space disappears with its last file.
             None if self.writer.dir.is_dir() && !self.writer.find_written(space)?.is_empty() => Vec::new(),
             None => {
@@ -116,6 +131,10 @@ impl<'a> SpaceTree<'a> {
             } else {
                 report.gone += 1;
             }
+        }
+        for offline in materials.extract_if(.., |file| is_offline(file)) {
+            self.context.note(&format!("left out, because it is offline: {} ({})", offline.name, offline.id));
+            self.left_out += 1;
         }
         let total = TotalProgress::new(self.context, space);
         total.expect(materials.len() as u64, materials.iter().map(|material| material.size).sum());

@@ -72,10 +72,12 @@ impl Sides {
     }
 }
 
-/// A hold keeps an overwritten file, so it counts as a file without a key.
+/// A hold keeps an overwritten file, so it counts as a file without a key. So do the replicas of one that has changed in a source.
 fn changed_files(listing: &Listing) -> impl Iterator<Item = &ListedFile> {
     let changed = listing.changed.iter().filter_map(|id| listing.files.get(id));
-    changed.filter(|listed| !listed.is_overwritten || is_held(&listed.file))
+    let has_left_source =
+        |listed: &ListedFile| listed.file.added.source.as_ref().is_some_and(|source| !source.is_only_copy);
+    changed.filter(move |listed| !listed.is_overwritten || is_held(&listed.file) || has_left_source(listed))
 }
 
 impl Replication<'_> {

@@ -168,6 +168,9 @@ pub(super) async fn ask_for_bytes(source: &Client, file: &Material) -> anyhow::R
     match file.state {
         // An empty file is copied without reading it.
         _ if file.size == 0 => {}
+        MaterialState::Unavailable if file.population == 0 => {
+            bail!("it is offline: 'microtome materials show' says why")
+        }
         MaterialState::Unavailable => bail!("no node of the source that holds it is reachable: start one"),
         MaterialState::Archived => match source.probe_file(&file.id).await {
             Err(ClientError::Problem(problem)) if problem.status == 503 => {

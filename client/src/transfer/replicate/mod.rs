@@ -188,7 +188,7 @@ pub async fn status(source: &Context, target: &Context, options: &ReplicateOptio
     let plan = replication.compare(&sides, open).await?;
     replication.copy_work(&mut sides, &plan, &plan.pairs, terms, &mut outbox).await?;
     let mut status = outbox.status;
-    status.count(&replication.name, &plan);
+    status.count(&replication.name, &plan, &sides);
     status.lacks_work = sides.source.position.is_none();
     let due = std::mem::take(&mut status.changes);
     let missing_cases = sides.source.cases.len() - replication.case_pairs(&sides).len();

@@ -1,6 +1,7 @@
 //! How far the target is behind the source.
 
-use super::{holds::is_held, plan::Plan};
+use super::{comparison::Sides, holds::is_held, plan::Plan};
+use crate::transfer::space_file_listing::awaits_hash;
 use bytesize::ByteSize;
 use indicatif::HumanDuration;
 use microtome_proto::{
@@ -22,6 +23,8 @@ pub struct Status {
     missing_bytes: u64,
     /// Missing files that must be restored from the source's archive first.
     pub(super) archived: usize,
+    /// Files in a source that have yet to be hashed.
+    unverified: usize,
     /// Age of the oldest missing file, or 0 if none is missing.
     pub delay_s: u64,
     /// Copies that are kept although their original has left the source.
@@ -81,7 +84,8 @@ impl Changes {
 }
 
 impl Status {
-    pub(super) fn count(&mut self, space: &str, plan: &Plan) {
+    pub(super) fn count(&mut self, space: &str, plan: &Plan, sides: &Sides) {
+        self.unverified = sides.source.files.values().filter(|listed| awaits_hash(&listed.file)).count();
         space.clone_into(&mut self.space);
         self.files = plan.settled + plan.files.len();
         self.bytes = plan.bytes;
@@ -96,7 +100,14 @@ impl Status {
     /// Whether the target lacks something that the source has.
     pub(super) const fn is_behind(&self) -> bool {
         self.has_failed
-            || self.missing + self.holds_missing + self.withheld + self.differing + self.left_out + self.due > 0
+            || self.unverified
+                + self.missing
+                + self.holds_missing
+                + self.withheld
+                + self.differing
+                + self.left_out
+                + self.due
+                > 0
     }
 
     pub(super) const fn is_up_to_date(&self) -> bool {
@@ -139,6 +150,7 @@ impl fmt::Display for Status {
         }
         let details = [
             (self.archived, "to restore from the archive"),
+            (self.unverified, "not yet verified in their source"),
             (changes.copied, "copied"),
             (changes.renamed, "renamed"),
             (changes.attributes, "with new attributes"),

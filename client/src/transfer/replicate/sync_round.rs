@@ -106,7 +106,7 @@ impl Replication<'_> {
         }
         let mut outcome = Box::pin(self.copy_cases(sides, terms, &mut outbox)).await;
         let mut plan = Box::pin(self.plan_after_moves(sides, terms, &mut outbox, &mut outcome)).await?;
-        outbox.status.count(&self.name, &plan);
+        outbox.status.count(&self.name, &plan, sides);
         if plan.missing.iter().any(|missing| missing.refills.is_some()) {
             let finding = format!("copies cannot be read there: {}", outbox.status);
             self.reports.report(&Verdict::incomplete(Some(finding)), Duration::ZERO).await;

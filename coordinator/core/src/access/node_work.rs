@@ -45,7 +45,7 @@ pub(super) fn includes(
         }
         (Upload, Resource::Material(_, record)) => work.has_made(record)?,
         (Delete, Resource::Material(_, record)) => {
-            record.blake3.is_none() && (record.replica(node).is_some() || work.has_made(record)?)
+            !record.is_complete() && (record.replica(node).is_some() || work.has_made(record)?)
         }
         (Change, Resource::Run(run)) => run.node.as_ref() == Some(node),
         _ => false,

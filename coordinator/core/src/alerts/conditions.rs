@@ -125,6 +125,7 @@ fn kind_and_subject(topic: &str, subject: &str) -> (AlertKind, String) {
         "certificate" => own(AlertKind::CertificateExpiring),
         "clock" => own(AlertKind::ClockSkew),
         "backup" => own(AlertKind::BackupTooOld),
+        "source" => borrowed(AlertKind::ArchiveFailing),
         "log" => borrowed(AlertKind::CoordinatorDown),
         "scrub" | "descriptions" => borrowed(AlertKind::DamagedReplicas),
         "recipient" | "schedule" | "installation" | "upkeep" => borrowed(AlertKind::UploadCheckFailing),

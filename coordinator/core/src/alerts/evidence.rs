@@ -51,6 +51,7 @@ impl AlertInputs<'_> {
     /// Returns the evidence about the copies outside the cluster.
     fn of_outside_copies(&self) -> Result<Vec<Evidence>, StateError> {
         let mut evidence = archive::evidence::evidence(self.snapshot, self.settings, self.at)?;
+        evidence.extend(crate::sources::evidence::evidence(self.snapshot, self.at)?);
         evidence.push(last_backup::evidence(self.snapshot.view, self.settings, self.at)?);
         evidence.extend(second_sites::evidence::evidence(self.snapshot.view, self.at)?);
         Ok(evidence)

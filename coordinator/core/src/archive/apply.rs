@@ -73,6 +73,12 @@ fn start(txn: &mut StateTransaction<'_>, at: Timestamp, id: &MaterialId, archive
     if before.archive_stage() != ArchiveStage::OnNodes {
         return Ok(());
     }
+    if before.is_only_in_source() {
+        return reject(
+            Code::Conflict,
+            format!("{id} lies only in a source: first give it a replica with 'microtome materials population'"),
+        );
+    }
     if used_by_runs(txn)?.contains(id) {
         return reject(Code::Conflict, format!("a run uses {id}: wait until it has ended"));
     }

@@ -58,7 +58,11 @@ pub(crate) fn repeat_after_restore(
     move_links(txn, &lineage.predecessors, id)
 }
 
-fn move_links(txn: &mut StateTransaction<'_>, from: &[MaterialId], to: &MaterialId) -> Result<(), StateError> {
+pub(crate) fn move_links(
+    txn: &mut StateTransaction<'_>,
+    from: &[MaterialId],
+    to: &MaterialId,
+) -> Result<(), StateError> {
     for (id, mut share) in txn.scan_records::<Shares>(&[], None).collect::<Result<Vec<_>, _>>()? {
         if matches!(&share.target, ShareTarget::Material(target) if from.contains(target)) {
             share.target = ShareTarget::Material(to.clone());

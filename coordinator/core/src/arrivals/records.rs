@@ -133,8 +133,8 @@ pub(crate) fn add_to_index(
     id: &MaterialId,
     record: &MaterialRecord,
 ) -> Result<(), StateError> {
-    let Some(blake3) = &record.blake3 else { return Ok(()) };
-    if record.is_deleted() {
+    let blake3 = record.blake3.as_deref().unwrap_or_default();
+    if record.is_deleted() || !record.is_complete() {
         return Ok(());
     }
     let MaterialSpec { lineage, terms, owner, .. } = &record.spec;

@@ -73,7 +73,7 @@ pub fn current_upload(view: &dyn StateReader, id: &MaterialId) -> Result<Option<
 }
 
 /// The key of a file whose derived key is taken: `scan~5f0c2a9e.svs`. It is the same each time the file is sent.
-fn second_key(key: &str, sender: Option<&Owner>, blake3: &str) -> String {
+pub(crate) fn second_key(key: &str, sender: Option<&Owner>, blake3: &str) -> String {
     let mark = blake3::hash(serde_json::json!([sender, blake3]).to_string().as_bytes()).to_hex();
     let name_at = key.rfind('/').map_or(0, |slash| slash + 1);
     // Programs choose their reader by endings such as `.ome.tif`.
@@ -193,7 +193,7 @@ fn renew_terms(at: Timestamp, file: &mut MaterialRecord, repeat: &MaterialRecord
     }
 }
 
-pub(super) fn remember_id(ids: &mut Vec<MaterialId>, id: &MaterialId) {
+pub(crate) fn remember_id(ids: &mut Vec<MaterialId>, id: &MaterialId) {
     if ids.len() >= FORMER_IDS_MAX {
         ids.remove(0);
     }

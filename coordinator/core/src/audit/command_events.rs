@@ -35,6 +35,7 @@ use crate::{
     runs::commands::NewRun,
     s3::commands::S3Command,
     shares::commands::ShareCommand,
+    sources::commands::SourceCommand,
     spaces::commands::SpaceCommand,
     worklist::commands::WorklistCommand,
 };
@@ -166,6 +167,7 @@ pub(super) fn coverage<'a>(command: &'a Command, outcome: &Outcome) -> Coverage<
         Command::Account(command) => of_account(command, outcome),
         Command::RecordBackupCheck { .. } => Exempt("reports on a backup that has its entry"),
         Command::Archive(command) => of_archive(command),
+        Command::Source { space, step } => of_source(space, step),
         Command::Pipeline(command) => of_pipeline(command, outcome),
         Command::Recovery(command) => of_recovery(command),
         Command::Retention(command) => of_retention(command),
@@ -420,6 +422,20 @@ fn of_worklist(command: &WorklistCommand) -> Coverage<'_> {
         WorklistCommand::DeleteNote { topic, .. } => Entry(AuditEvent::new("delete_note", topic.id())),
         WorklistCommand::DismissNotice { .. } | WorklistCommand::MarkSeen { .. } => {
             Exempt("changes only the caller's own lists")
+        }
+    }
+}
+
+fn of_source<'a>(space: &'a str, command: &'a SourceCommand) -> Coverage<'a> {
+    match command {
+        SourceCommand::Attach(settings) => Entry(AuditEvent::new("attach_source", space).with(&settings.location)),
+        SourceCommand::Detach => Entry(AuditEvent::new("detach_source", space)),
+        SourceCommand::RequestScan(request) => {
+            Entry(AuditEvent::new("request_scan", space).with(serde_json::json!(request).to_string()))
+        }
+        SourceCommand::Record { .. } | SourceCommand::EndScan { .. } => OwnEntries,
+        SourceCommand::Checked(_) | SourceCommand::Doubt(_) => {
+            Exempt("the next scan has an entry if a file has changed")
         }
     }
 }

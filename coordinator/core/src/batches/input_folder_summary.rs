@@ -15,8 +15,8 @@ impl FolderScan {
     /// Adds the next file in key order.
     pub fn add(&mut self, id: MaterialId, record: &MaterialRecord) {
         self.files += 1;
-        let [key, hash] = [&record.spec.terms.key, &record.blake3].map(|text| text.as_deref().unwrap_or_default());
-        RunFolder::add_file(&mut self.contents, key, hash);
+        let hash = record.blake3.clone().unwrap_or_else(|| record.content_tag());
+        RunFolder::add_file(&mut self.contents, record.spec.terms.key.as_deref().unwrap_or_default(), &hash);
         self.largest = self.largest.take().max(Some((record.size, id)));
     }
 

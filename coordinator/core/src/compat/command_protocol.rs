@@ -58,6 +58,7 @@ impl Command {
                 | PipelineCommand::Fire { action: ScheduledAction::Batch { batch }, .. },
             ) if batch.backlog.is_some() => ARRIVALS,
             Self::Standby(_)
+            | Self::Source { .. }
             | Self::SetAttributes(_)
             | Self::Pipeline(PipelineCommand::ContinueBatch(_))
             | Self::Alert(AlertCommand::RecordJob { .. })

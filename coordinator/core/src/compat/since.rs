@@ -63,3 +63,4 @@ pub const APOSTROPHES: u32 = ARRIVALS;
 pub const SELECTIONS: u32 = ARRIVALS;
 /// Batches repeat the runs of earlier detectors.
 pub(crate) const CALIBRATION: u32 = ARRIVALS;
+pub const SOURCES: u32 = ARRIVALS;

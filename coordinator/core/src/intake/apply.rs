@@ -179,7 +179,10 @@ pub(crate) fn update_pending(
     after: Option<&MaterialRecord>,
 ) -> Result<(), StateError> {
     let [old, new] = [before, after].map(|record| {
-        record.filter(|record| record.is_scan()).map(|record| (&record.spec.terms.case, &record.spec.name))
+        // A slide from a source is only compared with a case that a person has put it in.
+        record
+            .filter(|record| record.is_scan() && (record.source.is_none() || record.spec.terms.case.is_some()))
+            .map(|record| (&record.spec.terms.case, &record.spec.name))
     });
     if old != new && has_grants(txn)? {
         // The slides that stay may have been in doubt only because this one named another patient.

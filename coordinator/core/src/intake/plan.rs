@@ -74,6 +74,9 @@ pub fn rule_for(
     if terms.metadata.contains_key(REPLICATED_FROM) {
         return Ok(Err("it is a copy from another site"));
     }
+    if record.source.is_some() {
+        return Ok(Err("it lies in a source"));
+    }
     if lineage.is_placed_by_person {
         return Ok(Err("a person has put it here"));
     }

@@ -27,7 +27,9 @@ pub(crate) fn update_pending(
     {
         txn.remove::<MaterialsBySeries>(&(series.uid.clone(), id.clone()));
     }
-    match (before.is_some_and(is_pending), after.is_some_and(is_pending)) {
+    // A source's keeper inspects its files, so that they hold up no upload.
+    let is_queued = |record: &MaterialRecord| is_pending(record) && record.source.is_none();
+    match (before.is_some_and(is_queued), after.is_some_and(is_queued)) {
         (false, true) if Some(meta(txn)?.protocol()) >= after.map(queued_since) => {
             txn.put::<PendingInspections>(id, &())?;
         }

@@ -53,7 +53,7 @@ impl MaterialRecord {
 
     pub(crate) fn into_portable(self, has_key: bool) -> PortableFile {
         let mut description = self.versioned_description();
-        description.population = self.population_at_source.unwrap_or(self.spec.population);
+        description.population = self.population_at_source.unwrap_or(self.spec.population).max(1);
         if *self.spec.lineage != Lineage::default() {
             description
                 .terms
@@ -128,6 +128,7 @@ impl MaterialRecord {
             set_aside: None,
             population_at_source: None,
             archive: None,
+            source: None,
             replicas: Vec::new(),
         }
     }

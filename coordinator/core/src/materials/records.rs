@@ -4,6 +4,7 @@ use super::spec::MaterialSpec;
 use crate::{
     intake::records::IntakeRecord,
     replicas::records::ReplicaRecord,
+    sources::records::SourceFile,
     standby::set_aside::FormerPlace,
     state::{
         key_encoding,
@@ -106,6 +107,8 @@ pub struct MaterialRecord {
     pub accessed_at: Option<Timestamp>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub archive: Option<ArchiveRecord>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub source: Option<Box<SourceFile>>,
     #[serde(default, skip_serializing_if = "is_default")]
     pub hold: Hold,
     /// See [`VersionedDescription::version`].
@@ -154,7 +157,12 @@ pub struct MaterialRecord {
 
 impl MaterialRecord {
     /// Returns the record of an empty upload to `replica`. The caller adds the size and what else its command has.
-    pub(crate) fn new(spec: MaterialSpec, sequence: u64, created_at: Timestamp, replica: ReplicaRecord) -> Self {
+    pub(crate) fn new(
+        spec: MaterialSpec,
+        sequence: u64,
+        created_at: Timestamp,
+        replica: impl Into<Option<ReplicaRecord>>,
+    ) -> Self {
         // A node begins with the plain description, and fetches any other.
         let description_version = u64::from(spec.lineage.is_described());
         Self {
@@ -172,6 +180,7 @@ impl MaterialRecord {
             used_at: None,
             accessed_at: None,
             archive: None,
+            source: None,
             hold: Hold::default(),
             description_version,
             part_versions: PartVersions::new(),
@@ -187,7 +196,7 @@ impl MaterialRecord {
             deleted_at: None,
             set_aside: None,
             population_at_source: None,
-            replicas: vec![replica],
+            replicas: Vec::from_iter(replica.into()),
         }
     }
 
@@ -267,9 +276,14 @@ impl MaterialRecord {
         }
     }
 
+    /// Whether all its bytes have arrived. A file in a source is complete before it has a hash.
+    pub const fn is_complete(&self) -> bool {
+        self.blake3.is_some() || self.source.is_some()
+    }
+
     /// Returns whether this is a complete file that somebody has uploaded, and not a part or an output.
     pub fn is_complete_upload(&self) -> bool {
-        self.blake3.is_some() && self.origin.is_none() && !self.is_partial() && !self.is_deleted()
+        self.is_complete() && self.origin.is_none() && !self.is_partial() && !self.is_deleted()
     }
 
     /// Returns whether a result has a place of its own, and no longer follows its inputs.
@@ -345,7 +359,11 @@ impl MaterialRecord {
 
     /// Returns whether this is a complete file that should have its population of replicas.
     pub(crate) fn belongs_on_nodes(&self) -> bool {
-        self.blake3.is_some() && !self.is_deleted() && !self.is_archived() && !self.is_partial()
+        self.spec.population > 0
+            && self.blake3.is_some()
+            && !self.is_deleted()
+            && !self.is_archived()
+            && !self.is_partial()
     }
 
     /// Returns whether the material has exactly the target number of replicas, all verified.

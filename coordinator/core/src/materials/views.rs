@@ -15,6 +15,7 @@ use crate::{
         status::{NodeStatus, NodeStatuses},
     },
     replicas::records::ReplicaRecord,
+    sources::views::in_source,
     spaces::records::MaterialsBySpace,
     state::{
         key_encoding,
@@ -162,6 +163,9 @@ impl ClusterSnapshot<'_> {
             nodes.filter(|status| status.counts()).collect::<Vec<_>>()
         };
         let mut holders = usable(record.verified().collect());
+        holders.extend(
+            self.observations.source_readers(&record, &statuses).into_iter().filter_map(|node| statuses.get(node)),
+        );
         if holders.is_empty() {
             holders = usable(record.readable().collect());
         }
@@ -209,12 +213,11 @@ impl ClusterSnapshot<'_> {
         Ok(nodes.max_by_key(offset).map(|status| status.record.url.clone()))
     }
 
-    fn holder_statuses<'m>(
+    pub(crate) fn holder_statuses<'m>(
         &self,
         records: impl IntoIterator<Item = &'m MaterialRecord>,
     ) -> Result<NodeStatuses<'_>, StateError> {
-        let nodes: Vec<&NodeId> =
-            records.into_iter().flat_map(|record| &record.replicas).map(|replica| &replica.node).collect();
+        let nodes: Vec<&NodeId> = records.into_iter().flat_map(|record| self.observations.nodes_for(record)).collect();
         NodeStatuses::of(self.view, self.observations, self.now_ms, self.timing, nodes)
     }
 }
@@ -230,18 +233,20 @@ fn present(
     let url = |node: &NodeId| statuses.get(node).map(|status| status.record.url.clone()).unwrap_or_default();
     let live = record.verified().filter(|replica| is_up(&replica.node)).count();
     let is_concatenating = record.pending_parts().is_some();
+    let source = in_source(&record, statuses, observations);
+    let has_readers = source.as_ref().is_some_and(|source| !source.readers.is_empty());
     let state = if record.is_deleted() {
         MaterialState::Deleting
     } else if is_concatenating && !record.receiving().is_some_and(|replica| is_up(&replica.node)) {
         // The parts were acknowledged, but no reachable node is concatenating them.
         MaterialState::Unavailable
-    } else if record.blake3.is_none() {
+    } else if !record.is_complete() {
         MaterialState::Receiving
     } else if record.is_only_in_archive() {
         MaterialState::Archived
-    } else if live >= record.spec.population as usize {
+    } else if live >= record.spec.population as usize && (live > 0 || has_readers) {
         MaterialState::Ready
-    } else if live > 0 || record.readable().any(|replica| is_up(&replica.node)) {
+    } else if live > 0 || has_readers || record.readable().any(|replica| is_up(&replica.node)) {
         MaterialState::Degraded
     } else {
         MaterialState::Unavailable
@@ -266,7 +271,8 @@ fn present(
         })
         .collect();
     let population_live = u32::try_from(live).unwrap_or(u32::MAX);
-    let added = record.additions(&id);
+    let mut added = record.additions(&id);
+    added.source = source;
     let material = Material {
         archive: archive_status(&id, &record, observations),
         view: format!("/view/{id}"),

@@ -25,6 +25,7 @@ use crate::{
     results,
     retention::records::MaterialsByExpiry,
     runs::records::Runs,
+    sources,
     spaces::{
         self,
         records::{FilesByKey, MaterialsByHash, MaterialsBySpace},
@@ -85,7 +86,7 @@ pub(crate) fn store_material_alone(
     before: Option<&MaterialRecord>,
     mut after: MaterialRecord,
 ) -> Result<(), ApplyError> {
-    let is_lost = after.blake3.is_none() && after.receiving().is_none() && after.pending_parts().is_none();
+    let is_lost = !after.is_complete() && after.receiving().is_none() && after.pending_parts().is_none();
     if is_lost && !after.is_deleted() {
         after.deleted_at = Some(at);
     }
@@ -110,6 +111,10 @@ pub(crate) fn store_material_alone(
         if before.spec.population != after.spec.population {
             after.population_at_source = None;
         }
+    }
+    // A file in a source can get a replica or a hold unasked: after a restore, or from a standby.
+    if after.spec.population == 0 && (!after.replicas.is_empty() || after.hold_reason(at).is_some()) {
+        after.spec.population = 1;
     }
     update_idle_timer(at, before, &mut after);
     descriptions::track(txn, at, id, before, &mut after)?;
@@ -171,6 +176,7 @@ pub(crate) fn write_with_indexes(
     reindex(txn, &material_index(id, before, has_hash_index)?, material_index(id, after, has_hash_index)?);
     listing::scope_index::index_material(txn, id, before, after)?;
     update_totals(txn, before, after)?;
+    sources::index::update(txn, id, before, after)?;
     pending_inspections::update_pending(txn, id, before, after)?;
     spaces::quotas::update_totals(txn, before, after)
 }
@@ -207,6 +213,7 @@ fn material_index(
     let Some(record) = record else { return Ok(index) };
     arrivals::records::add_to_index(&mut index, id, record)?;
     intake::records::add_to_index(&mut index, id, record)?;
+    sources::index::add_to_index(&mut index, id, record)?;
     if !record.is_partial() {
         index.add::<MaterialsByAge>(&record.sequence, id)?;
         if let Some(space) = &record.spec.terms.space {
@@ -340,7 +347,7 @@ pub(crate) fn require_complete(txn: &StateTransaction<'_>, id: &MaterialId) -> R
     {
         return reject(Code::Conflict, format!("{id} is an output of {}: wait until that run has ended", origin.run));
     }
-    if record.blake3.is_none() {
+    if !record.is_complete() {
         return reject(Code::Conflict, format!("{id} is still being uploaded: wait, or delete the upload"));
     }
     Ok(record)

@@ -138,6 +138,8 @@ pub struct Observations {
     /// Nodes whose data folder failed its last check.
     pub faulty_disks: BTreeSet<NodeId>,
     pub node_news: BTreeMap<NodeId, NodeNews>,
+    /// By space.
+    pub sources: BTreeMap<String, crate::sources::readers::SourceReach>,
     /// Acknowledged DICOM series that are no materials yet, by each node's last report.
     pub waiting_series: BTreeMap<NodeId, usize>,
     pub unsigned: crate::recovery::unsigned::UnsignedDescriptions,

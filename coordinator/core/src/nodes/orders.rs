@@ -174,6 +174,9 @@ fn clone_order(
     let mut sources: Vec<_> = statuses.iter().map(|(_, status)| status).filter(|status| status.is_up()).collect();
     sources.sort_by_key(|status| status.load());
     let mut sources: Vec<_> = sources.into_iter().map(|status| status.record.url.clone()).collect();
+    if record.source.is_some() {
+        sources.extend(snapshot.source_readers(&record)?.into_values());
+    }
     if let Some(archive) = record.verified_archive()
         && !record.verified().any(|replica| statuses.is(&replica.node, |status| status.is_up()))
     {

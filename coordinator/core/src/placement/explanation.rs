@@ -53,6 +53,12 @@ impl Explainer<'_> {
         let next = match (&self.actions.request, &self.actions.obstacle) {
             _ if self.record.is_deleted() => return "It is being deleted.".to_owned(),
             _ if self.record.is_archived() => return "It is archived, and needs no replicas.".to_owned(),
+            _ if self.record.spec.population == 0 => {
+                return "It lies in a source, and gets replicas when its population is raised.".to_owned();
+            }
+            _ if self.record.source.is_some() && self.record.blake3.is_none() => {
+                return "It is cloned once it is hashed.".to_owned();
+            }
             _ if self.record.blake3.is_none() => return "It is cloned once its upload is complete.".to_owned(),
             (Some(request), _) => match self.room.choose(request, self.conditions) {
                 Ok(target) => format!("It is in the queue for a clone to {}", statuses.name_and_id(target.node.id)),

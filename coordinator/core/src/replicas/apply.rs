@@ -44,7 +44,7 @@ pub(crate) fn add(
     if before.is_archived() {
         return reject(Code::Conflict, format!("{material} is archived"));
     }
-    if before.verified().next().is_none() && before.verified_archive().is_none() {
+    if before.verified().next().is_none() && before.verified_archive().is_none() && before.present_source().is_none() {
         return reject(Code::Conflict, format!("{material} has no verified replica to clone"));
     }
     if let Some(from) = replaces

@@ -71,7 +71,7 @@ impl<'m> ReplicaSummary<'m> {
     /// Returns the number of replicas to create now, excluding those being cloned, repaired or waited for. Zero for an
     /// incomplete upload.
     pub(crate) fn shortage(&self, record: &MaterialRecord) -> usize {
-        if record.is_deleted() || record.is_archived() || record.blake3.is_none() {
+        if record.is_deleted() || record.is_archived() || record.blake3.is_none() || record.spec.population == 0 {
             return 0;
         }
         self.wanted_now(record).saturating_sub(self.kept + self.cloning.len() + self.repairing.len())

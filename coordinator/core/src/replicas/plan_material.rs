@@ -57,7 +57,7 @@ pub(crate) fn examine(
     let population = record.spec.population as usize;
     let mut examiner = MaterialExaminer { ctx, room, id, record, population, summary: &summary, actions };
     examiner.end_lost_assignments();
-    if record.blake3.is_some() && !record.is_deleted() && !record.is_archived() {
+    if record.blake3.is_some() && population > 0 && !record.is_deleted() && !record.is_archived() {
         examiner.list_work();
         examiner.plan_work()?;
     }
@@ -89,8 +89,10 @@ impl MaterialExaminer<'_> {
         let request = summary.clone_request(record, statuses, self.room);
         let cloning =
             |clones: &[&ReplicaRecord]| Some(Obstacle::At(clones.first()?.node.clone(), NodeObstacle::Cloning));
-        if record.verified_archive().is_some() && self.actions.spread.replicas == 0 {
-            // One node reads the archive. The others then clone from that node.
+        if (record.verified_archive().is_some() || record.present_source().is_some())
+            && self.actions.spread.replicas == 0
+        {
+            // One node reads the archive or the source. The others then clone from that node.
             self.actions.copying = summary.cloning.len();
             self.actions.obstacle = cloning(&summary.cloning);
             self.actions.request = summary.cloning.is_empty().then_some(CloneRequest { missing: 1, ..request });

@@ -63,7 +63,7 @@ pub(super) fn runs_on_folder_of(
     view: &dyn StateReader,
     file: &MaterialRecord,
 ) -> Result<Vec<(RunId, RunRecord)>, StateError> {
-    let (Some(space), Some(key), Some(_)) = (&file.spec.terms.space, &file.spec.terms.key, &file.blake3) else {
+    let (Some(space), Some(key), true) = (&file.spec.terms.space, &file.spec.terms.key, file.is_complete()) else {
         return Ok(Vec::new());
     };
     if view.scan_keys::<InScope>(ListScope::RunsOnFolder(space, "").text().as_bytes(), None).next().is_none() {

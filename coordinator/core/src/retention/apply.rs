@@ -92,7 +92,7 @@ fn reject_upload(
 ) -> Result<Outcome, ApplyError> {
     let before = require_material(txn, material)?;
     require_assignment(&before, material, node, generation)?;
-    if before.blake3.is_some() {
+    if before.is_complete() {
         return crate::apply_error::reject(Code::StaleGeneration, format!("{material} already has a verified replica"));
     }
     let mut after = MaterialRecord { deleted_at: Some(at), ..before.clone() };

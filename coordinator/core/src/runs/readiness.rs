@@ -3,7 +3,6 @@
 use super::needs::{RunNeeds, capacity_of, takes_runs};
 use crate::{
     materials::records::{MaterialRecord, Materials},
-    nodes::status::NodeStatuses,
     placement::room::{NodeRoom, Room},
     plan_context::PlanContext,
     replicas::records::ReplicaRecord,
@@ -60,7 +59,7 @@ fn read_inputs(
     }
     let mut records = Vec::new();
     for id in run.inputs.iter().chain(&others) {
-        match require_readable(ctx.statuses, id, ctx.view.get_record::<Materials>(id)?) {
+        match require_readable(ctx, id, ctx.view.get_record::<Materials>(id)?) {
             Ok(record) => records.push(record),
             Err(reason) => return Ok(Err(reason)),
         }
@@ -70,10 +69,11 @@ fn read_inputs(
 }
 
 fn require_readable(
-    statuses: &NodeStatuses<'_>,
+    ctx: &PlanContext<'_>,
     id: &MaterialId,
     record: Option<MaterialRecord>,
 ) -> Result<MaterialRecord, NotReady> {
+    let statuses = ctx.statuses;
     let Some(record) = record.filter(|record| !record.is_deleted()) else {
         return Err(NotReady::Never(format!(
             "{STOPPED}the required material {id} was deleted before the run could start"
@@ -81,6 +81,21 @@ fn require_readable(
     };
     if record.verified().any(|replica| statuses.is(&replica.node, |status| status.is_up())) {
         return Ok(record);
+    }
+    if !ctx.observations.source_readers(&record, statuses).is_empty() {
+        return match record.blake3 {
+            Some(_) => Ok(record),
+            None => Err(NotReady::WaitsFor(format!("input {id}, which is being hashed in its source"))),
+        };
+    }
+    if let Some(file) = &record.source
+        && record.is_only_in_source()
+    {
+        let reason = file.state.why_offline();
+        return Err(match record.present_source() {
+            Some(_) => NotReady::WaitsFor(format!("input {id}, which is offline: {reason}")),
+            None => NotReady::Never(format!("the required material {id} is offline: {reason}")),
+        });
     }
     let mut replicas = record.readable().chain(&record.replicas);
     let cause = match replicas.find(|replica| statuses.is(&replica.node, |status| status.is_member())) {
@@ -106,10 +121,13 @@ fn choose<'a>(
     needs: &RunNeeds,
     inputs: &[MaterialRecord],
 ) -> Result<Vec<RunNode<'a>>, NotReady> {
+    let readers: Vec<_> = inputs.iter().map(|input| ctx.observations.source_readers(input, ctx.statuses)).collect();
     let with_inputs = |node: &NodeRoom<'a>| {
-        let missing = inputs.iter().filter(|input| !input.verified().any(|replica| replica.node == *node.id));
+        let missing = inputs.iter().zip(&readers).filter(|(input, readers)| {
+            !readers.contains(&node.id) && !input.verified().any(|replica| replica.node == *node.id)
+        });
         let (inputs_missing, bytes_missing) =
-            missing.fold((0, 0), |(count, bytes), input| (count + 1, bytes + input.size));
+            missing.fold((0, 0), |(count, bytes), (input, _)| (count + 1, bytes + input.size));
         RunNode { id: node.id, inputs_missing, bytes_missing, is_preferred: false }
     };
     let mut nodes: Vec<_> =

@@ -95,7 +95,7 @@ impl RowBlock {
 }
 
 fn standing(view: &dyn StateReader, id: &MaterialId, record: &MaterialRecord) -> Result<Standing, StateError> {
-    if record.blake3.is_none() {
+    if !record.is_complete() {
         return Ok(Standing::Uploading);
     }
     let is_overwritten = record.spec.terms.key.is_some() && !record.is_under_its_key(view, id)?;

@@ -202,7 +202,7 @@ impl ValidShare {
         let Some(record) = view.get_record::<Materials>(&id)? else { return Ok(None) };
         let terms = &record.spec.terms;
         let is_in_tree = match (&self.record.target, &terms.key) {
-            (ShareTarget::Material(_), _) => record.blake3.is_some() && !record.is_deleted(),
+            (ShareTarget::Material(_), _) => record.is_complete() && !record.is_deleted(),
             (ShareTarget::Space(space), Some(key)) => {
                 view.get_record::<FilesByKey>(&(space.clone(), key.clone()))?.as_ref() == Some(&id)
             }

@@ -41,7 +41,7 @@ pub(crate) fn check_admission(
 fn check_precondition(txn: &StateTransaction<'_>, terms: &StorageOptions) -> Result<(), ApplyError> {
     let (Some(space), Some(key), Some(condition)) = (&terms.space, &terms.key, &terms.condition) else { return Ok(()) };
     let present = match txn.get_record::<FilesByKey>(&(space.clone(), key.clone()))? {
-        Some(id) => txn.get_record::<Materials>(&id)?.and_then(|record| record.blake3),
+        Some(id) => txn.get_record::<Materials>(&id)?.map(|record| record.blake3.unwrap_or_default()),
         None => None,
     };
     if condition.holds(present.as_deref()) {
@@ -113,6 +113,13 @@ pub(crate) fn publish(
         if continues == Some(&old) {
             // It stays until the two have been compared.
             store_material(txn, at, &old, Some(&record), MaterialRecord { left_key_at: Some(at), ..record.clone() })?;
+        } else if record.source.is_some() {
+            // Nothing overwrites a file in a source, so it only makes room.
+            let other_key = repeats::second_key(key, None, old.as_str());
+            let mut moved = record.clone();
+            moved.spec.terms.key = Some(other_key.clone());
+            store_material(txn, at, &old, Some(&record), moved)?;
+            txn.put::<FilesByKey>(&(space.clone(), other_key), &old)?;
         } else {
             retire_overwritten(txn, at, &old, &record)?;
         }

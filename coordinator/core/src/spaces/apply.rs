@@ -72,6 +72,7 @@ fn delete_space(txn: &mut StateTransaction<'_>, name: &String) -> ApplyResult {
     for address in &record.settings.former_addresses {
         txn.remove::<FormerAddresses>(address);
     }
+    crate::sources::apply::remove(txn, name)?;
     txn.remove::<Spaces>(name);
     shares::apply::revoke_space(txn, name)?;
     forget_space(txn, name)?;

@@ -66,6 +66,7 @@ catalog! {
     second_sites::conflicts { Conflicts }
     second_sites::records { Sites, Ties }
     shares::records { Shares }
+    sources::records { Sources, SourceFiles, SourceChecks, TotalsOfSources }
     spaces::records { Spaces, FormerAddresses, SpaceTotals, OwnerTotals, MaterialsBySpace, FilesByKey, MaterialsByHash
         }
     standby::records { SiteRole, CommonRecords }

@@ -26,7 +26,7 @@ async fn frame(app: &App, id: &MaterialId) -> Result<SlideFrame, Problem> {
         let way_out = format!("Run 'microtome materials unarchive {id}' first.");
         return Err(Problem { way_out, ..unknown(Code::Conflict, "it is archived") });
     }
-    if annotated_material(app, id)?.blake3.is_none() {
+    if !annotated_material(app, id)?.is_complete() {
         let way_out = "Wait for the end of the upload.".to_owned();
         return Err(Problem { way_out, ..unknown(Code::Conflict, "it is still being uploaded") });
     }

@@ -84,6 +84,9 @@ pub(super) async fn hold(
     if let Some(Some(reason)) = &patch.legal_hold {
         validate::name("legal_hold", reason)?;
     }
+    if matches!(patch.legal_hold, Some(Some(_))) || matches!(patch.keep_until, Some(Some(_))) {
+        app.copy_out_of_source(&id, by.clone()).await?;
+    }
     app.group.propose_by(by, Command::SetHold { material: id.clone(), patch }).await?.into_result()?;
     Ok(json_for(&client, app.local_material(&id)?))
 }

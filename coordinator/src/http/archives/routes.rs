@@ -60,9 +60,10 @@ pub(crate) fn api_tag() -> ApiTag {
             )
             .handler(Requires::Cluster(Action::Administer), handlers::hold)
             .with([material()])
+            .text("A file in a source is copied first. Until then, the response is `unavailable`.")
             .example(json!({ "legal_hold": null }))
             .returns(200, "The material.")
-            .errors(MATERIAL_ERRORS),
+            .errors(&[Code::NotFound, Code::Conflict, Code::Gone, Code::Upgrading, Code::Unavailable]),
             Operation::get(
                 "/v1/recovery/archives/{name}",
                 "listUnknownInArchive",

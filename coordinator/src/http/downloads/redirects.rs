@@ -1,6 +1,9 @@
 //! Redirects requests for a material's data to a node that has it.
 
-use crate::http::{App, Shared};
+use crate::{
+    core::{materials::records::Materials, sources::views::offline, state::reader::TableReader as _},
+    http::{App, Shared},
+};
 use axum::{
     extract::{OriginalUri, State},
     http::{StatusCode, Uri, header},
@@ -102,6 +105,12 @@ impl App {
             Some(node) => Some(node),
             None => self.read_local(|snapshot| snapshot.furthest_clone_url(id))?,
         };
+        if node.is_none()
+            && let Some(record) = self.read_state(|view| view.get_record::<Materials>(id))?
+            && let Some(problem) = offline(id, &record)
+        {
+            return Err(problem);
+        }
         node.map(|node| redirect(&node, uri)).ok_or_else(|| unavailable(id))
     }
 }

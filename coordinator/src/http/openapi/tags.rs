@@ -4,8 +4,8 @@ use super::{route_declaration::ApiTag, server_routes};
 use crate::http::{
     accounts, annotations, archives, audit, batches, cluster,
     downloads::{file_routes, image_routes},
-    grants, intake, materials, nodes, pipelines, recovery, runs, search, shares, sites, spaces, standby, studies,
-    teams, uploads, users, worklist,
+    grants, intake, materials, nodes, pipelines, recovery, runs, search, shares, sites, sources, spaces, standby,
+    studies, teams, uploads, users, worklist,
 };
 
 /// Returns all tags in display order.
@@ -23,6 +23,7 @@ pub(crate) fn all() -> Vec<ApiTag> {
         studies::routes::api_tag(),
         annotations::routes::api_tag(),
         spaces::routes::api_tag(),
+        sources::routes::api_tag(),
         shares::routes::api_tag(),
         grants::routes::api_tag(),
         archives::routes::api_tag(),

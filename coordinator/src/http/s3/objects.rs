@@ -100,7 +100,10 @@ impl Bucket<'_> {
         if !restore && self.awaits_repeat(&found)? {
             return Err(S3Refusal::NoSuchKey.into());
         }
-        if !restore && !self.app.read_local(|snapshot| snapshot.is_present(&found.0, &found.1))? {
+        if !restore
+            && found.1.present_source().is_none()
+            && !self.app.read_local(|snapshot| snapshot.is_present(&found.0, &found.1))?
+        {
             return Err(Problem::new(Code::Unavailable, "no intact copy of the object is reachable").into());
         }
         let object = self.object(key.to_owned(), &found)?;
@@ -235,7 +238,7 @@ impl Bucket<'_> {
 }
 
 fn stored_etag(record: &MaterialRecord) -> String {
-    etag(record.s3_checksums.as_deref(), record.blake3.as_deref().unwrap_or_default())
+    etag(record.s3_checksums.as_deref(), &record.content_tag())
 }
 
 /// Clients take an ETag for an MD5 unless it ends like that of a multipart upload.

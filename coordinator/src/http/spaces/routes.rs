@@ -29,7 +29,7 @@ pub(crate) fn in_space(text: &'static str) -> Parameter {
     Parameter::query("space", text, name_schema())
 }
 
-pub(super) fn space() -> Parameter {
+pub(crate) fn space() -> Parameter {
     Parameter::path("space", "The space. A slash in its name is written `%2F`.", name_schema(), "lab")
 }
 

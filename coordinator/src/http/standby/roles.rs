@@ -32,6 +32,7 @@ pub(super) async fn show(State(app): Shared) -> Result<axum::Json<StandbyState>,
         is_protected: app.auth.is_on(),
         files: meta.materials,
         bytes: meta.bytes,
+        unverified: app.read_local(|snapshot| snapshot.sources())?.iter().map(|source| source.totals.unverified).sum(),
         conflicts: app.group.read(count_conflicts) as u64,
     };
     if let Some(role) = app.read_state(role)? {

@@ -144,7 +144,7 @@ impl Session {
         let unavailable =
             || Problem::new(Code::Unavailable, format!("no intact replica of {} is reachable", shared.material));
         // Not a clone in progress, whose reads fail when it completes.
-        let blob = self.node.store.blobs.get(&shared.material).ok_or_else(unavailable)?;
+        let blob = self.node.store.open(&shared.material).await?.ok_or_else(unavailable)?;
         let local = async {
             let overlay = self.node.pixels.overlay(&blob, shared.hide).await?;
             replica_body::shared_body(Arc::clone(&blob), overlay, range.clone()).await.map_err(|_| unavailable())

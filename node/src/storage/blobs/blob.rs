@@ -1,7 +1,7 @@
 //! Verified reads from one replica.
 
 use super::{
-    Manifest, ReceivedRanges, RepairContext,
+    Manifest, OutsideFile, ReceivedRanges, RepairContext,
     hash_tree::{self, GROUP_LEN, Leaf},
     leaf_verification::{damaged, is_damage},
     material_description::CachedDescription,
@@ -10,13 +10,12 @@ use super::{
     small_read_cache::PAGE_LEN,
 };
 use crate::storage::disk::{RightOfWay, latency::DiskLatency};
-use microtome_proto::MaterialId;
+use microtome_proto::{MaterialId, source::UNVERIFIED_TAG_SUFFIX};
 use parking_lot::RwLock;
 use rustix::io::Errno;
 use std::{
     io,
     ops::Range,
-    os::unix::fs::FileExt as _,
     path::{Path, PathBuf},
     sync::{Arc, OnceLock, atomic::AtomicU32},
 };
@@ -33,7 +32,7 @@ pub(crate) enum Urgency {
     Background,
 }
 
-/// A complete replica, or the received ranges of a clone in progress.
+/// A complete replica, the received ranges of a clone in progress, or a file in a source.
 ///
 /// The first read of a group after opening, and every read that misses the page cache, verifies the whole group against
 /// its leaf. Other reads are checked against page checksums of the verified data. A read therefore returns correct data
@@ -57,11 +56,12 @@ pub(crate) struct Blob {
     arrived: Option<Arc<ReceivedRanges>>,
     /// The same replica on another disk, where readers go on.
     pub(super) moved_to: OnceLock<Arc<Self>>,
+    outside: Option<Arc<dyn OutsideFile>>,
 }
 
 impl Blob {
     /// Returns `None` if the manifest's hash is invalid.
-    pub(super) fn new(
+    pub(crate) fn new(
         mut manifest: Manifest,
         folder: PathBuf,
         open_files: Arc<OpenFiles>,
@@ -87,12 +87,25 @@ impl Blob {
             damage_list,
             last_read_period,
             arrived: None,
+            outside: None,
         })
     }
 
     /// Restricts reads to the ranges in `arrived`.
     pub(super) fn arriving(self, arrived: Arc<ReceivedRanges>) -> Self {
         Self { arrived: Some(arrived), ..self }
+    }
+
+    /// Reads a file in a source. If that has no hash, the manifest's only serves for tags.
+    pub(crate) fn reading(mut self, outside: Arc<dyn OutsideFile>) -> Self {
+        if outside.unhashed().is_some() {
+            self.manifest.blake3 += UNVERIFIED_TAG_SUFFIX;
+        }
+        Self { outside: Some(outside), ..self }
+    }
+
+    pub(crate) fn is_unhashed(&self) -> bool {
+        self.outside.as_ref().is_some_and(|outside| outside.unhashed().is_some())
     }
 
     /// Whether all bytes of `range` are available.
@@ -145,6 +158,9 @@ impl Blob {
     /// Like [`Self::read_exact_at`], for a part of a slide whose neighbours will probably be read too.
     pub(crate) fn read_with_neighbours(&self, buf: &mut [u8], offset: u64, urgency: Urgency) -> io::Result<()> {
         let Some(opened) = self.reads_around().then(|| self.opened().ok()).flatten() else {
+            if self.outside.is_some() && urgency == Urgency::Viewer {
+                return self.right_of_way.go_first(|| self.read_exact_at(buf, offset));
+            }
             return self.read_exact_at(buf, offset);
         };
         let reader = NonBlockingReader { blob: self, opened };
@@ -171,7 +187,10 @@ impl Blob {
     }
 
     fn reads_around(&self) -> bool {
-        self.right_of_way.is_rotational && self.len() >= READ_AROUND_FILE_MIN && self.arrived.is_none()
+        self.right_of_way.is_rotational
+            && self.len() >= READ_AROUND_FILE_MIN
+            && self.arrived.is_none()
+            && !self.is_unhashed()
     }
 
     /// Like [`Self::read_exact_at`], but only records damage for a later repair. Used for requests from other nodes, so
@@ -186,6 +205,10 @@ impl Blob {
 
     fn read_verified(&self, buf: &mut [u8], offset: u64) -> io::Result<()> {
         let groups = self.groups(buf.len(), offset)?;
+        if let Some(unhashed) = self.outside.as_ref().and_then(|outside| outside.unhashed()) {
+            let _timed = self.latency.admit_read()?;
+            return unhashed.read_exact_at(buf, offset).map_err(|error| self.diagnose(error));
+        }
         let read = self.opened().and_then(|opened| {
             let _timed = self.latency.admit_read()?;
             if opened.read_cached(buf, offset) {
@@ -194,7 +217,17 @@ impl Blob {
                 self.read_and_verify_groups(&opened, groups, buf, offset)
             }
         });
-        read.map_err(as_damage).inspect_err(|error| self.log_damage(error))
+        read.map_err(|error| self.diagnose(error))
+    }
+
+    /// The error of a file in a source is never damage, because nothing may repair it.
+    fn diagnose(&self, error: io::Error) -> io::Error {
+        if let Some(outside) = &self.outside {
+            return outside.fail(error);
+        }
+        let error = as_damage(error);
+        self.log_damage(&error);
+        error
     }
 
     /// Records a read for idle expiry.
@@ -214,7 +247,7 @@ impl Blob {
     pub(crate) fn non_blocking(&self) -> Option<NonBlockingReader<'_>> {
         self.record_read();
         // Finding out what is in memory can itself take a read of the file system's tables.
-        if self.latency.is_sick() {
+        if self.latency.is_sick() || self.outside.as_ref().is_some_and(|outside| !outside.is_current()) {
             return None;
         }
         Some(NonBlockingReader { blob: self, opened: self.open_files.get(&self.slot)? })
@@ -223,8 +256,7 @@ impl Blob {
     /// Verifies and returns the serialised leaves of `groups`. Records damage for a later repair. Blocks.
     pub(crate) fn leaves(&self, groups: Range<u64>) -> io::Result<Vec<u8>> {
         let leaves = self.opened().and_then(|opened| opened.proof.reverified_leaves(groups.clone()));
-        leaves.map(|leaves| hash_tree::to_bytes(&leaves)).map_err(as_damage).inspect_err(|error| {
-            self.log_damage(error);
+        leaves.map(|leaves| hash_tree::to_bytes(&leaves)).map_err(|error| self.diagnose(error)).inspect_err(|error| {
             if is_damage(error) {
                 self.record_damage(groups.start..groups.start + 1);
             }
@@ -241,7 +273,8 @@ impl Blob {
             return Ok(opened);
         }
         let _timed = self.latency.admit_read()?;
-        let here = self.open_files.get_or_open(&self.slot, &self.folder, self.len(), &self.root);
+        let here =
+            self.open_files.get_or_open(&self.slot, &self.folder, self.len(), &self.root, self.outside.as_deref());
         here.or_else(|error| self.moved_to.get().map_or(Err(error), |moved| moved.opened()))
     }
 

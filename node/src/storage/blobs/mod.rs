@@ -12,6 +12,7 @@
 
 mod bit_set;
 mod blob;
+mod contents;
 mod disk_move;
 mod disk_verifier;
 mod full_verification;
@@ -37,6 +38,7 @@ mod twin;
 mod uncached_reader;
 
 pub(crate) use blob::{Blob, NonBlockingReader, ReadGuard, Urgency, not_arrived};
+pub(crate) use contents::{Contents, OutsideFile};
 pub(crate) use disk_verifier::DiskVerifier;
 pub(crate) use imported::mark_imported;
 pub(crate) use leaf_verification::{LEAVES, Proof, SPINE};

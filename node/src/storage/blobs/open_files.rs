@@ -1,7 +1,7 @@
 //! LRU cache of open replicas.
 
 use super::{
-    FILE, MANIFEST,
+    Contents, FILE, MANIFEST, OutsideFile,
     hash_tree::{self, GROUP_LEN, Leaf},
     leaf_verification::{Proof, damaged},
     page_checksums::{PAGE_LEN, PageChecksums},
@@ -9,7 +9,7 @@ use super::{
     read_tracking::ReadTracker,
     small_read_cache::LookupCache,
 };
-use crate::storage::disk;
+
 use parking_lot::{Mutex, RwLock};
 use rustix::fs::{Advice, fadvise};
 use std::{
@@ -40,7 +40,7 @@ thread_local! {
 pub(super) struct OpenReplica {
     /// Unique id, used as the key in the lookup cache.
     pub(super) number: u64,
-    pub(super) file: File,
+    pub(super) file: Contents,
     pub(super) proof: Proof,
     pub(super) checksums: PageChecksums,
     size: u64,
@@ -59,7 +59,7 @@ impl OpenReplica {
         EDGES.with_borrow_mut(|[before, after]| {
             let (before, after) = (&mut before[..(offset - first) as usize], &mut after[..(last - end) as usize]);
             let parts = &mut [IoSliceMut::new(before), IoSliceMut::new(buf), IoSliceMut::new(after)];
-            disk::read_if_cached(&self.file, parts, first) && self.checksums.matches(first, [before, buf, after])
+            self.file.read_if_cached(parts, first) && self.checksums.matches(first, [before, buf, after])
         })
     }
 
@@ -74,7 +74,7 @@ impl OpenReplica {
             && GROUPS.with_borrow_mut(|buffer| {
                 buffer.resize(HASHED_GROUPS_MAX * GROUP_LEN as usize, 0);
                 let read = &mut buffer[..(bytes.end - bytes.start) as usize];
-                let is_valid = disk::read_if_cached(&self.file, &mut [IoSliceMut::new(read)], bytes.start)
+                let is_valid = self.file.read_if_cached(&mut [IoSliceMut::new(read)], bytes.start)
                     && groups.zip(read.chunks(GROUP_LEN as usize)).zip(&leaves).all(|((index, group), leaf)| {
                         let start = index * GROUP_LEN;
                         let was_verified = self.checksums.covers(&(start..start + 1));
@@ -94,7 +94,7 @@ impl OpenReplica {
         let mut ahead = self.read_ahead.lock();
         if let Some(stretch) = ahead.plan(wanted, Instant::now()) {
             self.proof.read_ahead(wanted.start / GROUP_LEN);
-            disk::start_reading(&self.file, &stretch);
+            self.file.start_reading(&stretch);
             ahead.started(stretch, Instant::now());
         }
     }
@@ -113,14 +113,19 @@ impl OpenReplica {
         is_valid
     }
 
-    fn open(number: u64, folder: &Path, size: u64, root: &Leaf) -> io::Result<Self> {
-        let file = File::open(folder.join(FILE)).map_err(|error| match error.kind() {
-            // The replica exists, so a missing file is damage.
-            io::ErrorKind::NotFound if folder.join(MANIFEST).exists() => damaged("the file is missing"),
-            _ => error,
-        })?;
+    fn open(number: u64, folder: &Path, size: u64, root: &Leaf, outside: Option<&dyn OutsideFile>) -> io::Result<Self> {
+        let file = match outside {
+            Some(outside) => outside.open()?,
+            None => Contents::File(File::open(folder.join(FILE)).map_err(|error| match error.kind() {
+                // The replica exists, so a missing file is damage.
+                io::ErrorKind::NotFound if folder.join(MANIFEST).exists() => damaged("the file is missing"),
+                _ => error,
+            })?),
+        };
         // The kernel's readahead goes only forward, and does not know when tiles are scattered.
-        let _ = fadvise(&file, 0, None, Advice::Random);
+        if let Contents::File(file) = &file {
+            let _ = fadvise(file, 0, None, Advice::Random);
+        }
         let checksums = PageChecksums::new(size);
         Ok(Self {
             number,
@@ -180,6 +185,7 @@ impl OpenFiles {
         folder: &Path,
         size: u64,
         root: &Leaf,
+        outside: Option<&dyn OutsideFile>,
     ) -> io::Result<Arc<OpenReplica>> {
         if let Some(opened) = self.get(slot) {
             return Ok(opened);
@@ -189,7 +195,7 @@ impl OpenFiles {
             return Ok(Arc::clone(opened));
         }
         let now = self.clock.fetch_add(1, Ordering::Relaxed) + 1;
-        let opened = Arc::new(OpenReplica::open(now, folder, size, root)?);
+        let opened = Arc::new(OpenReplica::open(now, folder, size, root, outside)?);
         *guard = Some(Arc::clone(&opened));
         drop(guard);
         slot.used.store(now, Ordering::Relaxed);

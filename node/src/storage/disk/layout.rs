@@ -29,6 +29,7 @@ use tokio_util::sync::CancellationToken;
 /// | `runs/` | working folders of runs |
 /// | `packages/` | unpacked pipelines and container images |
 /// | `logs/` | output of run programs |
+/// | `sources/` | hashes and cached blocks of the files in sources; they can be made again |
 /// | `trash/` | data being deleted |
 /// | `scrub.json` | scrub progress |
 /// | `readers.json` | read activity; exists only while the node is stopped |
@@ -157,6 +158,10 @@ impl DataLayout {
     /// Output of run programs.
     pub(crate) fn logs(&self) -> PathBuf {
         self.root.join("logs")
+    }
+
+    pub(crate) fn sources(&self) -> PathBuf {
+        self.root.join("sources")
     }
 
     pub(crate) fn trash(&self) -> PathBuf {

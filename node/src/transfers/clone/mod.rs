@@ -164,9 +164,9 @@ impl Clones {
             Ok(None) => return,
             Err(error) => return report_failure(transfers.store.failure_guard(&id), generation, &error),
         };
-        cloning
-            .sources
-            .offer(transfers.archives.with_second_copies(sources).iter().filter(|url| **url != transfers.store.url));
+        // A node that reads the file in a source is among them.
+        let may_serve = |url: &&String| **url != transfers.store.url || !transfers.store.sources.roots.is_empty();
+        cloning.sources.offer(transfers.archives.with_second_copies(sources).iter().filter(may_serve));
         let Ok(_busy) = cloning.busy.try_lock() else { return };
         if cloning.is_backing_off() {
             return;

@@ -57,6 +57,7 @@ pub fn config(folder: &Path, coordinator: &str) -> Config {
         checks: None,
         dicom: Default::default(),
         archives: Default::default(),
+        sources: Default::default(),
         programs: ProgramSettings::default(),
         runs_max: 1,
         scrub_bytes_per_s: 0,

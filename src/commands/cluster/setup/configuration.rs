@@ -73,7 +73,7 @@ impl Configuration {
     /// Whether a section that nodes read names this file.
     pub(super) fn node_needs(&self, file: &Path) -> bool {
         let mut own = self.0.clone();
-        own.retain(|section, _| ["node", "archives", "traces"].contains(&section));
+        own.retain(|section, _| ["node", "archives", "sources", "traces"].contains(&section));
         let text = own.to_string();
         let mut settings = text.lines().filter(|line| !line.trim_start().starts_with('#'));
         settings.any(|line| line.split(['"', '\'']).any(|quoted| Path::new(quoted) == file))

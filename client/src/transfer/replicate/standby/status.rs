@@ -14,6 +14,8 @@ pub struct StandbyStatus {
     /// Files whose record the standby has, but no verified bytes.
     missing: usize,
     missing_bytes: u64,
+    /// Files in sources that have yet to be hashed.
+    unverified: u64,
     /// Records that differ. A round leaves none.
     pub(super) records_behind: u64,
     /// For how long something has been missing, or 0.
@@ -32,6 +34,7 @@ impl StandbyStatus {
     pub(super) const fn take_totals(&mut self, source: &StandbyState) {
         self.files = source.files;
         self.bytes = source.bytes;
+        self.unverified = source.unverified;
         self.conflicts = source.conflicts;
     }
 
@@ -41,7 +44,7 @@ impl StandbyStatus {
     }
 
     pub(super) const fn is_up_to_date(&self) -> bool {
-        self.missing == 0 && self.records_behind == 0 && !self.awaits_nodes
+        self.missing == 0 && self.unverified == 0 && self.records_behind == 0 && !self.awaits_nodes
     }
 
     pub(super) const fn forget_changes(&mut self) {
@@ -59,6 +62,7 @@ impl fmt::Display for StandbyStatus {
         let details = [
             (self.records_behind, "records differ"),
             (self.missing as u64, &format!("files missing ({})", size(self.missing_bytes))),
+            (self.unverified, "not yet verified in their sources"),
             (self.records, "records sent"),
             (self.copied as u64, "files copied"),
             (self.copied_back as u64, "files copied back"),

@@ -180,8 +180,9 @@ fn write(
         after.part_versions.clone_from(&before.part_versions);
         if !before.is_deleted() {
             after.archive.clone_from(&before.archive);
+            after.source.clone_from(&before.source);
         }
-        if before.population_at_source.unwrap_or(before.spec.population) == at_source {
+        if before.population_at_source.unwrap_or(before.spec.population).max(1) == at_source {
             after.spec.population = before.spec.population;
         }
     }

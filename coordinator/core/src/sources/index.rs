@@ -1,0 +1,93 @@
+//! Keeps the tables of sources in step with their materials.
+
+use super::records::{SourceChecks, SourceFile, SourceFiles, TotalsOfSources};
+use crate::{
+    materials::records::MaterialRecord,
+    state::{
+        index_updates::IndexEntries,
+        reader::{StateError, TableReader as _},
+        transaction::StateTransaction,
+    },
+};
+use microtome_proto::{
+    MaterialId,
+    internal::sources::KnownFile,
+    source::{SourceFileState, SourceTotals},
+};
+
+/// The turn of an unverified file that somebody uses.
+pub(super) const WANTED: u64 = 0;
+/// The turn of the other unverified files. That of a verified one is its time.
+pub(super) const UNVERIFIED: u64 = 1;
+
+pub(crate) fn add_to_index(
+    index: &mut IndexEntries,
+    id: &MaterialId,
+    record: &MaterialRecord,
+) -> Result<(), StateError> {
+    let Some(file) = record.present_source() else { return Ok(()) };
+    let turn = match file.verified_at {
+        Some(at) => at.as_millis().unsigned_abs(),
+        None if record.accessed_at.is_some() || record.spec.population > 0 => WANTED,
+        None => UNVERIFIED,
+    };
+    index.add::<SourceChecks>(&(file.space.clone(), (turn, id.clone())), &())
+}
+
+pub(crate) fn update(
+    txn: &mut StateTransaction<'_>,
+    id: &MaterialId,
+    before: Option<&MaterialRecord>,
+    after: Option<&MaterialRecord>,
+) -> Result<(), StateError> {
+    let [before, after] = [before, after].map(|record| record.filter(|record| !record.is_deleted()));
+    let Some(record) = after.or(before) else { return Ok(()) };
+    let Some(file) = &record.source else { return Ok(()) };
+    let key = (file.space.clone(), id.clone());
+    if before.is_none() {
+        txn.put::<SourceFiles>(&key, &None)?;
+    } else if after.is_none() {
+        let left = KnownFile { has_work: true, is_deleted: true, ..known(id, record, file) };
+        txn.put::<SourceFiles>(&key, &Some(left))?;
+    }
+    let [old, new] = [before, after].map(contribution);
+    if old == new {
+        return Ok(());
+    }
+    let mut totals = txn.get_record::<TotalsOfSources>(&file.space)?.unwrap_or_default();
+    let SourceTotals { files, bytes, only_in_source, unverified, unverified_bytes, offline, .. } = &mut totals;
+    for (nth, total) in [files, bytes, only_in_source, unverified, unverified_bytes, offline].into_iter().enumerate() {
+        *total = total.saturating_add(new[nth]).saturating_sub(old[nth]);
+    }
+    if totals == SourceTotals::default() {
+        txn.remove::<TotalsOfSources>(&file.space);
+        return Ok(());
+    }
+    txn.put::<TotalsOfSources>(&file.space, &totals)
+}
+
+/// In the order of the fields of [`SourceTotals`].
+fn contribution(record: Option<&MaterialRecord>) -> [u64; 6] {
+    let Some(record @ MaterialRecord { source: Some(file), size, .. }) = record else { return [0; 6] };
+    let alone = u64::from(record.is_only_in_source());
+    let unverified = u64::from(file.verified_at.is_none());
+    match file.state {
+        SourceFileState::Present => [1, *size, alone, unverified, unverified * size, 0],
+        SourceFileState::Missing => [0, 0, 0, 0, 0, alone],
+        SourceFileState::Changed => [0; 6],
+    }
+}
+
+/// Without what other tables say about it.
+pub(super) fn known(id: &MaterialId, record: &MaterialRecord, file: &SourceFile) -> KnownFile {
+    KnownFile {
+        material: id.clone(),
+        item: file.item.clone(),
+        state: file.state,
+        blake3: record.blake3.clone(),
+        found_in: file.found_in,
+        has_work: false,
+        is_annotated: false,
+        is_deleted: false,
+    }
+}

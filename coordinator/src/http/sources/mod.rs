@@ -1,0 +1,6 @@
+//! Sources.
+
+mod handlers;
+mod holds;
+pub(super) mod node_calls;
+pub(super) mod routes;

@@ -1,0 +1,155 @@
+//! Answers the nodes that read, scan and hash sources.
+
+use crate::{
+    core::{
+        compat::since,
+        materials::records::Materials,
+        sources::{
+            commands::SourceCommand,
+            records::{SourceRecord, SourceSettings, Sources},
+            upkeep::known_files,
+            views::offline,
+        },
+        standby::records::is_standby,
+        state::reader::TableReader as _,
+    },
+    http::{App, Shared, validate},
+};
+use axum::{
+    extract::State,
+    response::{IntoResponse as _, Response},
+};
+use microtome_proto::{
+    Code, MaterialId, NodeId, Problem, Timestamp,
+    account::Confidential,
+    internal::sources::{FileChange, OpenOrder, Reach, SourceCall, SourceOrder, Upkeep},
+    token::{Pass, Transfer},
+};
+use microtome_server::extract::{Json, Path};
+use std::collections::BTreeMap;
+
+/// `POST /internal/v1/nodes/{id}/sources`.
+pub(in crate::http) async fn answer(
+    State(app): Shared,
+    Path(node): Path<NodeId>,
+    Json(call): Json<SourceCall>,
+) -> Result<Response, Problem> {
+    app.group.linearize_by_lease().await?;
+    match call {
+        SourceCall::Poll(seen) => poll(&app, &node, seen).await.map(json),
+        SourceCall::Open(id) => open(&app, node, &id).map(json),
+        SourceCall::Doubt(id) => {
+            if let Some(order) = open(&app, node, &id)? {
+                app.change_source(None, &order.space, SourceCommand::Doubt(id)).await?;
+            }
+            Ok(json(()))
+        }
+        SourceCall::Upkeep(space, step) => {
+            if app.read_local(|snapshot| snapshot.keeper(&space))?.as_ref() != Some(&node) {
+                return Err(Problem::new(
+                    Code::StaleGeneration,
+                    format!("{node} does not keep the source of '{space}'"),
+                ));
+            }
+            upkeep(&app, space, step).await
+        }
+    }
+}
+
+fn json(value: impl serde::Serialize) -> Response {
+    axum::Json(value).into_response()
+}
+
+/// Attaches the roots that name a space, and notes those that have moved.
+async fn follow_configuration(app: &App, sources: &BTreeMap<String, SourceRecord>) -> Result<(), Problem> {
+    for root in &app.config.source_roots {
+        if let Some(space) = &root.space
+            && !sources.contains_key(space)
+        {
+            app.change_source(None, space, SourceCommand::Attach(root.settings(String::new()))).await?;
+        }
+    }
+    for (space, source) in sources.iter().filter(|(_, source)| !source.is_detached) {
+        let SourceSettings { place, location: known, .. } = &source.settings;
+        if let Some(root) = app.config.source_roots.iter().find(|root| root.name == place.root)
+            && let SourceSettings { location, .. } = root.settings(place.folder.clone())
+            && location != *known
+        {
+            app.change_source(
+                None,
+                space,
+                SourceCommand::Attach(SourceSettings { location, ..source.settings.clone() }),
+            )
+            .await?;
+        }
+    }
+    Ok(())
+}
+
+async fn poll(app: &App, node: &NodeId, mut seen: BTreeMap<String, Reach>) -> Result<Vec<SourceOrder>, Problem> {
+    let sources = app.read_state(|view| view.scan_records::<Sources>(&[], None).collect())?;
+    if app.group.protocol() >= since::SOURCES && !app.read_state(is_standby)? {
+        follow_configuration(app, &sources).await?;
+    }
+    app.control.observe(|observed| {
+        for (space, source) in &sources {
+            observed.sources.entry(space.clone()).or_default().note(source, node, seen.remove(space));
+        }
+    });
+    app.read_local(|snapshot| snapshot.source_orders(node))
+}
+
+fn open(app: &App, node: NodeId, id: &MaterialId) -> Result<Option<OpenOrder>, Problem> {
+    let Some(record) = app.read_state(|view| view.get_record::<Materials>(id))? else { return Ok(None) };
+    let mut readers = app.read_local(|snapshot| snapshot.source_readers(&record))?;
+    if readers.is_empty()
+        && record.replicas.is_empty()
+        && let Some(problem) = offline(id, &record)
+    {
+        // As `unavailable`, the node would ask again and again.
+        return Err(Problem { way_out: problem.way_out, ..Problem::new(Code::Conflict, problem.detail) });
+    }
+    let (Some(_), Some(file), Some(source)) = (readers.remove(&node), record.for_reader(id), record.source) else {
+        return Ok(None);
+    };
+    let mut ticket = None;
+    if app.auth.is_on() && !readers.is_empty() {
+        ticket = Some(Confidential(app.auth.sign_pass(Pass::Ticket {
+            node,
+            material: id.clone(),
+            transfer: Transfer::FetchHashes,
+        })?));
+    }
+    Ok(Some(OpenOrder { space: source.space, file, peers: readers.into_values().collect(), ticket }))
+}
+
+async fn upkeep(app: &App, space: String, step: Upkeep) -> Result<Response, Problem> {
+    let source = app.require_source(&space)?;
+    let now = Timestamp::now();
+    match step {
+        Upkeep::BeginScan { is_first } => Ok(json(source.scan_order(now, is_first))),
+        Upkeep::Known { after } => app.scan(move |snapshot| known_files(snapshot.view, &space, after)).await.map(json),
+        Upkeep::Unchecked { are_wanted, after } => {
+            app.read_state(|view| source.unchecked(view, &space, now, are_wanted, after)).map(json)
+        }
+        Upkeep::Record { revision, changes } => {
+            for change in &changes {
+                if let FileChange::New { key, .. } | FileChange::Found { key, .. } = change {
+                    validate::file_key(key)?;
+                }
+            }
+            let next = format!("{:032x}", rand::random::<u128>());
+            app.change_source(None, &space, SourceCommand::Record { revision, next: next.clone(), changes }).await?;
+            Ok(json(next))
+        }
+        Upkeep::EndScan { scan, landmarks } => {
+            app.change_source(None, &space, SourceCommand::EndScan { scan, landmarks }).await.map(json)
+        }
+        Upkeep::Checked(mut files) => {
+            for file in &mut files {
+                file.blake3 = validate::blake3(&file.blake3)?;
+            }
+            app.change_source(None, &space, SourceCommand::Checked(files)).await.map(json)
+        }
+    }
+}

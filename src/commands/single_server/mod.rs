@@ -1,0 +1,126 @@
+//! `serve`: a coordinator and a node in one process, which show the slides of a folder where they are.
+
+mod settings;
+
+use super::serve::{ignore_hangups, log_warnings, prepare_quietly, stop_on_signal};
+use crate::{
+    config::{ConfigFlags, ConfigLayers},
+    terminal::Terminal,
+};
+use anyhow::Context as _;
+use clap::Args;
+use microtome_coordinator::Config as CoordinatorConfig;
+use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
+use settings::Settings;
+use std::{
+    env,
+    io::{self, IsTerminal as _},
+    net::SocketAddr,
+    path::PathBuf,
+    process::Stdio,
+    time::Duration,
+};
+use tokio::sync::oneshot;
+
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
+/// The page is announced after this even if the node has not registered.
+const REGISTRATION_TIMEOUT: Duration = Duration::from_secs(10);
+
+#[derive(Debug, Args)]
+pub(crate) struct ServeArgs {
+    /// Folder with slides. It is only read. Folders that were served with the same --data stay
+    folder: Option<PathBuf>,
+    /// Folder for annotations, results, uploads and cluster.toml; by default ~/.local/share/microtome/server
+    #[arg(long, value_name = "FOLDER")]
+    data: Option<PathBuf>,
+    /// Address of the web page and the API; by default the last one, or 127.0.0.1:7400
+    #[arg(long, value_name = "HOST:PORT")]
+    listen: Option<String>,
+    /// Where the folder was when it was last served, so that its slides keep their annotations
+    #[arg(long, value_name = "FOLDER", requires = "folder")]
+    moved_from: Option<PathBuf>,
+    /// Do not open a browser
+    #[arg(long)]
+    no_browser: bool,
+}
+
+pub(crate) async fn run(terminal: Terminal, args: ServeArgs) -> anyhow::Result<()> {
+    prepare_quietly()?;
+    let mut settings = Settings::open(args.data, args.folder.as_deref())?;
+    settings.listen_on(args.listen.as_deref())?;
+    let space = settings.add_folder(args.moved_from.as_deref())?;
+    let layers = ConfigLayers::from_text(&settings.file().display().to_string(), settings.text())?;
+    let coordinator =
+        CoordinatorConfig { configuration: layers.saved(), ..layers.coordinator(&ConfigFlags::default())? };
+    let node = layers.node(&ConfigFlags::default())?;
+    log_warnings(&layers);
+    ignore_hangups()?;
+    let url = coordinator.url.clone();
+    let stop = stop_on_signal()?;
+    // The node stops first, so that it can say so.
+    let node_has_ended = tokio_util::sync::CancellationToken::new();
+    let (ready, listening) = oneshot::channel();
+    let coordinating = async {
+        let _stops_the_node = stop.clone().drop_guard();
+        microtome_coordinator::run(coordinator, microtome_web::console(), node_has_ended.clone(), ready)
+            .await
+            .context("coordinator")
+    };
+    let storing = async {
+        let _stops_the_coordinator = node_has_ended.clone().drop_guard();
+        // A server that fails before it listens reports its own error.
+        let Ok(address) = listening.await else { return Ok(()) };
+        settings.save()?;
+        let (ready, listening) = oneshot::channel();
+        let announcing = async {
+            let Ok(node) = listening.await else { return };
+            let _ = tokio::time::timeout(REGISTRATION_TIMEOUT, until_registered(node)).await;
+            let server = url.unwrap_or_else(|| format!("http://{address}"));
+            announce(terminal, &settings, &server, space.as_deref(), !args.no_browser);
+        };
+        tokio::join!(microtome_node::run(node, stop.clone(), ready), stop.run_until_cancelled(announcing))
+            .0
+            .context("node")
+    };
+    let (coordinated, stored) = tokio::join!(coordinating, storing);
+    coordinated.and(stored)
+}
+
+async fn until_registered(node: SocketAddr) -> reqwest::Result<()> {
+    let client = reqwest::Client::builder().no_proxy().build()?;
+    while client.get(format!("http://{node}/readyz")).send().await?.status().is_server_error() {
+        tokio::time::sleep(POLL_INTERVAL).await;
+    }
+    Ok(())
+}
+
+fn announce(terminal: Terminal, settings: &Settings, server: &str, space: Option<&str>, opens_browser: bool) {
+    let page = match space {
+        Some(space) => format!("{server}/spaces/{}", utf8_percent_encode(space, NON_ALPHANUMERIC)),
+        None => format!("{server}/"),
+    };
+    // Keep serving even if standard output is closed.
+    if terminal.json {
+        let _ = terminal
+            .record(&serde_json::json!({ "server": server, "page": page, "space": space, "data": settings.data }));
+        return;
+    }
+    let mut pairs = vec![("page", page.clone())];
+    pairs
+        .extend(settings.folder.as_ref().map(|folder| ("slides", format!("{}, which is only read", folder.display()))));
+    pairs.extend(space.map(|space| ("space", space.to_owned())));
+    pairs.push(("data", settings.data.display().to_string()));
+    let _ = terminal.line(&format!("Microtome is ready at {server} (stop it with Ctrl-C)"));
+    let _ = terminal.pairs(&pairs);
+    let has_screen = ["DISPLAY", "WAYLAND_DISPLAY"].iter().any(|name| env::var_os(name).is_some());
+    if opens_browser && has_screen && io::stdout().is_terminal() {
+        // In a group of its own, Ctrl-C does not close it.
+        let _ = tokio::process::Command::new("xdg-open")
+            .arg(page)
+            .stdin(Stdio::null())
+            .stdout(Stdio::null())
+            .stderr(Stdio::null())
+            .process_group(0)
+            .spawn();
+    }
+}

@@ -1,0 +1,119 @@
+"""A cluster with a root for sources, and one source in it."""
+
+import contextlib
+import io
+import os
+
+import numpy as np
+import requests
+import tifffile
+from servers import Cluster, eventually
+from slide_writing import picture
+from two_sites import Site
+
+KINDS = ["new", "moved", "changed", "missing", "returned", "waiting", "unreadable"]
+
+
+def pixels(seed):
+    return picture(256, 256, seed)
+
+
+def slide(seed):
+    """All have the same size, so only their bytes tell them apart."""
+    file = io.BytesIO()
+    description = "Aperio Image Library\n|MPP = 0.5|Filename = secret"
+    tifffile.imwrite(file, pixels(seed), tile=(128, 128), description=description, metadata=None)
+    return file.getvalue()
+
+
+def snapshot(folder):
+    return {path: (path.lstat().st_ctime_ns, path.is_file() and path.read_bytes()) for path in folder.rglob("*")}
+
+
+class Lab(Site):
+    def __init__(self, folder, settings="", nodes=2):
+        self.root = folder / "root"
+        self.root.mkdir(exist_ok=True)
+        Cluster.__init__(self, folder, f'[sources.root]\nlocation = "{self.root}"\n{settings}', nodes)
+
+    def material(self, material):
+        return self.get(f"materials/{material}")
+
+    def region(self, material, node=None):
+        url = self.url if node is None else f"http://127.0.0.1:{self.ports[node][0]}"
+        path = f"/regions/{material}?x=0&y=0&w=256&h=256&format=raw"
+        return requests.get(url + path, headers={"Authorization": f"Bearer {self.token}"}, timeout=100)
+
+    def shows_pixels(self, material, seed, node=None):
+        """Other pixels are never right, but none may be."""
+        response = self.region(material, node)
+        assert response.status_code in (200, 404, 429, 503), response.text
+        assert not response.ok or response.content == np.ascontiguousarray(pixels(seed)).tobytes()
+        return response.ok
+
+    def annotate(self, material, name="a"):
+        feature = {"type": "Feature", "geometry": {"type": "Point", "coordinates": [1, 2]}}
+        changes = {"changes": [{"id": name, "feature": feature}]}
+        self.request(f"/v1/materials/{material}/annotations", "POST", json=changes).raise_for_status()
+
+    def annotations(self, material):
+        return {it["id"] for it in self.get(f"materials/{material}/annotations")["items"]}
+
+    @contextlib.contextmanager
+    def without_hashing(self):
+        """No node has a place for hashes meanwhile."""
+        places = [self.folder / f"{node}/sources/hashes" for node in range(len(self.ports))]
+        for place in places:
+            place.mkdir(parents=True, exist_ok=True)
+            place.rename(place.with_suffix(".away"))
+            place.touch()
+        try:
+            yield
+        finally:
+            for place in places:
+                place.unlink()
+                place.with_suffix(".away").rename(place)
+
+
+class Source:
+    def __init__(self, lab, space):
+        self.lab = lab
+        self.space = space
+        self.folder = lab.root / space
+        self.folder.mkdir(exist_ok=True)
+
+    def write(self, path, content, keeps_time=False):
+        file = self.folder / path
+        before = file.stat() if keeps_time else None
+        self.lab.write(file, content)
+        if before:
+            os.utime(file, ns=(before.st_atime_ns, before.st_mtime_ns))
+
+    def move(self, old, new):
+        (self.folder / new).parent.mkdir(parents=True, exist_ok=True)
+        (self.folder / old).rename(self.folder / new)
+
+    def attach(self, *flags, location=None, **seeds):
+        """Returns the materials in the order of their keys."""
+        for name, seed in seeds.items():
+            self.write(f"{name}.svs", slide(seed))
+        self.lab.run("spaces", "attach", self.space, location or self.folder, "--scan-every=never", *flags)
+        eventually(lambda: self.state()["last_scan"]["waiting"]["count"] == 0)
+        return list(self.keys().values())
+
+    def scan(self, *flags):
+        report = self.lab.json("spaces", "scan", self.space, *flags)["last_scan"]
+        return {kind: report[kind]["count"] for kind in KINDS if report[kind]["count"]}
+
+    def keys(self):
+        return self.lab.keys(self.space)
+
+    def state(self):
+        return self.lab.get(f"sources/{self.space}")
+
+    def verified(self):
+        eventually(lambda: self.state()["totals"]["unverified"] == 0)
+
+    def evidence(self, state):
+        found = self.lab.get("alerts")["evidence"]
+        return [it["summary"] for it in found if it["subject"] == self.space and it["state"] == state]

@@ -1,0 +1,101 @@
+"""Sources in Garage's bucket, and on a share that rclone mounts from a WebDAV server."""
+
+import contextlib
+import importlib
+import os
+import signal
+import subprocess
+
+from manual_pages import DOCS
+from scanner_room import levels
+from servers import eventually, free_port
+from slide_writing import save
+from source_lab import Lab, Source, slide
+
+
+def test_a_bucket(tmp_path, monkeypatch):
+    monkeypatch.syspath_prepend(DOCS.parent / "bench/peers")
+    monkeypatch.chdir(tmp_path)
+    peers = importlib.import_module("local_servers")
+    (tmp_path / "secret").write_text(peers.SECRET)
+    with peers.garage(False) as s3:
+        for file in save(tmp_path / "HE", *levels("HE")).iterdir():
+            s3.upload_file(str(file), "lab", f"scans/HE/{file.name}")
+        large = os.urandom(9 << 20)
+        objects = {"a #1+ü%.svs": slide(1), "b.svs": slide(2), "large.bin": large, "folder/": b"", ".hidden/a": b"a"}
+        for key, content in objects.items():
+            s3.put_object(Bucket="lab", Key=f"scans/{key}", Body=content)
+        s3.put_object(Bucket="lab", Key="scans-private/c.svs", Body=slide(3))
+        settings = f"""[node]
+            source_cache = "3 MiB"
+            [sources.bucket]
+            location = "s3://lab"
+            endpoint = "{s3.meta.endpoint_url}"
+            region = "garage"
+            access_key_id = "{peers.KEY}"
+            secret_key_file = "{tmp_path}/secret"
+        """
+        with Lab(tmp_path, settings, nodes=1) as lab:
+            source = Source(lab, "bucket")
+            before = s3.list_objects_v2(Bucket="lab")["Contents"]
+            with lab.without_hashing():
+                series, a, b, download = source.attach(location="s3://lab/scans")
+                assert lab.shows_pixels(a, 1) and lab.get(f"materials/{series}/slide")["width"] == 128
+            source.verified()
+            assert lab.content(download) == large
+            eventually(lambda: 0 < len(list(tmp_path.glob("0/sources/cache/*"))) <= 3)
+            assert s3.list_objects_v2(Bucket="lab")["Contents"] == before
+            s3.copy_object(Bucket="lab", Key="scans/moved.svs", CopySource="lab/scans/a #1+ü%.svs")
+            s3.delete_object(Bucket="lab", Key="scans/a #1+ü%.svs")
+            s3.put_object(Bucket="lab", Key="scans/b.svs", Body=slide(4))
+            assert not lab.shows_pixels(b, 2)
+            source.scan()
+            keys = source.keys()
+            assert keys["moved.svs"] == a and lab.shows_pixels(keys["b.svs"], 4)
+            lab.run("materials", "hold", series, "--legal", "Claim 17")
+            assert lab.material(series)["population_live"] == 1
+
+
+@contextlib.contextmanager
+def rclone(*words):
+    with subprocess.Popen(["rclone", "--config=", *words]) as process:
+        try:
+            yield process
+        finally:
+            process.kill()
+
+
+@contextlib.contextmanager
+def mounted(port, folder):
+    with rclone("mount", "--read-only", f":webdav,url='http://127.0.0.1:{port}':", folder):
+        try:
+            eventually(folder.is_mount)
+            yield
+        finally:
+            subprocess.run(["fusermount3", "-uz", folder], check=False)
+
+
+def test_a_share_that_hangs_and_is_unmounted(tmp_path):
+    port = free_port()
+    with Lab(tmp_path, nodes=1) as lab:
+        for seed in range(3):
+            lab.write(f"server/{seed}.svs", slide(seed))
+            os.utime(tmp_path / f"server/{seed}.svs", (1e9 + seed, 1e9 + seed))
+        source = Source(lab, "share")
+        with rclone("serve", "webdav", f"--addr=127.0.0.1:{port}", tmp_path / "server") as server:
+            with mounted(port, source.folder), lab.without_hashing():
+                materials = source.attach()
+                assert lab.shows_pixels(materials[0], 0)
+                server.send_signal(signal.SIGSTOP)
+                assert not lab.shows_pixels(materials[1], 1)
+                assert len(eventually(lambda: source.evidence("failed"))) == 1
+                [other] = Source(lab, "other").attach(a=7)
+                assert lab.shows_pixels(other, 7)
+                assert lab.json("run", "tissue", lab.scan("upload.svs"), "--follow")["state"] == "done"
+                server.send_signal(signal.SIGCONT)
+                eventually(lambda: lab.shows_pixels(materials[1], 1))
+            eventually(lambda: "not mounted" in str(source.evidence("failed")))
+            with mounted(port, source.folder):
+                eventually(lambda: source.state()["readers"])
+                assert source.scan() == {} and list(source.keys().values()) == materials
+                assert lab.shows_pixels(materials[2], 2)

@@ -1,0 +1,106 @@
+"""`microtome serve`, from the first start to a cluster."""
+
+import contextlib
+import json
+import os
+import shutil
+import subprocess
+
+import pytest
+import requests
+from servers import eventually, free_port
+from source_lab import slide, snapshot
+
+MICROTOME = os.environ["MICROTOME"]
+
+
+@pytest.fixture(autouse=True)
+def home(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("HOME", str(tmp_path))
+    monkeypatch.setenv("MICROTOME_NODE_RESERVE", "16 MiB")
+    monkeypatch.delenv("XDG_DATA_HOME", raising=False)
+    (tmp_path / "my slides").mkdir()
+    (tmp_path / "my slides/a.svs").write_bytes(slide(1))
+
+
+@contextlib.contextmanager
+def serving(*words):
+    with subprocess.Popen([MICROTOME, *words, "--json"], stdout=subprocess.PIPE) as process:
+        try:
+            yield json.loads(process.stdout.readline())["server"]
+        finally:
+            process.terminate()
+    assert process.returncode == 0
+
+
+def run(*words):
+    return subprocess.run([MICROTOME, *words], capture_output=True, text=True, check=False, timeout=100)
+
+
+def listen():
+    return f"--listen=127.0.0.1:{free_port()}"
+
+
+def only_slide(url):
+    [material] = eventually(lambda: requests.get(f"{url}/v1/materials").json().get("items"))
+    eventually(lambda: requests.get(f"{url}/v1/materials/{material['id']}/file").content == slide(1))
+    return material["id"]
+
+
+def test_it_goes_on_where_it_was(tmp_path):
+    before = snapshot(tmp_path / "my slides")
+    with serving("serve", "my slides", listen()) as url:
+        material = only_slide(url)
+        assert "another 'microtome serve'" in run("serve").stderr
+    with serving("serve") as again:
+        assert (again, only_slide(again)) == (url, material)
+    assert snapshot(tmp_path / "my slides") == before
+    (tmp_path / "my slides").rename("renamed")
+    (tmp_path / ".local/share/microtome/server").rename("data")
+    with serving("serve", "renamed", "--data=data", listen()) as url:
+        assert only_slide(url) == material
+
+
+def test_without_a_folder_it_takes_uploads():
+    with serving("serve", listen()) as url:
+        assert run("put", "my slides/a.svs", "--wait", "--server", url).returncode == 0
+        assert only_slide(url)
+
+
+def test_mistakes_are_refused(tmp_path):
+    assert "cannot read the folder" in run("serve", "mistyped", listen()).stderr
+    assert "overlap" in run("serve", "my slides", "--data=my slides/data").stderr
+    assert "secret" in run("serve", "--listen=0.0.0.0:0").stderr
+    assert os.listdir(tmp_path / "my slides") == ["a.svs"]
+
+
+def test_accounts_and_a_node_can_be_added(tmp_path):
+    with serving("serve", "my slides", "--data=data", listen()) as url:
+        material = only_slide(url)
+    (tmp_path / "secret").write_text(os.urandom(32).hex())
+    with open("data/cluster.toml", "a") as file:
+        file.write(f'[auth]\nsecret_file = "{tmp_path}/secret"\n')
+    config = "--config=data/cluster.toml"
+    address = f"127.0.0.1:{free_port()}"
+    node = [config, "--data-dir=second", "--name=second", f"--listen={address}", f"--url=http://{address}"]
+    with serving("serve", "--data=data"), serving("nodes", "serve", *node):
+        assert requests.get(f"{url}/v1/materials/{material}").status_code == 401
+        access = ["--server", url, "--token", run("cluster", "token", config).stdout.strip()]
+        assert run("users", "add", "scanner", "--service", *access).returncode == 0
+        eventually(lambda: run("materials", "population", "2", material, *access).returncode == 0)
+        eventually(lambda: "2 of 2" in run("materials", "show", material, *access).stdout)
+
+
+def test_another_folder_is_not_taken_for_a_moved_one(tmp_path):
+    with serving("serve", "my slides", listen()) as url:
+        material = only_slide(url)
+        eventually(lambda: "blake3" in requests.get(f"{url}/v1/materials/{material}").json())
+    shutil.copytree("my slides", "disk/my slides")
+    shutil.rmtree("my slides")
+    (tmp_path / "private").mkdir()
+    with serving("serve", "private"):
+        eventually(lambda: requests.get(f"{url}/v1/sources/private").ok)
+    assert "--moved-from" in run("serve", "disk/my slides").stderr
+    with serving("serve", "disk/my slides", "--moved-from=my slides"):
+        assert only_slide(url) == material
