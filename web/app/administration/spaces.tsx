@@ -16,6 +16,7 @@ import { useLive } from "../ui/hooks.ts";
 import type { TableOptions } from "../ui/table.tsx";
 import { itemLink, itemPath, properties, Section, tableSection } from "./layout.tsx";
 import { SpaceMembers } from "./space_members.tsx";
+import { SpaceSource } from "./space_source.tsx";
 
 const GB = 1e9;
 const READERS: Record<Visibility, string> = {
@@ -73,7 +74,7 @@ export function SpaceDetails({ id: name }: { id: string }): Child {
     "New files are deleted if unread for": ifSet(space.idle_expires_in_s, duration),
     "Former addresses": space.former_addresses?.join(" "),
   });
-  return [<Section title={space.name} buttons={actions}>{facts}</Section>, manages && <SpaceMembers space={space} />];
+  return [<Section title={space.name} buttons={actions}>{facts}</Section>, manages && <SpaceMembers space={space} />, isAdministrator() && <SpaceSource space={name} />];
 }
 
 async function editSpace(space?: Space): Promise<void> {

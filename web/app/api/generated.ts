@@ -92,7 +92,9 @@ export type AnySchema =
   | SentConsultation
   | BrowserKey
   | AttachReport
-  | SelectionPage;
+  | SelectionPage
+  | AttachSource
+  | Source;
 export type Timestamp = string;
 export type MaterialId = string;
 export type RunId = string;
@@ -129,6 +131,7 @@ export type LastingId = string;
 export type Generation = number;
 export type NodeId = string;
 export type ReplicaState = "receiving" | "copying" | "verified" | "damaged" | "dropping";
+export type SourceFileState = "present" | "missing" | "changed";
 export type MaterialState = "receiving" | "ready" | "degraded" | "unavailable" | "archived" | "deleting";
 export type TeamRole = "member" | "administrator";
 export type TeamId = string;
@@ -400,6 +403,7 @@ export interface Material {
   replicas: Replica[];
   size: number;
   size_unknown?: boolean;
+  source?: InSource;
   space?: string;
   state: MaterialState;
   trashed_until?: Timestamp;
@@ -434,6 +438,13 @@ export interface Replica {
   offset?: number;
   state: ReplicaState;
   url: string;
+}
+export interface InSource {
+  earlier?: MaterialId;
+  is_only_copy: boolean;
+  is_verified: boolean;
+  readers: string[];
+  state: SourceFileState;
 }
 export interface Me {
   administrator?: boolean;
@@ -1458,4 +1469,48 @@ export interface SelectionRow {
     [k: string]: string;
   };
   material: Material;
+}
+export interface AttachSource {
+  location: string;
+  nodes?: NodeId[];
+  scan_every_s?: number;
+  verify_every_s?: number;
+}
+export interface Source {
+  is_detached: boolean;
+  last_changes?: SourceScan;
+  last_scan?: SourceScan;
+  location: string;
+  problem?: string;
+  readers: NodeId[];
+  requested_scan: number;
+  space: string;
+  totals: SourceTotals;
+}
+export interface SourceScan {
+  changed: ScannedFiles;
+  ended_at?: Timestamp;
+  failure?: string;
+  left_out: ScannedFiles;
+  missing: ScannedFiles;
+  moved: ScannedFiles;
+  new: ScannedFiles;
+  request: number;
+  returned: ScannedFiles;
+  took_ms: number;
+  ungrouped: ScannedFiles;
+  unreadable: ScannedFiles;
+  waiting: ScannedFiles;
+}
+export interface ScannedFiles {
+  count: number;
+  examples: string[];
+}
+export interface SourceTotals {
+  bytes: number;
+  files: number;
+  offline: number;
+  only_in_source: number;
+  unverified: number;
+  unverified_bytes: number;
 }

@@ -11,6 +11,7 @@ import { type Action, ActionButtons, type Actions, available } from "../ui/actio
 import { confirm, Dialog, openDialog, openForm } from "../ui/dialog.tsx";
 import { choice, DAY_S, limit, text } from "../ui/dialog_fields.tsx";
 import { moveFiles, renameFiles, restoreFiles, trashFiles } from "./selection_actions.tsx";
+import { deletionInSource } from "./sources.ts";
 
 /** The server's limit. */
 const COPIES_MAX = 16;
@@ -48,9 +49,10 @@ function rename(file: Material): Promise<unknown> {
   return openForm({ title: `Rename ${file.name}`, fields: { name: text("Name", { value: file.name }) }, action: "Rename", send: ({ name }) => renameFiles([file], [name]) });
 }
 
-async function deleteForGood({ id, name }: Material): Promise<unknown> {
+async function deleteForGood(material: Material): Promise<unknown> {
+  const { id, name } = material;
   const send = (): Promise<void> => searches.after(api.delete(`/v1/materials/${id}`));
-  return confirm(`Delete ${name} for good?`, `The file and its annotations cannot be restored. ${await describeResults(api, id)}`, "Delete for good", send);
+  return confirm(`Delete ${name} for good?`, `The file and its annotations cannot be restored. ${await describeResults(api, id)} ${deletionInSource([material])}`.trim(), "Delete for good", send);
 }
 
 function setExpiry({ id, name, expires_at: date, idle_s: idleS }: Material): Promise<unknown> {
@@ -90,7 +92,7 @@ function setCopies({ id, name, population }: Material): Promise<unknown> {
   return openForm({
     title: `Copies of ${name}`,
     text: ["Each copy needs a node of its own. With one copy, a failed disk loses the file."],
-    fields: { copies: choice<string>("Number of copies", numbers, String(population)) },
+    fields: { copies: choice<string>("Number of copies", numbers, String(population || 1)) },
     action: "Save",
     send: ({ copies }) => patch(id, { population: Number(copies) }),
   });

@@ -23,8 +23,8 @@ export async function uploadToFolder(folder: Folder, files: File[]): Promise<voi
   await confirm(`Replace ${plural(replaced.length, "file")}?`, `This folder already has ${replaced.join(", ")}. The results of a replaced file are deleted, unless they are published or held.`, "Replace", start);
 }
 
-export async function deleteFile(api: Api, material: string, name: string): Promise<void> {
-  const effect = `It is deleted for all members. ${await describeResults(api, material)}`;
+export async function deleteFile(api: Api, material: string, name: string, remark = ""): Promise<void> {
+  const effect = `It is deleted for all members. ${await describeResults(api, material)} ${remark}`.trim();
   // By id, because the key may have been given to a newer file.
   return confirm(`Delete ${name}?`, effect, "Delete", () => api.delete(`/v1/materials/${material}`));
 }

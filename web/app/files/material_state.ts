@@ -3,6 +3,7 @@
 import type { Material } from "../api/types.ts";
 import { expiry, localTime, plural } from "../format.ts";
 import { isAdministrator } from "../live/identity.ts";
+import { sourceText } from "./sources.ts";
 
 export type Tone = "good" | "busy" | "warn" | "bad" | "quiet";
 
@@ -18,6 +19,7 @@ export function materialState(material: Material, showCopies = isAdministrator()
   const { state, population, population_live: live, content } = material;
   if (material.trashed_until !== undefined) return { tone: "quiet", text: "In the trash" };
   if (content?.kind === "unreadable") return { tone: "bad", text: "Cannot be shown" };
+  if (sourceText(material) && state !== "degraded") return { tone: state === "unavailable" ? "warn" : "quiet", text: sourceText(material) };
   switch (state === "degraded" && !showCopies ? "ready" : state) {
     case "ready": {
       const copies = showCopies ? ` · ${plural(live, "copy", "copies")}` : "";

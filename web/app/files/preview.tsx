@@ -16,6 +16,7 @@ import { Icon } from "../ui/icons.tsx";
 import { namesHidden } from "../ui/privacy.ts";
 import { drawTurned } from "../viewer/canvas_helpers.ts";
 import { labelTurns } from "../viewer/label_rotation.ts";
+import { holdersOf } from "./sources.ts";
 
 const CONCURRENT_MAX = 4;
 /** Number of cached thumbnails. */
@@ -41,7 +42,7 @@ export function Preview({ material, kind = "thumbnail" }: { material: Material; 
     observer.observe(frame.current!);
     return () => observer.disconnect();
   }, []);
-  const isReadable = material.state === "archived" || material.replicas.some(({ state }) => state === "verified");
+  const isReadable = material.state === "archived" || holdersOf(material).some(({ state }) => state === "verified");
   // A plain picture may be a request form.
   const isWanted = isInView && isReadable && !(namesHidden.value && isPlainImage(material));
   const address = useRetried(() => (isWanted ? cached(material, kind, () => frame.current !== null) : undefined), [material.id, isWanted]);
@@ -80,7 +81,7 @@ async function load(material: Material, kind: Kind): Promise<string | undefined>
     return preview && pictureAddress(preview);
   }
   const source = new MaterialSource(health, isGuest ? NO_AUTH : tokens.of(id));
-  source.update(material.replicas);
+  source.update(holdersOf(material));
   if (isPlainImage(material)) return kind === "label" || material.size > IMAGE_BYTES_MAX ? undefined : pictureAddress(await source.image(`/v1/materials/${id}/file`, signal));
   if (material.origin || (content && content.kind !== "slide")) return undefined;
   const slide = await source.json<SlideInfo>(isGuest ? `${consultedPath("slides", material.name)}/-/slide` : `/v1/materials/${id}/slide`, signal);

@@ -17,6 +17,7 @@ import { notices, offerUndo } from "../ui/notices.tsx";
 import { namesByPattern } from "./name_pattern.ts";
 import { inNaturalOrder } from "./slide_names.ts";
 import { correctPixelSize } from "./pixel_size.ts";
+import { deletionInSource } from "./sources.ts";
 
 export function selectionActions(selected: (FoundMaterial & { stain: string })[]): Actions {
   const files = selected.map(({ material }) => material);
@@ -112,6 +113,7 @@ export function restoreFiles(files: Material[]): Promise<void> {
 
 export async function trashFiles(files: Material[]): Promise<void> {
   const send = (): Promise<void> => changeEach(files, "moved to the trash", ({ id }) => api.post(`/v1/materials/${id}/trash`), untrash);
-  const effect = files.length > 1 ? "Their results go with them, unless they are published or held." : await describeResults(api, files[0]?.id ?? "");
+  const ofResults = files.length > 1 ? "Their results go with them, unless they are published or held." : await describeResults(api, files[0]?.id ?? "");
+  const effect = `${ofResults} ${deletionInSource(files)}`.trim();
   await (effect ? confirm(`Move ${subject(files)} to the trash?`, effect, "Move to the trash", send) : send());
 }

@@ -3,6 +3,7 @@
 import { useComputed } from "@preact/signals";
 import { useLayoutEffect } from "preact/hooks";
 import { itemPath } from "../administration/layout.tsx";
+import { SourceLine, useSource } from "../administration/space_source.tsx";
 import { fetchAll } from "../api/paging.ts";
 import type { Space } from "../api/types.ts";
 import { bytes, plural } from "../format.ts";
@@ -50,6 +51,7 @@ function SpaceList({ uploading }: { uploading: number }): Child {
 
 function FolderPage({ folder, uploading }: { folder: Folder; uploading: number }): Child {
   const space = useLoad(() => api.get<Space>(`/v1/spaces/${encodeURIComponent(folder.space)}`), []).value;
+  const source = useSource(folder.space);
   const parts = [folder.space, ...folder.prefix.split("/").slice(0, -1)];
   const crumbs = parts.map((name, at) => <> / <a href={folderPath(parts[0] ?? "", [...parts.slice(1, at + 1), ""].join("/"))}>{name}</a></>);
   const takesFiles = /(^|\/)$/.test(folder.prefix);
@@ -71,7 +73,8 @@ function FolderPage({ folder, uploading }: { folder: Folder; uploading: number }
     <>
       <header class="board-head"><h1><a href="/spaces">Spaces</a>{crumbs}</h1><ActionButtons of={actions} /></header>
       <UploadProgress />
-      <SpaceTable folder={folder} uploading={uploading} mayDelete={isAdministrator() || space?.members !== undefined} />
+      {source && <SourceLine source={source} />}
+      <SpaceTable folder={folder} version={JSON.stringify([uploading, source?.totals, source?.readers, source?.last_changes?.ended_at])} mayDelete={isAdministrator() || space?.members !== undefined} />
     </>
   );
 }

@@ -6,6 +6,7 @@ import { startRestore } from "../api/archive.ts";
 import { fixedToken, type MaterialTokens } from "../api/material_tokens.ts";
 import { Problem } from "../api/problem.ts";
 import type { Material } from "../api/types.ts";
+import { holdersOf } from "../files/sources.ts";
 import { MaterialSource } from "../pixels/material_reader.ts";
 import type { NodeHealth } from "../pixels/replicas.ts";
 
@@ -44,7 +45,7 @@ export class Downloads {
       throw new Problem(503, "restoring", "The file is being restored from the archive", material.name, "Try again in a moment.");
     }
     const source = new MaterialSource(this.health, token === undefined ? this.tokens.of(id) : fixedToken(token));
-    source.update(material.replicas);
+    source.update(holdersOf(material));
     return { material, source };
   }
 

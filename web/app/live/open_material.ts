@@ -6,6 +6,7 @@ import { consultedMaterial, consultedPath } from "../api/consultation.ts";
 import { MaterialTokens, NO_AUTH, type TokenProvider } from "../api/material_tokens.ts";
 import { asProblem, Problem } from "../api/problem.ts";
 import type { Material, SlideInfo } from "../api/types.ts";
+import { holdersOf } from "../files/sources.ts";
 import { MaterialSource } from "../pixels/material_reader.ts";
 import { checkPyramid } from "../pixels/pyramid.ts";
 import type { NodeHealth } from "../pixels/replicas.ts";
@@ -63,9 +64,10 @@ export class OpenMaterial {
   }
 
   /** Gets a slide ready that will probably be opened next. */
-  prepare({ id, replicas }: Material): void {
+  prepare(material: Material): void {
+    const { id } = material;
     const source = new MaterialSource(this.health, this.tokens.of(id));
-    source.update(replicas);
+    source.update(holdersOf(material));
     source.prepareOverview(id).catch(() => undefined);
   }
 
@@ -101,7 +103,7 @@ export class OpenMaterial {
     if (material.trashed_until !== undefined) return this.store.patch({ problem: TRASHED, material: undefined, slide: undefined });
     await tokenProvider.credentials(); // Links need the token to be cached.
     if (signal.aborted) return;
-    this.source.update(material.replicas);
+    this.source.update(holdersOf(material));
     // Access may have been granted since the last attempt.
     this.store.patch({ material, ...(this.store.state.material === undefined && { problem: undefined }) });
     if (material.state === "archived") return this.restore(material);
@@ -112,7 +114,7 @@ export class OpenMaterial {
     const isOutdated = this.hadCorrection && slide?.corrected_mpp !== size;
     if ((slide !== undefined && !isOutdated) || (problem !== undefined && !problem.retryable)) return;
     // Nothing can be loaded during the upload. Clear any earlier error, which would hide the progress.
-    if (material.replicas.some((replica) => replica.state === "verified")) await this.load(material, signal);
+    if (holdersOf(material).some((replica) => replica.state === "verified")) await this.load(material, signal);
     else this.store.patch({ problem: undefined });
   }
 

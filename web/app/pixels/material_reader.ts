@@ -3,7 +3,7 @@
 import { Problem, asProblem, problemFrom } from "../api/problem.ts";
 import { NO_AUTH, type TokenProvider } from "../api/material_tokens.ts";
 import { withToken } from "../api/credential_storage.ts";
-import type { Replica } from "../api/types.ts";
+import type { Holder } from "../files/sources.ts";
 import { type SendRequest, hedged } from "./hedge.ts";
 import { isDamagedJpeg } from "./jpeg_check.ts";
 import { NodeHealth, replicaOrder } from "./replicas.ts";
@@ -22,7 +22,7 @@ export const RENDER_TIMEOUTS: Timeouts = { slowAfterMs: 10_000, headerTimeoutMs:
 const BODY_TIMEOUT_MS = 30_000;
 
 export class MaterialSource {
-  private replicas: readonly Replica[] = [];
+  private replicas: readonly Holder[] = [];
   /** URLs for which the browser may have cached a damaged response. */
   private readonly spoiled = new Set<string>();
 
@@ -31,7 +31,7 @@ export class MaterialSource {
     private readonly tokenProvider: TokenProvider = NO_AUTH,
   ) {}
 
-  update(replicas: readonly Replica[]): void {
+  update(replicas: readonly Holder[]): void {
     this.replicas = replicas;
   }
 

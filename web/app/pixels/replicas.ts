@@ -1,7 +1,7 @@
 // Replica selection. Tiles are spread over live replicas, and each tile always goes to the same one so that the
 // browser's cache works. A failed node is avoided for a while, then probed with a single request.
 
-import type { Replica } from "../api/types.ts";
+import type { Holder } from "../files/sources.ts";
 
 const BACKOFF_MIN_MS = 1_000;
 const BACKOFF_MAX_MS = 15_000;
@@ -78,7 +78,7 @@ export class NodeHealth {
  * expired may be put first. This consumes its probe, so the caller must record the outcome.
  */
 export function replicaOrder(
-  replicas: readonly Replica[],
+  replicas: readonly Holder[],
   health: NodeHealth,
   key: string,
   nowMs: number,

@@ -7,6 +7,7 @@ import { deleteFile } from "../files/folder_actions.ts";
 import { folderPath } from "../files/folder_path.ts";
 import { correctSelection } from "../files/pixel_size.ts";
 import { Preview } from "../files/preview.tsx";
+import { deletionInSource, sourceText } from "../files/sources.ts";
 import { bytes, capitalise, count, plural } from "../format.ts";
 import { parameter, parameters, setParameters } from "../router.ts";
 import { startAnalysis } from "../runs/form/analysis_dialog.tsx";
@@ -28,18 +29,18 @@ const LAST = ["kind", "verdict", "barcode", "created"];
 interface Props {
   folder: Folder;
   mayDelete: boolean;
-  /** The number of uploads. The table is loaded again when it changes. */
-  uploading: number;
+  /** The table is loaded again when this changes. */
+  version: string;
 }
 
-export function SpaceTable({ folder, mayDelete, uploading }: Props): Child {
+export function SpaceTable({ folder, mayDelete, version }: Props): Child {
   const selection = { ...folder, filter: filterIn(parameters.value) };
   const sorted = { ...selection, sort: parameter("sort"), descending: parameter("descending") };
   const key = JSON.stringify(sorted);
   const [paging, setPaging] = useState({ key, cursors: [] as string[] });
   const cursors = paging.key === key ? paging.cursors : [];
   const path = withQuery("/v1/selection", { ...sorted, limit: String(PAGE_ROWS), cursor: cursors.at(-1) ?? "" });
-  const loaded = useLive(async () => ({ path, page: await api.get<SelectionPage>(path) }), [path, uploading]);
+  const loaded = useLive(async () => ({ path, page: await api.get<SelectionPage>(path) }), [path, version]);
   // The rows of another filter must not stand under this one.
   const page = loaded.last?.path === path ? loaded.last.page : undefined;
   const columns = useColumns(page);
@@ -201,13 +202,20 @@ function FileRow({
       ))}
       <td>
         <div class="actions">
+          {material.source && <span class="muted">{sourceText(material)}</span>}
           <span class="muted">{bytes(material.size)}</span>
           <IconButton
             icon="download"
             label={`Download ${name}`}
             onClick={() => attempt(() => downloads.save(material.id))}
           />
-          {mayDelete && <ActionButton label="Delete" subject={name} run={() => deleteFile(api, material.id, name)} />}
+          {mayDelete && (
+            <ActionButton
+              label="Delete"
+              subject={name}
+              run={() => deleteFile(api, material.id, name, deletionInSource([material]))}
+            />
+          )}
         </div>
       </td>
     </tr>

@@ -4,6 +4,7 @@ import type { Problem } from "../api/problem.ts";
 import type { Material } from "../api/types.ts";
 import { CsvCard, isCsv } from "../files/csv_card.tsx";
 import { materialState } from "../files/material_state.ts";
+import { whyOffline } from "../files/sources.ts";
 import { fileSize } from "../format.ts";
 import { api, openMaterial, searches, store } from "../services.ts";
 import { ActionButton } from "../ui/actions.tsx";
@@ -16,11 +17,21 @@ import { explainProblem } from "./problem_text.ts";
 export function SlideMessage(): Child {
   const { material, slide, problem } = store.state;
   if (material?.state === "archived") return <ArchivedView material={material} />;
+  if (material && whyOffline(material)) return <div class="stage-message" aria-live="polite">{offlineCard(material)}</div>;
   return !slide && <div class="stage-message" aria-live="polite">{problem ? problemCard(problem, material) : waitingCard(material)}</div>;
 }
 
 function spinner(text: string): Child {
   return <p class="opening"><span class="spinner" />{text}</p>;
+}
+
+function offlineCard(material: Material): Child {
+  return (
+    <MessageCard icon="warning" title="This slide is offline">
+      <p>{whyOffline(material)}</p>
+      <p class="remedy">Its annotations and results are kept. It opens by itself when its file is back.</p>
+    </MessageCard>
+  );
 }
 
 function waitingCard(material: Material | undefined): Child {

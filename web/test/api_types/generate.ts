@@ -18,7 +18,7 @@ const USED = `
   AnnotationPage AnnotationVersion ChangedAnnotations ImportReport FoundCasePage FoundMaterialPage
   Alerts PatchHold CreateShare CreatedShare Grant ResultCounts Provenance
   Colleague CreateNote NoteNotice PatchAssignment Trends IntakeRule PlannedFiling Mismatch LookupMatch AnnouncedCase Consultation CreatedConsultation LoginOptions BrowserLogin
-  SentConsultation BrowserKey AttachReport SelectionPage
+  SentConsultation BrowserKey AttachReport SelectionPage AttachSource Source
 `.trim().split(/\s+/);
 
 /** Requests in which `null` clears a value. */
