@@ -1,7 +1,8 @@
-//! Seeded histories in which administrators back up, restore, hold, archive, drain, replicate, take over and watch, while servers are
+//! Seeded histories in which administrators back up, restore, hold, archive,shelf, drain, replicate, take over and watch, while servers are
 //! killed and folders are damaged or rolled back. The invariants are checked after each step.
 
 mod invariants;
+mod source;
 mod standby;
 mod steps;
 
@@ -32,6 +33,7 @@ struct History {
     second_site: Cluster,
     standby: Cluster,
     archive: tempfile::TempDir,
+    shelf: source::Shelf,
     rng: StdRng,
     files: Vec<File>,
     deleted: Vec<MaterialId>,
@@ -41,8 +43,12 @@ struct History {
 impl History {
     async fn start(seed: u64) -> Self {
         let archive = tempfile::tempdir().unwrap();
-        let settings =
-            format!("[alerts]\ndisk_percent = 99\n[archives.cold]\nlocation = \"{}\"\n", archive.path().display());
+        let shelf = source::Shelf::new();
+        let settings = format!(
+            "[alerts]\ndisk_percent = 99\n[archives.cold]\nlocation = {:?}\n[sources.shelf]\nlocation = {:?}\n",
+            archive.path(),
+            shelf.folder.path()
+        );
         Self {
             cluster: Cluster::start_with(&loopback(SERVERS), &loopback(SERVERS), &settings, None).await,
             second_site: Cluster::start(1, 2).await,
@@ -79,6 +85,7 @@ impl History {
             self.take(*step).await;
             self.check_status();
             self.check_files().await;
+            self.check_source().await;
         }
     }
 }
@@ -87,6 +94,8 @@ impl History {
 async fn acknowledged_data_survives_administrators() {
     for seed in super::seeds(&[1]) {
         let (mut history, started) = (History::start(seed).await, Instant::now());
+        let shelf = history.shelf.folder.path().to_str().unwrap();
+        history.insist(&["spaces", "attach", "shelf", shelf, "--scan-every=5s"]).await;
         history
             .play(
                 seed,

@@ -33,10 +33,11 @@ pub(super) enum Step {
     /// All disks of the site lose their replicas at once.
     LoseDisks,
     LoseStandbyDisks,
+    MoveInSource,
 }
 
 impl Step {
-    pub(super) const ALL: [Self; 21] = {
+    pub(super) const ALL: [Self; 22] = {
         use Step::*;
         [
             Put,
@@ -60,6 +61,7 @@ impl Step {
             TakeOver,
             LoseDisks,
             LoseStandbyDisks,
+            MoveInSource,
         ]
     };
 }
@@ -108,6 +110,7 @@ impl History {
                 self.insist(&["rm", file.id.as_str()]).await;
                 self.deleted.push(file.id);
             }
+            Step::MoveInSource => self.move_in_source().await,
             Step::Mirror => self.mirror().await,
             Step::TakeOver => self.take_over_and_go_back().await,
             Step::LoseDisks => self.lose_disks(false).await,

@@ -159,6 +159,10 @@ impl Generator {
                 };
                 let protocol = match (theme, place) {
                     (Theme::BeginUpload, _) => Protocol::Unfinished,
+                    (_, Place::Space(_)) if world.files.len().is_multiple_of(3) => {
+                        credential = world.login(ADMINISTRATOR);
+                        Protocol::Source
+                    }
                     (_, Place::Space(_)) if self.chance(0.5) => self.pick([Protocol::PutByKey, Protocol::Swift])?,
                     _ => self.pick([Protocol::Rest, Protocol::Tus])?,
                 };

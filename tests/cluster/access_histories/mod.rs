@@ -7,7 +7,7 @@
 //! | variable | effect |
 //! |---|---|
 //! | `MICROTOME_HISTORY_SEEDS=7,8` | the long form: these histories, with every route for every file on both servers |
-//! | `MICROTOME_HISTORY_PROGRAM=FILE` | runs the servers from this program, such as a released version |
+//! | `MICROTOME_HISTORY_PROGRAM=FILE` | runs the servers from this program, such as an optimised build |
 
 mod driver;
 mod generator;
@@ -31,7 +31,7 @@ use violations::{Violations, mismatch, variant};
 use world::{PEOPLE, World};
 
 /// Together they reach all [situations]. If they no longer do, the failure names others.
-const SHORT_FORM_SEEDS: [u64; 2] = [3, 19];
+const SHORT_FORM_SEEDS: [u64; 2] = [163, 166];
 
 #[tokio::test]
 async fn every_credential_gets_what_the_model_allows_and_no_more() {

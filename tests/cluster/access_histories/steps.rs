@@ -14,6 +14,8 @@ pub enum Protocol {
     PutByKey,
     Swift,
     S3,
+    /// The administrator puts it into the folder that is the source of its space.
+    Source,
 }
 
 #[derive(Debug, Clone)]

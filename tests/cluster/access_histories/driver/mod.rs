@@ -1,4 +1,4 @@
-//! Starts a cluster, performs steps in it, and remembers the ids and secrets that it gives out.
+//! Starts a cluster,sources, performs steps in it, and remembers the ids and secrets that it gives out.
 
 mod credentials;
 mod runs;
@@ -36,6 +36,8 @@ pub fn space_name(space: usize) -> String {
 /// The lists have the same indices as those of the [`World`].
 pub struct Driver {
     cluster: Cluster,
+    /// Has a folder for each space.
+    sources: tempfile::TempDir,
     pub http: Http,
     /// An administrator's token that is not part of the history.
     operator: Secret,
@@ -56,7 +58,9 @@ impl Driver {
         for spec in &mut specs {
             spec.program = env::var_os("MICROTOME_HISTORY_PROGRAM").map(Into::into);
         }
-        let cluster = Cluster::start_at(&specs[..1], &specs[1..], Some(SECRET)).await;
+        let sources = tempfile::tempdir().unwrap();
+        let settings = format!("secret = {SECRET:?}\n[sources.root]\nlocation = {:?}\n", sources.path());
+        let cluster = Cluster::start_with(&specs[..1], &specs[1..], &settings, Some(token(SECRET))).await;
         let mut driver = Self {
             http: Http::new(cluster.coordinators[0].url.clone(), cluster.nodes[0].url.clone()),
             cluster,

@@ -40,6 +40,7 @@ impl Driver {
                 let created = accepted(self.http.send(request.header("upload-length", bytes.len())).await)?;
                 created.location().unwrap().rsplit('/').next().unwrap().to_owned()
             }
+            Protocol::Source => self.put_into_source(secret, fields["space"].as_str().unwrap(), &key, &bytes).await?,
             _ => self.put(secret, protocol, fields["space"].as_str().unwrap(), &key, bytes.clone()).await?,
         };
         if matches!(protocol, Protocol::Rest | Protocol::Tus) {
@@ -80,6 +81,20 @@ impl Driver {
         };
         accepted(self.http.send(self.http.request(Method::PUT, &path, secret).body(bytes)).await)?;
         Ok(self.look_up(&format!("/v1/spaces/{space}/files?prefix={key}")).await.text("/items/0/material"))
+    }
+
+    /// Returns the material's id.
+    async fn put_into_source(&self, secret: &Secret, space: &str, key: &str, bytes: &[u8]) -> Outcome<String> {
+        let folder = self.sources.path().join(space);
+        let path = folder.join(key);
+        std::fs::create_dir_all(path.parent().unwrap()).unwrap();
+        std::fs::write(path, bytes).unwrap();
+        self.call(secret, Method::PUT, &format!("/v1/sources/{space}"), json!({"location": folder})).await?;
+        let find = || async {
+            let listed = self.look_up(&format!("/v1/spaces/{space}/files?prefix={key}")).await.json();
+            listed["items"][0]["material"].as_str().map(str::to_owned)
+        };
+        Ok(eventually("a scan finds the file", find).await)
     }
 
     async fn send_bytes(&self, secret: &Secret, id: &str, bytes: Vec<u8>) -> Outcome {
