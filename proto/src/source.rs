@@ -77,7 +77,7 @@ pub struct SourceTotals {
     pub unverified: u64,
     /// Their size.
     pub unverified_bytes: u64,
-    /// Those whose files are missing, and of which there is no copy.
+    /// Those whose files are missing or have changed, and of which there is no copy.
     pub offline: u64,
 }
 

@@ -85,6 +85,9 @@ impl<'a> Comparison<'a> {
             }
         }
         let (unchanged, sought): (Vec<_>, _) = known.iter().partition(|file| unchanged.contains(&file.material));
+        for _ in unchanged.iter().filter(|file| file.is_deleted) {
+            self.count_deleted();
+        }
         let mut unmatched = Unmatched::new(sought);
         let shares_a_path = others.iter().any(|(_, item)| unmatched.at(&item.path).is_some());
         let new = self.recognise(others, &mut unmatched)?;
@@ -204,6 +207,10 @@ impl<'a> Comparison<'a> {
         self.undecided.contains(&file.item.path) || self.listing.hides(&decode_path(&file.item.path))
     }
 
+    fn count_deleted(&mut self) {
+        *self.listing.left_out.entry("deleted here, until a scan with --restore-deleted").or_default() += 1;
+    }
+
     fn wait(&mut self, item: &ListedItem, cause: &str) {
         self.report.waiting.add(format_args!("{}: {cause}", shown(item)));
         self.undecided.insert(item.path.clone());
@@ -233,6 +240,14 @@ impl<'a> Comparison<'a> {
     fn add(&mut self, (files, item): Found, unmatched: &Unmatched<'_>) -> Result<(), ScanError> {
         let Some(size) = self.size_if_ready(&files, &item) else { return Ok(()) };
         let Some(key) = self.key_of(&item) else { return Ok(()) };
+        if unmatched.at(&item.path).is_some_and(|file| file.is_withdrawn && file.state == Present) {
+            self.report
+                .changed
+                .add(format_args!("{}: left out, because its material was deleted or moved away", shown(&item)));
+            self.taken.insert(item.path.clone());
+            self.count_deleted();
+            return self.push(FileChange::Withheld(item));
+        }
         let earlier = unmatched.at(&item.path).map(|file| file.material.clone());
         if earlier.is_some() {
             self.report.changed.add(shown(&item));
@@ -250,9 +265,11 @@ impl<'a> Comparison<'a> {
         copy: Option<&KnownFile>,
     ) -> Result<(), ScanError> {
         let Some(key) = self.key_of(item) else { return self.lose(file) };
-        if !file.is_deleted && file.item.path != item.path {
+        if file.is_deleted {
+            self.count_deleted();
+        } else if file.item.path != item.path {
             self.report.moved.add(format_args!("{} → {}", shown(&file.item), shown(item)));
-        } else if !file.is_deleted && file.state != Present {
+        } else if file.state != Present {
             self.report.returned.add(shown(item));
         }
         self.taken.insert(item.path.clone());

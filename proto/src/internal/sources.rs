@@ -141,6 +141,9 @@ pub struct KnownFile {
     pub is_annotated: bool,
     #[serde(default, skip_serializing_if = "Not::not")]
     pub is_deleted: bool,
+    /// Whether somebody has deleted it, or moved it to the trash or out of the space.
+    #[serde(default, skip_serializing_if = "Not::not")]
+    pub is_withdrawn: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -161,6 +164,8 @@ pub enum FileChange {
         /// The material that the file became when it was copied, before its original was removed.
         copy: Option<MaterialId>,
     },
+    /// New bytes in the place of a withdrawn file. They count as deleted.
+    Withheld(ListedItem),
     Gone {
         material: MaterialId,
         state: SourceFileState,

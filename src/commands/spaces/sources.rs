@@ -118,8 +118,10 @@ async fn follow_scan(context: &Context, requested: Source) -> anyhow::Result<()>
 }
 
 fn failed(space: &str, problem: &str) -> anyhow::Error {
+    let advice =
+        if problem.contains("not mounted") { ". If its files are really gone, scan with --accept-missing" } else { "" };
     anyhow::anyhow!(
-        "the source of '{space}' cannot be scanned: {problem}. It stays attached, and is tried again. If its files are really gone, scan with --accept-missing"
+        "the source of '{space}' cannot be scanned: {problem}. It stays attached, and is tried again{advice}"
     )
 }
 

@@ -97,7 +97,8 @@ def test_a_scan_reports_what_has_happened(lab, source):
     assert lab.material(a)["name"] == "first.svs"
     assert (lab.annotations(b), lab.annotations(keys["b.svs"])) == ({"a"}, set())
     assert lab.material(keys["b.svs"])["source"]["earlier"] == b
-    assert "missing in the source" in lab.region(c).text
+        assert source.state()["totals"]["offline"] == 2
+assert "missing in the source" in lab.region(c).text
     assert "offline" in lab.says("run", "tissue", c, "--follow")[1]
     assert "1 new, 1 moved" in str(lab.get("audit"))
     source.write("b.svs", slide(2))
@@ -178,6 +179,9 @@ def test_deleting_frees_nothing_and_lasts(lab, source):
     assert "nothing is freed" in lab.says("rm", material)[1]
     source.move("a.svs", "b.svs")
     assert (source.scan(), source.keys()) == ({}, {})
+    source.write("b.svs", slide(2))
+    assert (source.scan(), source.keys()) == ({"changed": 1}, {})
+    assert source.state()["last_scan"]["left_out"]["count"] == 1
     assert source.scan("--restore-deleted") == {"new": 1}
 
 
@@ -281,6 +285,10 @@ def test_intake_leaves_it_alone_but_a_person_may_move_it(lab):
     source.move("S26-77.svs", "other.svs")
     assert (source.scan(), source.keys()) == ({"moved": 1}, {})
     eventually(lambda: lab.shows_pixels(material, 1))
+    source.write("other.svs", slide(2))
+    assert (source.scan(), source.scan(), source.keys()) == ({"changed": 1}, {}, {})
+    source.scan("--restore-deleted")
+    assert list(source.keys()) == ["other.svs"]
 
 
 @pytest.mark.parametrize("what", ["study", "--all"])
@@ -290,7 +298,7 @@ def test_a_second_site_gets_the_bytes(tmp_path, tmp_path_factory, what):
         with lab.without_hashing():
             [material] = source.attach(a=1)
             lab.annotate(material)
-            assert "1 not yet verified" in lab.replicate(second, what)
+            assert "1 not yet verified" in lab.replicate(second, what, 6)
         source.verified()
         lab.replicate(second, what)
         source.move("a.svs", "b.svs")
@@ -308,7 +316,11 @@ def test_a_restored_cluster_catches_up(tmp_path):
         source.move("a.svs", "b.svs")
         source.write("c.svs", slide(2))
         source.scan()
+        held = source.keys()["c.svs"]
+        lab.run("materials", "hold", held, "--legal", "Claim 17")
         restore(lab, "nightly")
+        eventually(lambda: lab.says("cluster", "recover") and "c.svs" in source.keys())
         eventually(lambda: lab.says("cluster", "review", "--end")[0] == 0)
         source.scan()
-        assert source.keys()["b.svs"] == material and len(source.keys()) == 2
+        source.verified()
+        assert source.keys() == {"b.svs": material, "c.svs": held} and source.scan() == {}

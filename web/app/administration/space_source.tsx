@@ -84,7 +84,7 @@ function facts(source: Source): Child {
     State: stateOf(source),
     Size: bytes(totals.bytes),
     "Files without another copy": count(totals.only_in_source),
-    "Missing and offline": count(totals.offline),
+    Offline: count(totals.offline),
     "Last scan": summary(scan),
     "Last changes": summary(source.last_changes),
     "Still being written": named(scan?.waiting),

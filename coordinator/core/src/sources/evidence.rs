@@ -27,7 +27,7 @@ pub(crate) fn evidence(snapshot: &ClusterSnapshot<'_>, at: Timestamp) -> Result<
         }
         if offline > 0 {
             evidence.push(Check::new("source_files", space, at).not_set_up(
-                format!("Files that are missing in the source of '{space}', and so offline: {offline}"),
+                format!("Files that are missing or have changed in the source of '{space}', and so offline: {offline}"),
                 "Put them back, or delete their materials.",
             ));
         }

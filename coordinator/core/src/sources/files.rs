@@ -28,7 +28,7 @@ use crate::{
 };
 use microtome_proto::{
     Code, MaterialId, Timestamp,
-    internal::sources::{CheckedFile, FileChange, ListedItem, Stamp},
+    internal::sources::{CheckedFile, FileChange, KnownFile, ListedItem, Stamp},
     limits::NAME_LEN_MAX,
     material::StorageOptions,
     media_type,
@@ -53,6 +53,7 @@ impl FileWriter<'_, '_> {
                 }
                 self.find(material, item, key, *is_unsure)
             }
+            FileChange::Withheld(item) => Ok(self.withhold(new_id, item)?),
             FileChange::Gone { material, state } => self.lose(material, *state),
         }
     }
@@ -101,6 +102,21 @@ impl FileWriter<'_, '_> {
             MaterialRecord { size, source: Some(file.into()), ..MaterialRecord::new(spec, sequence, self.at, None) };
         self.take_key(id, &mut record, item, key)?;
         store_material(self.txn, self.at, id, None, record)
+    }
+
+    fn withhold(&mut self, id: &MaterialId, item: &ListedItem) -> Result<(), StateError> {
+        let file = KnownFile {
+            material: id.clone(),
+            item: item.clone(),
+            state: SourceFileState::Present,
+            blake3: None,
+            found_in: self.scan,
+            has_work: true,
+            is_annotated: false,
+            is_deleted: true,
+            is_withdrawn: true,
+        };
+        self.txn.put::<SourceFiles>(&(self.space.clone(), id.clone()), &Some(file))
     }
 
     fn find(&mut self, id: &MaterialId, item: &ListedItem, key: &str, is_unsure: bool) -> Result<(), ApplyError> {
@@ -231,8 +247,33 @@ impl FileWriter<'_, '_> {
                 shows_tissue.as_slice(),
                 dicom.as_slice(),
             )?;
+            self.join_recovered(id)?;
         }
         Ok(is_same)
+    }
+
+    /// A material that was recovered from its replicas does not know its source, so a scan lists its file once more.
+    fn join_recovered(&mut self, id: &MaterialId) -> Result<(), ApplyError> {
+        let Some((listed, file)) = self.load(id)? else { return Ok(()) };
+        let key = format!("{}{}", file.item.path, if file.item.parts.is_some() { ".zip" } else { "" });
+        if let Some(holder) = self.txn.get_record::<FilesByKey>(&(self.space.clone(), key))?
+            && let Some(before) = self.txn.get_record::<Materials>(&holder)?
+            && before.source.is_none()
+            && before.spec.owner.is_none()
+            && before.origin.is_none()
+            && before.blake3 == listed.blake3
+            && !has_work(self.txn, id, &listed)?
+        {
+            store_material(
+                self.txn,
+                self.at,
+                &holder,
+                Some(&before),
+                MaterialRecord { source: listed.source, ..before.clone() },
+            )?;
+            self.absorb(&holder, id)?;
+        }
+        Ok(())
     }
 
     pub(super) fn doubt(&mut self, id: &MaterialId) -> Result<(), ApplyError> {

@@ -44,10 +44,10 @@ pub(crate) fn update(
     let Some(record) = after.or(before) else { return Ok(()) };
     let Some(file) = &record.source else { return Ok(()) };
     let key = (file.space.clone(), id.clone());
-    if before.is_none() {
+    if before.is_none_or(|before| before.source.is_none()) {
         txn.put::<SourceFiles>(&key, &None)?;
     } else if after.is_none() {
-        let left = KnownFile { has_work: true, is_deleted: true, ..known(id, record, file) };
+        let left = KnownFile { has_work: true, is_deleted: true, is_withdrawn: true, ..known(id, record, file) };
         txn.put::<SourceFiles>(&key, &Some(left))?;
     }
     let [old, new] = [before, after].map(contribution);
@@ -73,8 +73,7 @@ fn contribution(record: Option<&MaterialRecord>) -> [u64; 6] {
     let unverified = u64::from(file.verified_at.is_none());
     match file.state {
         SourceFileState::Present => [1, *size, alone, unverified, unverified * size, 0],
-        SourceFileState::Missing => [0, 0, 0, 0, 0, alone],
-        SourceFileState::Changed => [0; 6],
+        SourceFileState::Missing | SourceFileState::Changed => [0, 0, 0, 0, 0, alone],
     }
 }
 
@@ -89,5 +88,6 @@ pub(super) fn known(id: &MaterialId, record: &MaterialRecord, file: &SourceFile)
         has_work: false,
         is_annotated: false,
         is_deleted: false,
+        is_withdrawn: record.trashed_until.is_some() || record.spec.terms.space.as_ref() != Some(&file.space),
     }
 }
