@@ -30,7 +30,10 @@ mod sync_round;
 
 pub use status::Status;
 
-use super::OnResult;
+use super::{
+    OnResult,
+    failure::{FailureKind, ItemsFailed},
+};
 use crate::{
     BandwidthLimit, Client,
     transfer::{Context, failure::WrongUsage},
@@ -152,6 +155,16 @@ pub async fn run(
     }
 }
 
+fn check_all_verified(unverified: u64) -> anyhow::Result<()> {
+    if unverified == 0 {
+        return Ok(());
+    }
+    let text = format!(
+        "left out, because they are not yet verified: {unverified}. 'microtome spaces sources' shows when they are ready"
+    );
+    Err(ItemsFailed { text, kind: FailureKind::PartlyDone }.into())
+}
+
 /// Keeps `limit` at the source's setting until the handle is dropped.
 async fn follow_limit(source: Client, limit: Arc<BandwidthLimit>) -> AbortOnDropHandle<()> {
     update_limit(&source, &limit).await;
@@ -258,7 +271,7 @@ impl<'a> Replication<'a> {
                 round.status.archived,
                 restore.reason
             ),
-            None => Ok(()),
+            None => check_all_verified(round.status.unverified as u64),
         }
     }
 }

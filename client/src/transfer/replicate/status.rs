@@ -24,7 +24,7 @@ pub struct Status {
     /// Missing files that must be restored from the source's archive first.
     pub(super) archived: usize,
     /// Files in a source that have yet to be hashed.
-    unverified: usize,
+    pub(super) unverified: usize,
     /// Age of the oldest missing file, or 0 if none is missing.
     pub delay_s: u64,
     /// Copies that are kept although their original has left the source.

@@ -5,7 +5,7 @@ use crate::transfer::{
     OnResult,
     failure::{FailureKind, describe},
     replicate::{
-        AT_TARGET, ReplicateOptions,
+        AT_TARGET, ReplicateOptions, check_all_verified,
         follow::{ROUND_INTERVAL, Retries},
         follow_limit,
         site_reports::{SiteReports, Verdict},
@@ -95,7 +95,7 @@ impl Rounds<'_> {
         if self.to_target.outstanding.values().any(|waiting| !waiting.is_new) {
             bail!("the target still lacks files that were sent to it: see 'microtome status' there");
         }
-        Ok(())
+        check_all_verified(self.status.unverified)
     }
 
     async fn follow(

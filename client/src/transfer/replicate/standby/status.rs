@@ -15,7 +15,7 @@ pub struct StandbyStatus {
     missing: usize,
     missing_bytes: u64,
     /// Files in sources that have yet to be hashed.
-    unverified: u64,
+    pub(super) unverified: u64,
     /// Records that differ. A round leaves none.
     pub(super) records_behind: u64,
     /// For how long something has been missing, or 0.
