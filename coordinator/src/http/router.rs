@@ -167,7 +167,14 @@ mod tests {
                     _,
                     "listUsers" | "holdMaterial" | "listSites" | "forgetSite" | "showWebhookSecret" | "testServices",
                 ) => true,
-                _ if is_under(&["/v1/admission-keys", "/v1/standby", "/v1/conflicts", "/v1/materials/{id}/refill"]) => {
+                _ if is_under(&[
+                    "/v1/admission-keys",
+                    "/v1/sources",
+                    "/v1/standby",
+                    "/v1/conflicts",
+                    "/v1/materials/{id}/refill",
+                ]) =>
+                {
                     true
                 }
                 (_, "endSession" | "showRestoreState" | "showBandwidth") => false,

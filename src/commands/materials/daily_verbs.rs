@@ -245,7 +245,7 @@ pub(crate) async fn show(context: &Context, options: ShowArgs) -> anyhow::Result
             pairs.push(("viewer", context.client.page_url(&material.view)));
         }
         None if material.blake3.is_some() && material.state != MaterialState::Unavailable => {
-            pairs.push(("slide", "no".to_owned()))
+            pairs.push(("slide", "no".to_owned()));
         }
         None => {}
     }

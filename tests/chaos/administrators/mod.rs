@@ -1,4 +1,4 @@
-//! Seeded histories in which administrators back up, restore, hold, archive,shelf, drain, replicate, take over and watch, while servers are
+//! Seeded histories in which administrators back up, restore, hold, archive, drain, replicate, take over and watch, while servers are
 //! killed and folders are damaged or rolled back. The invariants are checked after each step.
 
 mod invariants;
@@ -54,6 +54,7 @@ impl History {
             second_site: Cluster::start(1, 2).await,
             standby: Cluster::start(1, 2).await,
             archive,
+            shelf,
             rng: StdRng::seed_from_u64(seed),
             files: Vec::new(),
             deleted: Vec::new(),

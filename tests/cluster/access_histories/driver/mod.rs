@@ -1,4 +1,4 @@
-//! Starts a cluster,sources, performs steps in it, and remembers the ids and secrets that it gives out.
+//! Starts a cluster, performs steps in it, and remembers the ids and secrets that it gives out.
 
 mod credentials;
 mod runs;
@@ -64,6 +64,7 @@ impl Driver {
         let mut driver = Self {
             http: Http::new(cluster.coordinators[0].url.clone(), cluster.nodes[0].url.clone()),
             cluster,
+            sources,
             operator: Secret::Token(token(SECRET)),
             node: String::new(),
             users: Vec::new(),
