@@ -98,6 +98,11 @@ impl Probe<'_> {
         let is_administrator = self.is(|person| person == ADMINISTRATOR);
         let runs = driver.runs.iter().enumerate();
         match route.trim_start_matches("/v1").split('/').nth(1).unwrap_or_default() {
+            "sources" => {
+                let request =
+                    |space| ((route.replace("{space}", &space_name(space)), Vec::new()), Either.and(is_administrator));
+                ("source", (0..SPACES).map(request).collect())
+            }
             _ if route.contains("{space}") => {
                 ("space", (0..SPACES).flat_map(|it| self.space_requests(route, it)).collect())
             }
