@@ -20,7 +20,7 @@ const ENVIRONMENT = {
 export const PASSWORD = "correct horse battery";
 
 export class AuthCluster {
-  private readonly folder = mkdtempSync(join(tmpdir(), "microtome-guarded-"));
+  readonly folder = mkdtempSync(join(tmpdir(), "microtome-guarded-"));
   private readonly servers = new Map<string, ChildProcess>();
   /** An administrator token. */
   token: string;

@@ -30,7 +30,7 @@ test("URLs contain a material token instead of the page's token", async () => {
   };
   try {
     const source = new MaterialSource(new NodeHealth(), tokens.of("m-1"));
-    source.update([{ node: "n-1", state: "verified", generation: 1, url: "http://a:7500", live: true }]);
+    source.update([{ state: "verified", url: "http://a:7500", live: true }]);
     await Promise.all([1, 2, 3].map(() => source.json("/v1/materials/m-1/slide", new AbortController().signal)));
     assert.deepEqual(requests, ["http://one/v1/materials/m-1/tokens"]);
     for (const [url, init] of fetched) {
