@@ -19,7 +19,7 @@ case $act in
     fine) cp /inputs/notes.txt /outputs/copy.txt; printf '{"bytes": 10}' > /outputs/result.json ;;
     code) echo "the reagent is missing" >&2; exit 3 ;;
     hang) while :; do :; done ;;
-    hog) x=$(head -c 400000000 /dev/zero | tr '\0' a); sleep 60 ;;
+    hog) dd if=/dev/zero bs=400M count=1 | sleep 60 ;;
     fill) head -c 200000000 /dev/zero > /outputs/copy.txt; sleep 60 ;;
     talk) head -c 300000000 /dev/zero | tr '\0' a; echo; echo the end ;;
     steal) cat /etc/shadow "$HOME"/.microtome/* ; touch /inputs/mine /pipeline/mine; ls /outputs/../../materials; exit 0 ;;
