@@ -97,8 +97,8 @@ def test_a_scan_reports_what_has_happened(lab, source):
     assert lab.material(a)["name"] == "first.svs"
     assert (lab.annotations(b), lab.annotations(keys["b.svs"])) == ({"a"}, set())
     assert lab.material(keys["b.svs"])["source"]["earlier"] == b
-        assert source.state()["totals"]["offline"] == 2
-assert "missing in the source" in lab.region(c).text
+    assert source.state()["totals"]["offline"] == 2
+    assert "missing in the source" in lab.region(c).text
     assert "offline" in lab.says("run", "tissue", c, "--follow")[1]
     assert "1 new, 1 moved" in str(lab.get("audit"))
     source.write("b.svs", slide(2))
@@ -319,7 +319,7 @@ def test_a_restored_cluster_catches_up(tmp_path):
         held = source.keys()["c.svs"]
         lab.run("materials", "hold", held, "--legal", "Claim 17")
         restore(lab, "nightly")
-        eventually(lambda: lab.says("cluster", "recover") and "c.svs" in source.keys())
+        eventually(lambda: lab.says("cluster", "recover") and source.keys().get("c.svs"))
         eventually(lambda: lab.says("cluster", "review", "--end")[0] == 0)
         source.scan()
         source.verified()
