@@ -103,7 +103,8 @@ impl ValidShare {
     /// Returns a material as this share shows it.
     pub fn show(&self, view: &dyn StateReader, (material, record): &Found) -> Result<SharedMaterial, StateError> {
         let (share, is_hidden) = (&self.record, self.hide == Redaction::Identifiers);
-        let (hash, policy) = (record.content_tag(), self.hide.to_string());
+        let hash = record.content_tag();
+        let policy = self.hide.to_string();
         let alias = Alias {
             share: share.derive_number("UID", policy.as_bytes()) >> 16,
             slide: share.alias_of(record.alias_sequence()),
