@@ -32,6 +32,10 @@ export const notices = {
     shown.value = all.filter((other) => !surplus.includes(other));
     setTimeout(() => shown.peek().includes(notice) && notices.hide(key), action ? ACTION_SHOWN_FOR_MS : SHOWN_FOR_MS);
   },
+  /** For a warning that comes unasked, while the user may be looking elsewhere. It stays until it is closed. */
+  keep(text: string, key: string): void {
+    shown.value = [...shown.peek().filter((other) => other.key !== key), { key, text, tone: "warn", action: undefined }];
+  },
   /** Without a key, hides all. */
   hide(key?: string): void {
     shown.value = shown.peek().filter((other) => key !== undefined && other.key !== key);

@@ -95,6 +95,7 @@ test("a comment that arrives while one is typed is not overwritten", async () =>
   await ada.page.locator(ROWS, { hasText: "arrived" }).waitFor();
   await ada.press("Tab");
   await bob.expectTexts(`${ROWS} .muted`, ["typed", "clear", "arrived"]);
+  await ada.page.locator(".notice", { hasText: "Both versions are kept" }).getByLabel("Close").click();
 });
 
 test("earlier versions and deleted annotations are restored", async () => {

@@ -69,7 +69,10 @@ async function open(name: keyof typeof SLIDES, rest = "zoom=1"): Promise<void> {
 }
 
 async function expectNotice(text: string): Promise<void> {
-  await page.locator(".notice", { hasText: text }).getByLabel("Close").click();
+  const close = page.locator(".notice", { hasText: text }).getByLabel("Close");
+  await close.waitFor();
+  // It may have closed by itself since.
+  await close.evaluateAll((buttons: HTMLElement[]) => buttons[0]?.click());
 }
 
 async function deleteAllAnnotations(): Promise<void> {

@@ -130,7 +130,7 @@ export class AnnotationStorage {
       copied > 0 && "Both versions are kept: yours is named “conflicting copy”.",
       notDeleted > 0 && "What they changed was not deleted.",
     ];
-    notices.show(sentences.filter(Boolean).join(" "), "warn", "conflict");
+    notices.keep(sentences.filter(Boolean).join(" "), "conflict");
   }
 
   private notify(): void {
