@@ -11,6 +11,11 @@ pub(crate) const PIXEL_UM: f64 = 0.5;
 const FIELD_SIDE: u32 = 192;
 /// The optical densities of two channels differ by more than this in a stained pixel.
 const TINT_MIN: f64 = 0.04;
+/// A lower optical density may be the noise of the glass.
+const STAINED_MIN: f64 = 0.02;
+/// JPEG takes a little off a full channel.
+const CLIPPED_MIN: u8 = 253;
+const CLIPPED_SHARE_MAX: f64 = 0.08;
 
 /// What most of a sample looks like.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -61,11 +66,24 @@ pub(crate) fn fields(request: &Request<'_>, places: &[[u64; 2]]) -> Result<Vec<G
     Ok(fields)
 }
 
-pub(crate) fn appearance(request: &Request<'_>, places: &[[u64; 2]]) -> Result<Appearance, AnalysisError> {
-    let pixels: Vec<_> = fields(request, places)?.into_iter().flat_map(|field| field.values).step_by(5).collect();
-    let densities = Densities::behind(request.calibration()?.glass);
+/// Some of the pixels of the fields.
+pub(crate) fn pixels(request: &Request<'_>, places: &[[u64; 2]]) -> Result<Vec<[u8; 3]>, AnalysisError> {
+    Ok(fields(request, places)?.into_iter().flat_map(|field| field.values).step_by(5).collect())
+}
+
+/// Every stain absorbs some of each colour. So a stained pixel with a full channel had more light than the camera takes.
+pub(crate) fn is_overexposed(pixels: &[[u8; 3]], glass: [u8; 3]) -> bool {
+    let is_clipped = |pixel: &[u8; 3]| pixel.iter().any(|value| *value >= CLIPPED_MIN);
+    let densities = Densities::behind(glass);
+    let stained = pixels.iter().filter(|pixel| densities.of(**pixel).iter().any(|density| *density > STAINED_MIN));
+    let clipped = stained.clone().filter(|pixel| is_clipped(pixel)).count();
+    is_clipped(&glass) && clipped as f64 > CLIPPED_SHARE_MAX * stained.count() as f64
+}
+
+pub(crate) fn appearance(pixels: &[[u8; 3]], glass: [u8; 3]) -> Appearance {
+    let densities = Densities::behind(glass);
     let [mut pink, mut blue_or_brown, mut other] = [0; 3];
-    for pixel in &pixels {
+    for pixel in pixels {
         let [red, green, blue] = densities.of(*pixel);
         if red.max(green).max(blue) - red.min(green).min(blue) < TINT_MIN {
             continue;
@@ -80,7 +98,7 @@ pub(crate) fn appearance(request: &Request<'_>, places: &[[u64; 2]]) -> Result<A
         }
     }
     let stained = pink + blue_or_brown + other;
-    Ok(if stained * 1000 <= pixels.len() {
+    if stained * 1000 <= pixels.len() {
         Appearance::Grey
     } else if other * 3 > stained {
         Appearance::OtherColours
@@ -88,5 +106,5 @@ pub(crate) fn appearance(request: &Request<'_>, places: &[[u64; 2]]) -> Result<A
         Appearance::Pink
     } else {
         Appearance::BlueOrBrown
-    })
+    }
 }

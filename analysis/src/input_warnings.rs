@@ -3,7 +3,7 @@
 use crate::{
     Analysis, AnalysisError, Calibration, PixelSize, Region, Request,
     calibration::{Background, HIDDEN_GLASS, HOW_TO_CORRECT},
-    colour_sample::{Appearance, appearance},
+    colour_sample::{self, Appearance, appearance, is_overexposed},
     output::RenderedOutputs,
 };
 
@@ -11,6 +11,7 @@ use crate::{
 const NUCLEI_PER_MM2_MIN: f64 = 150.0;
 /// With fewer, a percentage is uncertain by up to ten points from chance alone.
 const SCORED_CELLS_MIN: u64 = 100;
+const OVEREXPOSED: &str = "The scan is overexposed, so pale tissue and pale nuclei are lost, and stains measure too low. Scan it again with less light, or without an automatic white point.";
 
 pub(crate) fn input_warnings(
     analysis: Analysis,
@@ -27,7 +28,11 @@ pub(crate) fn input_warnings(
     }
     if calibration.background != Background::Dark {
         warnings.extend(about_glass(analysis, calibration, request.region).map(str::to_owned));
-        if let Some(wrong_stain) = about_stain(analysis, appearance(request, &outputs.places)?, outputs) {
+        let pixels = colour_sample::pixels(request, &outputs.places)?;
+        if analysis != Analysis::Focus && is_overexposed(&pixels, calibration.glass) {
+            warnings.push(OVEREXPOSED.to_owned());
+        }
+        if let Some(wrong_stain) = about_stain(analysis, appearance(&pixels, calibration.glass), outputs) {
             warnings.insert(0, wrong_stain.to_owned());
         } else {
             warnings.extend(

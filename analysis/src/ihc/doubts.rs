@@ -26,6 +26,11 @@ const GREY_BALANCE_MIN: f64 = 0.85;
 /// Red chromogens separate into DAB and eosin. These are the least ratios of eosin to DAB, for AEC and for fast red.
 const REDDISH_MIN: f64 = 0.145;
 const RED_MIN: f64 = 0.5;
+/// Where the density of green lies between those of blue and red. Haematoxylin has 0.49 or more.
+const COUNTERSTAIN_GREEN_MIN: f64 = 0.45;
+/// The least density of brown nuclei, beside that of blue ones.
+const BROWN_NUCLEI_DENSITY_MIN: f64 = 0.9;
+const BROWN_NUCLEI_SHARE_MIN: f64 = 0.05;
 const UNDECIDED_SHARE_MAX: f64 = 0.05;
 /// A share of fewer pixels says nothing.
 const PIXELS_MIN: f64 = 100.0;
@@ -61,11 +66,14 @@ struct Signs {
     grey: Share,
     reddish: Share,
     red: Share,
+    /// A share of the blue.
+    turquoise: Share,
 }
 
 /// `counts` has all nuclei, and the positive ones.
 pub(super) fn about_positives(
     request: &Request<'_>,
+    nuclei: &FoundNuclei,
     counts: &CellCounts<2>,
 ) -> Result<Vec<&'static str>, AnalysisError> {
     let [all, positive] = counts.sums();
@@ -79,6 +87,9 @@ pub(super) fn about_positives(
         signs.add_hues(&field, &stains, &densities);
     }
     let mut doubts = Vec::new();
+    if are_brown_nuclei_paler(nuclei)? || signs.turquoise.exceeds(0.4) {
+        doubts.push("The blue does not look like a counterstain of haematoxylin. If a converter has exchanged red and blue, the score is wrong: compare the colours with the glass slide.");
+    }
     if signs.reddish.exceeds(0.5) || signs.red.exceeds(0.2) {
         doubts.push("The stain is redder than DAB, as a red chromogen is, but the thresholds are made for DAB. Compare the drawn cells with the slide.");
     }
@@ -95,11 +106,28 @@ pub(super) fn about_positives(
     Ok(doubts)
 }
 
+/// DAB adds to the counterstain, so in true colours they are darker than the blue ones.
+fn are_brown_nuclei_paler(nuclei: &FoundNuclei) -> Result<bool, AnalysisError> {
+    let mut brown = Share::default();
+    let mut blue = Share::default();
+    nuclei.for_each(|nucleus| {
+        let density = nucleus.haematoxylin() + nucleus.dab();
+        if density < TELLING_DENSITIES.end {
+            let kind = if nucleus.dab() > nucleus.haematoxylin() { &mut brown } else { &mut blue };
+            kind.add(density, 1.0);
+        }
+        Ok(())
+    })?;
+    Ok(brown.all > BROWN_NUCLEI_SHARE_MIN * blue.all
+        && brown.part * blue.all < BROWN_NUCLEI_DENSITY_MIN * blue.part * brown.all)
+}
+
 /// Gaps in the tissue may owe their tint to the lamp or to a little DAB. This says when that matters.
 pub(super) fn about_gaps(request: &Request<'_>, nuclei: &FoundNuclei) -> Result<Option<&'static str>, AnalysisError> {
     let calibration = request.calibration()?;
     let [red, ..] = calibration.glass;
     let [_, _, tint] = Stains::behind([red; 3]).of(calibration.glass);
+    if std::env::var("B").is_ok() {}
     if tint <= 0 || calibration.has_bare_glass() {
         return Ok(None);
     }
@@ -154,6 +182,9 @@ impl Signs {
             let amounts = stains.of(*pixel);
             if is_brown(amounts) {
                 self.grey.count(red.min(green).min(blue) > GREY_BALANCE_MIN * most);
+            }
+            if red > 1.25 * blue {
+                self.turquoise.count(green - blue < COUNTERSTAIN_GREEN_MIN * (red - blue));
             }
             // Haematoxylin absorbs more red.
             if red < 0.75 * green {

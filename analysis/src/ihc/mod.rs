@@ -75,7 +75,7 @@ pub(crate) fn merge(request: &Request<'_>, parts: Vec<PartialResult>) -> Result<
     });
     let cell_files =
         write_cells(Analysis::Ihc, request, &nuclei, outline, |nucleus| CLASSES[parameters.intensity(nucleus)])?;
-    let mut doubts = doubts::about_positives(request, &counts)?;
+    let mut doubts = doubts::about_positives(request, &nuclei, &counts)?;
     doubts.extend(doubts::about_gaps(request, &nuclei)?);
     Ok(RenderedOutputs { result, doubts, image, table, places: counts.typical_places(0), cell_files })
 }

@@ -81,7 +81,7 @@ fn about_stain(nuclei: &FoundNuclei) -> Result<Option<&'static str>, AnalysisErr
     let mut haematoxylin = 0.0;
     let mut brown = 0.0;
     nuclei.for_each(|nucleus| {
-        haematoxylin += f64::from(nucleus.stains[0]) / 1e3;
+        haematoxylin += nucleus.haematoxylin();
         brown += nucleus.dab();
         Ok(())
     })?;

@@ -31,6 +31,10 @@ pub(crate) struct Nucleus {
 }
 
 impl Nucleus {
+    pub(crate) fn haematoxylin(&self) -> f64 {
+        f64::from(self.stains[0]) / 1e3
+    }
+
     pub(crate) fn dab(&self) -> f64 {
         f64::from(self.stains[2]) / 1e3
     }

@@ -111,6 +111,7 @@ pub(crate) fn method(analysis: Analysis, request: &Request<'_>) -> Result<Value,
         "resolution_um": rounded(scale * size.um[0], 2),
         "glass": format!("#{red:02x}{green:02x}{blue:02x}"),
         "glass_found": calibration.background == Background::Glass,
+        "glass_is_bare": calibration.background == Background::Glass && calibration.has_bare_glass(),
         "ink_mm2": rounded(calibration.mm2(Surface::Ink, request.region), 4),
         "debris_mm2": rounded(calibration.mm2(Surface::Debris, request.region), 4),
     }))

@@ -180,3 +180,19 @@ fn dense_tissue_is_no_fluorescence() {
     let picture = RgbImage::from_fn(SIDE, SIDE, |x, _| Rgb(if x % 64 < 48 { [90, 20, 110] } else { [220, 130, 200] }));
     assert!(!warnings(&analyse(Analysis::Tissue, &slide_of(&picture, 0.5))).contains("fluorescence"));
 }
+
+#[test]
+fn an_overexposed_scan_is_named_and_white_glass_is_not() {
+    let warning = |light| warnings(&analyse(Analysis::Ihc, &covered(light, |_, _| true)));
+    assert_eq!(warning([255.0 / 240.0; 3]), "");
+    assert!(warning([1.07, 1.07, 1.15]).contains("overexposed"));
+}
+
+#[test]
+fn an_immunostain_with_red_and_blue_exchanged_is_named() {
+    let mut picture = immunostain(|distance| in_nuclei(distance).map(|density| 0.5 * density));
+    assert_eq!(warnings(&analyse(Analysis::Ihc, &slide_of(&picture, 0.5))), "");
+    picture.pixels_mut().for_each(|pixel| pixel.0.reverse());
+    let result = analyse(Analysis::Ihc, &slide_of(&picture, 0.5));
+    assert!(warnings(&result).contains("exchanged"), "{result}");
+}
