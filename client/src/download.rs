@@ -8,7 +8,7 @@ use bytes::Bytes;
 use microtome_proto::{
     Code, Problem,
     material::{Material, MaterialState, ReplicaState},
-    source::UNVERIFIED_TAG_SUFFIX,
+    source::{SourceFileState, UNVERIFIED_TAG_SUFFIX},
 };
 use rand::seq::SliceRandom as _;
 use std::{
@@ -104,8 +104,24 @@ impl Client {
         Ok(Downloaded { size, resumed_from })
     }
 
+    /// A source that no node reaches may be back in a moment. Waiting for a missing file is of no use.
+    async fn require_file_in_source(&self, material: &Material) -> Result<(), ClientError> {
+        if material.state == MaterialState::Unavailable
+            && material.replicas.is_empty()
+            && let Some(file) = self.material_extended(&material.id).await?.added.source
+            && file.state != SourceFileState::Present
+        {
+            let problem =
+                Problem::new(Code::Conflict, format!("{} is offline: {}", material.id, file.state.why_offline()));
+            let way_out = "Put the original file back into the source. The next scan finds it.".to_owned();
+            return Err(ClientError::Problem(Problem { way_out, ..problem }));
+        }
+        Ok(())
+    }
+
     /// Returns the material with its hash. For a file in a source, that may mean waiting.
     async fn hashed(&self, material: &Material) -> Result<Material, ClientError> {
+        self.require_file_in_source(material).await?;
         let mut material = material.clone();
         while material.blake3.is_none() {
             if material.state == MaterialState::Receiving

@@ -160,8 +160,11 @@ impl Sources {
             return Ok(());
         }
         let opened = self.open_as_ordered(&place, order).await;
-        let opened =
-            opened.map_err(|error| Problem::new(Code::Unavailable, format!("{id}: {}", place.fail(id, &error))))?;
+        let opened = opened.map_err(|error| Problem {
+            way_out: "Try again after the next scan. An administrator sees more with 'microtome spaces sources'."
+                .to_owned(),
+            ..Problem::new(Code::Unavailable, format!("{id}: {}", place.fail(id, &error)))
+        })?;
         self.open.insert(id.clone(), opened);
         Ok(())
     }

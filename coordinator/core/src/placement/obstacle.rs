@@ -12,6 +12,8 @@ pub(crate) enum Obstacle {
     NoNode,
     /// No member has an intact replica.
     NoSource,
+    /// Its only copy was a file in a source, which is missing or has changed.
+    Offline,
     /// Other clones go first.
     Queue,
     Run(RunId),
@@ -91,7 +93,7 @@ impl Obstacle {
             Self::At(_, obstacle) => obstacle.ends(),
             Self::Queue => WaitEnd::Soon,
             Self::Run(_) | Self::Concatenation(_) => WaitEnd::Later,
-            Self::NoNode | Self::NoSource => WaitEnd::ByAdministrator,
+            Self::NoNode | Self::NoSource | Self::Offline => WaitEnd::ByAdministrator,
         }
     }
 
@@ -107,6 +109,7 @@ impl Obstacle {
             Self::NoSource => {
                 "no node has an intact replica. Bring back a node or disk that has one. Delete the material only if none can return".to_owned()
             }
+Self::Offline => "the file is missing or has changed in its source. Put it back, or delete the material".to_owned(),
             Self::Queue => "other clones go first (copies_max, copies_per_node_max)".to_owned(),
             Self::Run(run) => format!("the run {run} has not ended. Wait, or run 'microtome runs cancel {run}'"),
             Self::Concatenation(id) => format!("{id} is being joined from its parts. Wait, or run 'microtome rm {id}'"),

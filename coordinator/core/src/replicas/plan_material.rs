@@ -105,7 +105,8 @@ impl MaterialExaminer<'_> {
                 // No source is expected back soon. Cancel the clones to release their slots.
                 summary.cloning.iter().for_each(|replica| self.drop(replica));
             }
-            self.actions.obstacle = self.unreliable_holder().or(Some(Obstacle::NoSource));
+            let loss = if record.source.is_some() { Obstacle::Offline } else { Obstacle::NoSource };
+            self.actions.obstacle = self.unreliable_holder().or(Some(loss));
             return Ok(());
         }
         self.actions.copying = summary.cloning.len();

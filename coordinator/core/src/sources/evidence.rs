@@ -8,6 +8,8 @@ use microtome_proto::{
 };
 
 const CHECK_THE_MOUNT: &str = "Check its mount or server, and [sources] on the nodes. Nothing is deleted meanwhile. If its files are really gone, run 'microtome spaces scan SPACE --accept-missing'.";
+const ATTACH_AGAIN: &str = "Attach it again with 'microtome spaces attach', or delete their materials.";
+const MAKE_COPIES: &str = "Back the source up, or give them replicas with 'microtome materials population'.";
 const SEE_THE_SCAN: &str = "Correct the files or their permissions. 'microtome spaces scan SPACE' names them.";
 
 pub(crate) fn evidence(snapshot: &ClusterSnapshot<'_>, at: Timestamp) -> Result<Vec<Evidence>, StateError> {
@@ -20,9 +22,10 @@ pub(crate) fn evidence(snapshot: &ClusterSnapshot<'_>, at: Timestamp) -> Result<
         }
         if only_in_source > 0 {
             let state = if source.is_detached { ", and are offline because it is detached" } else { "" };
+            let remedy = if source.is_detached { ATTACH_AGAIN } else { MAKE_COPIES };
             evidence.push(Check::new("source_copies", space, at).not_set_up(
                 format!("Files that depend on the source of '{space}' alone{state}: {only_in_source}"),
-                "Back the source up, or give them replicas with 'microtome materials population'.",
+                remedy,
             ));
         }
         if offline > 0 {

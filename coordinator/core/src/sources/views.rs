@@ -84,7 +84,10 @@ pub(crate) fn in_source(
 
 /// The error for a material that no node serves, if its source is the cause.
 pub fn offline(id: &MaterialId, record: &MaterialRecord) -> Option<Problem> {
-    let file = record.source.as_ref().filter(|_| record.is_only_in_source())?;
+    let file = record.source.as_ref()?;
+    if !record.is_only_in_source() {
+        return None;
+    }
     let way_out = "It returns with its file, and keeps its annotations and results. An administrator sees more with 'microtome spaces sources'.";
     Some(Problem {
         way_out: way_out.to_owned(),

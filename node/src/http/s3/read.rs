@@ -147,7 +147,13 @@ impl Session {
         let blob = self.node.store.open(&shared.material).await?.ok_or_else(unavailable)?;
         let local = async {
             let overlay = self.node.pixels.overlay(&blob, shared.hide).await?;
-            replica_body::shared_body(Arc::clone(&blob), overlay, range.clone()).await.map_err(|_| unavailable())
+            replica_body::shared_body(Arc::clone(&blob), overlay, range.clone()).await.map_err(|error| {
+                if error.kind() == std::io::ErrorKind::ResourceBusy {
+                    Problem::new(Code::Unavailable, error.to_string())
+                } else {
+                    unavailable()
+                }
+            })
         };
         let elsewhere = || async { self.remote_body(client, shared, range.clone(), unavailable()).await.ok().map(Ok) };
         detour::first_of(&blob.latency, local, elsewhere).await
