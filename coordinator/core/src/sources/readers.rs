@@ -50,7 +50,7 @@ impl SourceReach {
 }
 
 impl SourceRecord {
-    fn admits(&self, node: &NodeId) -> bool {
+    pub fn admits(&self, node: &NodeId) -> bool {
         !self.is_detached && (self.settings.nodes.is_empty() || self.settings.nodes.contains(node))
     }
 }

@@ -8,6 +8,7 @@ use crate::{
         command::{Actor, Command},
         compat::since,
         materials::records::Materials,
+        sources::records::Sources,
         state::reader::{StateError, StateReader, TableReader as _},
     },
     http::{App, Shared, validate},
@@ -104,7 +105,14 @@ pub(crate) async fn record_accesses(
 }
 
 fn could_serve(view: &dyn StateReader, node: &NodeId, access: &MaterialAccess) -> Result<bool, StateError> {
-    Ok(view.get_record::<Materials>(&access.material)?.is_none_or(|record| record.replica(node).is_some())
+    let Some(record) = view.get_record::<Materials>(&access.material)? else { return Ok(true) };
+    if let Some(file) = &record.source
+        && let Some(source) = view.get_record::<Sources>(&file.space)?
+        && source.admits(node)
+    {
+        return Ok(true);
+    }
+    Ok(record.replica(node).is_some()
         || view.get_record::<SeenKeyPairs>(node)?.unwrap_or_default().iter().any(|share| share.as_str() == access.by))
 }
 
