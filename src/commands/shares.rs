@@ -106,6 +106,7 @@ async fn create(
         },
     };
     note_if_shortened(&created.share, lifetime);
+    note_unverified_files(context, &created.share).await;
     let url = context.client.page_url(created.path.as_ref().map_or("", |path| &path.0));
     if context.terminal.json {
         let mut document = serde_json::to_value(&created)?;
@@ -143,6 +144,7 @@ async fn create_s3_key(
     let created = context.client.create_share_extended(&request, &additions(attributes)).await?;
     let (CreatedShare { share, secret_key, .. }, endpoint) = (&created, context.client.page_url(""));
     note_if_shortened(share, lifetime);
+    note_unverified_files(context, share).await;
     let bucket = if let ShareTarget::Space(space) = &share.target { Some(bucket_name(space)) } else { None };
     if context.terminal.json {
         let mut document = serde_json::to_value(&created)?;
@@ -161,6 +163,20 @@ async fn create_s3_key(
         share.id
     ));
     Ok(())
+}
+
+/// Only administrators may ask about a source.
+async fn note_unverified_files(context: &Context, share: &Share) {
+    if !share.hide.is_nothing()
+        && let ShareTarget::Space(space) = &share.target
+        && let Ok(source) = context.client.source(space).await
+        && source.totals.unverified > 0
+    {
+        note(&format!(
+            "left out until they are verified in their source: {} of {} files",
+            source.totals.unverified, source.totals.files
+        ));
+    }
 }
 
 fn note_if_shortened(share: &Share, wanted: Duration) {

@@ -5,7 +5,8 @@ import { consultationKey, consulted, unlockConsultation } from "../api/consultat
 import type { Case, Consultation, CreatedConsultation, SentConsultation } from "../api/generated.ts";
 import { asProblem, type Problem } from "../api/problem.ts";
 import { HIDDEN } from "../files/share_dialog.ts";
-import { localTime } from "../format.ts";
+import { whyOffline } from "../files/sources.ts";
+import { localTime, plural } from "../format.ts";
 import { Frame } from "../frame/frame.tsx";
 import { failureText } from "../runs/run_format.ts";
 import { api, navigate, openMaterial, store } from "../services.ts";
@@ -23,9 +24,11 @@ import { openTray } from "./tray/tray_slides.ts";
 const EVERY_MS = 5_000;
 
 export async function createConsultation({ id, name }: Case): Promise<void> {
+  const offline = (openTray() ?? []).filter(({ material }) => whyOffline(material)).length;
+  const warnings = offline > 0 ? [`Offline, and so not shown to the guest for now: ${plural(offline, "slide")}.`] : [];
   const created = await openForm({
     title: `Consultation on ${name}`,
-    text: ["The link opens the case's slides without an account. You can end it under Manage, Grants.", "The guest reads your question as you write it, whatever the link hides."],
+    text: [...warnings, "The link opens the case's slides without an account. You can end it under Manage, Grants.", "The guest reads your question as you write it, whatever the link hides."],
     fields: {
       label: text("For whom"),
       question: prose("Question"),

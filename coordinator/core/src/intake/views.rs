@@ -39,7 +39,7 @@ pub fn scans_of(view: &dyn StateReader, case: &CaseId) -> Result<Vec<(MaterialId
     files_of(view, case, MaterialRecord::is_scan)
 }
 
-pub(super) fn files_of(
+pub(crate) fn files_of(
     view: &dyn StateReader,
     case: &CaseId,
     is_wanted: fn(&MaterialRecord) -> bool,

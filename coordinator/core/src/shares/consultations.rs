@@ -9,7 +9,7 @@ use crate::{
         owners::subject_name,
         records::{Cases, Users},
     },
-    intake::views::slide_intakes,
+    intake::views::{files_of, slide_intakes},
     state::reader::{StateError, StateReader, TableReader as _},
     worklist::{
         progress,
@@ -60,7 +60,11 @@ impl OpenConsultation {
         let mut added = ConsultationAdditions::default();
         added.question.clone_from(&self.terms.question);
         added.opinions = self.opinions(view)?;
-        added.missing = progress::count_missing(view, &self.case)?;
+        // A file in a source can wait for hours until it is known as a slide.
+        let unread = files_of(view, &self.case, |file| {
+            file.source.is_some() && file.is_current_upload() && file.content.is_none()
+        })?;
+        added.missing = progress::count_missing(view, &self.case)?.max(unread.len() as u64);
         Ok(Extended::new(shown, added))
     }
 
