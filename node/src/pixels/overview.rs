@@ -30,15 +30,21 @@ pub(crate) fn prepare_if_new(blob: &Arc<Blob>, created_at: Timestamp) {
 /// Returns at once. A viewer will learn of any error itself.
 pub(crate) fn prepare(blob: &Arc<Blob>) {
     let Ok(permit) = AT_ONCE.try_acquire() else { return };
-    let reader: Arc<dyn ReadAt> = Arc::new(TileReader(Arc::clone(blob), Urgency::Background));
+    let blob = Arc::clone(blob);
     spawn_blocking(move || {
-        let _ = read_small_levels(&reader);
+        let _ = read(blob);
         drop(permit);
     });
 }
 
-fn read_small_levels(reader: &Arc<dyn ReadAt>) -> Result<(), SlideError> {
-    let slide = Slide::open(Arc::clone(reader))?;
+/// Reads what the thumbnail and the first screen are made of. From a distant source, that fills the node's cache. Blocks.
+pub(crate) fn read(blob: Arc<Blob>) -> Result<(), SlideError> {
+    let reader: Arc<dyn ReadAt> = Arc::new(TileReader(blob, Urgency::Background));
+    let slide = Slide::open(Arc::clone(&reader))?;
+    // Many files have none.
+    if let Ok(thumbnail) = slide.associated_image("thumbnail") {
+        thumbnail.done();
+    }
     for (number, level) in slide.levels().iter().enumerate().rev() {
         if u64::from(level.columns) * u64::from(level.rows) > TILES_MAX
             || level.width.saturating_mul(level.height) > PIXELS_MAX
@@ -46,7 +52,7 @@ fn read_small_levels(reader: &Arc<dyn ReadAt>) -> Result<(), SlideError> {
             break;
         }
         for (column, row) in (0..level.rows).flat_map(|row| (0..level.columns).map(move |column| (column, row))) {
-            if !slide.native_tile(&**reader, number, column, row, &mut Vec::new())? {
+            if !slide.native_tile(&*reader, number, column, row, &mut Vec::new())? {
                 slide.tile(number, column, row)?.done();
             }
         }

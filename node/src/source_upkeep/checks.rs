@@ -4,7 +4,7 @@
 
 use super::watch::{Watch, reason};
 use crate::{
-    pixels::PixelEngine,
+    pixels::{PixelEngine, overview},
     sources::{SourceFile, place::is_change},
     spawn_helpers::blocking,
 };
@@ -123,6 +123,9 @@ impl Checker<'_> {
             let inspection = checked.inspection.insert(self.pixels.inspect(Arc::clone(&blob)).await?);
             if inspection.content != Content::Other {
                 checked.scan = Some(self.pixels.scan_report(Arc::clone(&blob)).await?);
+                let blob = Arc::clone(&blob);
+                // The verdict has named any damage.
+                let _ = tokio::task::spawn_blocking(move || overview::read(blob)).await;
             }
             Ok::<_, Problem>(())
         }

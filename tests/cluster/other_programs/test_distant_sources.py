@@ -6,10 +6,11 @@ import os
 import signal
 import subprocess
 
+import tifffile
 from manual_pages import DOCS
 from scanner_room import levels
 from servers import eventually, free_port
-from slide_writing import save
+from slide_writing import picture, save
 from source_lab import Lab, Source, slide
 
 
@@ -99,3 +100,21 @@ def test_a_share_that_hangs_and_is_unmounted(tmp_path):
                 eventually(lambda: source.state()["readers"])
                 assert source.scan() == {} and list(source.keys().values()) == materials
                 assert lab.shows_pixels(materials[2], 2)
+
+
+def test_a_thumbnail_is_in_the_cache_before_anybody_asks(tmp_path):
+    port = free_port()
+    with Lab(tmp_path, nodes=1) as lab:
+        (tmp_path / "server").mkdir()
+        with tifffile.TiffWriter(tmp_path / "server/a.svs") as file:
+            file.write(picture(256, 256, 1), tile=(256, 256), description="Aperio |MPP = 0.5", metadata=None)
+            # It has whole blocks of the cache to itself, which the verdict does not read.
+            file.write(picture(1024, 1024, 2), description="Aperio thumbnail", metadata=None)
+        os.utime(tmp_path / "server/a.svs", (1e9, 1e9))
+        source = Source(lab, "share")
+        with rclone("serve", "webdav", f"--addr=127.0.0.1:{port}", tmp_path / "server"), mounted(port, source.folder):
+            [material] = source.attach()
+            source.verified()
+            cached = set(tmp_path.glob("0/sources/cache/*"))
+            assert lab.request(f"/v1/materials/{material}/associated/thumbnail").ok
+            assert len(cached) == 4 and set(tmp_path.glob("0/sources/cache/*")) == cached

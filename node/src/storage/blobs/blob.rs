@@ -161,6 +161,9 @@ impl Blob {
             if self.outside.is_some() && urgency == Urgency::Viewer {
                 return self.right_of_way.go_first(|| self.read_exact_at(buf, offset));
             }
+            if self.outside.is_some() {
+                self.give_way();
+            }
             return self.read_exact_at(buf, offset);
         };
         let reader = NonBlockingReader { blob: self, opened };
