@@ -13,10 +13,13 @@ use microtome_proto::{
     token::{Role, material_read},
 };
 use microtome_server::{ClientIp, auth::Caller};
+use microtome_slide::Selection;
 use percent_encoding::percent_decode_str;
 
 /// The Deep Zoom level of at most 256 pixels, which lists use as a thumbnail.
 const THUMBNAIL_LEVEL: u32 = 8;
+/// The Deep Zoom level of at most 4,096 pixels, which is also the size of an archive's preview.
+const PREVIEW_LEVEL: u32 = 12;
 
 pub(super) async fn record(node: &Node, request: Request, next: Next) -> Response {
     let caller = Caller::of(request.extensions()).ok();
@@ -31,12 +34,38 @@ pub(super) async fn record(node: &Node, request: Request, next: Next) -> Respons
         let access = MaterialAccess { material, kind, by: caller.name().to_owned(), address, at: Timestamp::now() };
         DetailedAccess { access, part }
     });
+    let uri = request.uri().clone();
     let response = next.run(request).await;
     let is_served = response.status().is_success() || response.status() == StatusCode::NOT_MODIFIED;
-    if let Some(access) = access.filter(|_| is_served) {
+    if let Some(mut access) = access.filter(|_| is_served) {
+        if Box::pin(is_preview(node, &access.access.material, &uri)).await {
+            access.part = Some(SlidePart::Thumbnail);
+        }
         node.accesses.record(access);
     }
     response
+}
+
+/// Whether a tile is fetched ahead, and may never be shown. The reader's word counts only for small levels of the first image.
+async fn is_preview(node: &Node, material: &MaterialId, uri: &Uri) -> bool {
+    let query = percent_decode_str(uri.query().unwrap_or_default()).decode_utf8_lossy();
+    if !query.split('&').any(|pair| pair == "preview=true") || query.contains("image=") {
+        return false;
+    }
+    match uri.path().split('/').skip(1).collect::<Vec<_>>()[..] {
+        ["dzi", _, level, _] => level.parse().is_ok_and(|level: u32| level <= PREVIEW_LEVEL),
+        ["tiles", _, level, _] => {
+            longer_side(node, material, level).await.is_some_and(|side| side <= 1 << PREVIEW_LEVEL)
+        }
+        _ => false,
+    }
+}
+
+async fn longer_side(node: &Node, material: &MaterialId, level: &str) -> Option<u64> {
+    let blob = node.store.open(material).await.ok()??;
+    let opened = node.pixels.slide(&blob, &Selection::default()).await.ok()?;
+    let level = opened.slide.levels().get(level.parse::<usize>().ok()?)?;
+    Some(level.width.max(level.height))
 }
 
 fn classify(method: &Method, uri: &Uri) -> Option<(MaterialId, AccessKind, Option<SlidePart>)> {

@@ -57,6 +57,11 @@ fn tile_source_header() -> (&'static str, &'static str, Value) {
     ("Microtome-Tile", text, json!({ "enum": ["native", "rendered"] }))
 }
 
+fn preview() -> Parameter {
+    let text = "The tile is fetched ahead. In a level of up to 4,096 pixels, the audit log then records a thumbnail and no viewing.";
+    Parameter::query("preview", text, SchemaRef::Inline(json!({ "type": "boolean" })))
+}
+
 fn tile() -> Operation {
     Operation::get("/tiles/{id}/{level}/{column}_{row}.jpg", "getTile", "Returns a tile of the file's native grid")
         .handler(Requires::Material(Action::Read), redirects::tile)
@@ -68,6 +73,7 @@ fn tile() -> Operation {
             index("column", "The tile's column."),
             index("row", "The tile's row."),
             colours(),
+            preview(),
         ])
         .with(selection())
         .returns_bytes(200, "The tile.", &["image/jpeg"])
@@ -120,6 +126,7 @@ fn deep_zoom() -> Operation {
             index("row", "The tile's row."),
             choice("format", "The image format.", &["jpg", "jpeg", "png"]),
         ])
+        .with([preview()])
         .with(grid())
         .with(selection())
         .returns_bytes(200, "The tile.", &["image/jpeg", "image/png"])
