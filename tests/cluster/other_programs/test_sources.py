@@ -1,6 +1,8 @@
 """A folder as a source, on two nodes that lack the cluster's secret."""
 
+import functools
 import importlib
+import io
 import os
 import re
 import shutil
@@ -8,11 +10,12 @@ import struct
 
 import pytest
 import requests
+import tifffile
 from blake3 import blake3
 from manual_pages import DOCS
 from scanner_room import levels
 from servers import eventually
-from slide_writing import save
+from slide_writing import picture, save
 from source_lab import Lab, Source, slide, snapshot
 from test_identities import restore
 from two_sites import sites
@@ -272,6 +275,58 @@ def test_a_hold_and_a_population_give_replicas(lab, source):
     moved = shutil.copytree(source.folder, lab.root / "new-share")
     assert source.attach("--node=n-2", location=moved) == [held, raised, alone]
     assert source.state()["readers"] == ["n-2"] and lab.json("run", "tissue", alone, "--follow")["node"] == "n-2"
+
+
+def test_a_missing_file_is_named_as_the_cause(lab, source):
+    gone, _ = source.attach(a=1, b=2)
+    source.verified()
+    (source.folder / "a.svs").unlink()
+    source.scan()
+    code, text = lab.says("get", gone)
+    assert code == 4 and "missing in the source" in text
+    lab.run("materials", "population", 1, gone)
+    eventually(lambda: "Put it back" in lab.says("status")[1])
+    source.write("a.svs", slide(1))
+    source.scan()
+    eventually(lambda: lab.material(gone)["population_live"] == 1)
+
+
+def test_links_count_what_is_not_yet_verified(lab, source):
+    case = lab.json("cases", "add", "lab", "S26-90")["id"]
+    link = lab.by("reader", f"POST cases/{case}/consultations", expires_in_s=600).json()["path"].split("#")[1]
+    key = requests.post(f"{lab.url}/v1/consultation/unlock", json={"link": link}).json()
+
+    def consulted():
+        return requests.post(f"{lab.url}/v1/consultation/case", json=key).json()
+
+    with lab.without_hashing():
+        [material] = source.attach(a=1)
+        assert "1 of 1 files" in lab.says("shares", "add", source.space, "--hide=label")[1]
+        lab.move(material, case)
+        assert (consulted()["slides"], consulted()["missing"]) == ([], 1)
+    [shown] = eventually(lambda: consulted()["slides"])
+    assert not consulted().get("missing")
+    eventually(lambda: requests.get(f"{lab.url}/t/{key['key']}/slides/{shown['name']}/-/dzi/8/0_0.jpg").ok)
+
+
+def test_the_audit_log_has_viewings_and_believes_only_small_previews(lab, source):
+    wide = io.BytesIO()
+    tifffile.imwrite(wide, picture(4097, 16, 1), tile=(16, 256))
+    for name in "bc":
+        source.write(f"{name}.tif", wide.getvalue())
+    small, native, deep_zoom = source.attach(a=1)
+
+    def entries(material):
+        return [it for it in lab.get(f"audit?object={material}")["items"] if it["act"].startswith("view")]
+
+    for material, path, action in [
+        (small, f"/tiles/{small}/0", "view_thumbnail"),
+        (native, f"/tiles/{native}/0", "view_material"),
+        (deep_zoom, f"/dzi/{deep_zoom}_files/13", "view_material"),
+    ]:
+        lab.request(f"{path}/0_0.jpg?preview=true").raise_for_status()
+        [entry] = eventually(functools.partial(entries, material))
+        assert (entry["act"], entry["address"]) == (action, "127.0.0.1")
 
 
 def test_intake_leaves_it_alone_but_a_person_may_move_it(lab):
