@@ -6,7 +6,6 @@ import { followLinks } from "./account/dialog.tsx";
 import { linkPath } from "./api/credential_storage.ts";
 import { leaveLink } from "./api/session.ts";
 import { GuestPage } from "./cases/consultation.tsx";
-import { prepareNextSlide } from "./cases/next_slide.ts";
 import { reportFailover } from "./frame/failover_notices.ts";
 import { Frame } from "./frame/frame.tsx";
 import { registerServiceWorker } from "./live/service_worker_registration.ts";
@@ -19,7 +18,6 @@ render(isGuest ? <GuestPage /> : <Frame />, document.body);
 if (!isGuest) {
   startFeeds(api, store, runs, batches, openMaterial, searches);
   registerServiceWorker(store);
-  prepareNextSlide();
   reportFailover();
   followLinks(accountLink);
   // A link to one slide gives access to nothing else.

@@ -28,8 +28,15 @@ const DELETED = new Problem(
 /** Only those who may restore a file learn that it is in the trash. */
 const TRASHED = new Problem(410, "trashed", "This file is in the trash", "It is deleted for good after 24 hours there.", "Restore it to view it.");
 
+interface PreparedSlide {
+  material: Material;
+  slide: SlideInfo;
+  source: MaterialSource;
+}
+
 export class OpenMaterial {
   source: MaterialSource;
+  private prepared: PreparedSlide | undefined;
   private poll: Poll | undefined;
   private abort = new AbortController();
   private wasOnNodes = false;
@@ -59,16 +66,30 @@ export class OpenMaterial {
     this.source = new MaterialSource(this.health, tokenProvider);
     void tokenProvider.credentials(); // Beside the request for the material, which saves a round trip.
     this.store.patch({ openId: id, material: known });
+    if (this.prepared?.material.id === id && image === 0) this.showPrepared(this.prepared, abort.signal);
     const everyMs = (): number => (this.store.state.slide ? OPEN_EVERY_MS : OPENING_EVERY_MS);
     this.poll = poll(() => this.refresh(id, tokenProvider, abort.signal), everyMs);
   }
 
-  /** Gets a slide ready that will probably be opened next. */
-  prepare(material: Material): void {
-    const { id } = material;
-    const source = new MaterialSource(this.health, this.tokens.of(id));
+  /** Gets a slide ready that will probably be opened next. It is dropped when `signal` aborts. */
+  async prepare(material: Material, signal: AbortSignal): Promise<PreparedSlide | undefined> {
+    const source = new MaterialSource(this.health, this.tokens.of(material.id));
     source.update(holdersOf(material));
-    source.prepareOverview(id).catch(() => undefined);
+    const slide = await source.json<SlideInfo>(`/v1/materials/${material.id}/slide?holes=true`, signal);
+    if (signal.aborted || checkPyramid(slide)) return undefined;
+    this.prepared = { material, slide, source };
+    signal.addEventListener("abort", () => (this.prepared = undefined));
+    return this.prepared;
+  }
+
+  /** The first refresh closes or corrects it, if it has changed since. */
+  private showPrepared({ material, slide, source }: PreparedSlide, signal: AbortSignal): void {
+    this.source = source;
+    this.hadCorrection = correctedSize(material) !== undefined;
+    // Watchers first have to see the last slide close.
+    queueMicrotask(() => {
+      if (!signal.aborted) this.store.patch({ material, slide });
+    });
   }
 
   close(): void {

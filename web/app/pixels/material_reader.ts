@@ -20,11 +20,14 @@ export const DEFAULT_TIMEOUTS: Timeouts = { slowAfterMs: 2_500, headerTimeoutMs:
 export const RENDER_TIMEOUTS: Timeouts = { slowAfterMs: 10_000, headerTimeoutMs: 30_000 };
 /** Detects connections that die silently during the body. */
 const BODY_TIMEOUT_MS = 30_000;
+const REPORT_AGAIN_MS = 5_000;
 
 export class MaterialSource {
   private replicas: readonly Holder[] = [];
   /** URLs for which the browser may have cached a damaged response. */
   private readonly spoiled = new Set<string>();
+  private readonly ahead = new Map<string, ImageBitmap>();
+  private isViewingReported = false;
 
   constructor(
     readonly health: NodeHealth,
@@ -42,11 +45,9 @@ export class MaterialSource {
     return first === undefined ? undefined : withToken(first + path, this.tokenProvider.token());
   }
 
-  /** Has every node read a slide's overview from its disk. Fetching tiles ahead would enter the audit log as a viewing. */
-  async prepareOverview(id: string): Promise<void> {
-    const { token, headers } = await this.tokenProvider.credentials();
-    const urls = replicaOrder(this.replicas, this.health, id, Date.now(), false);
-    await Promise.allSettled(urls.map((url) => fetch(withToken(`${url}/v1/materials/${id}/slide`, token), { method: "HEAD", headers })));
+  /** Keeps a tile of the overview for `bitmap`. The audit log has it as a thumbnail. */
+  async fetchAhead(path: string, signal: AbortSignal): Promise<void> {
+    this.ahead.set(path, await this.read(`${path}${path.includes("?") ? "&" : "?"}preview=true`, readBitmap, signal, DEFAULT_TIMEOUTS));
   }
 
   async json<T>(path: string, signal: AbortSignal): Promise<T> {
@@ -69,7 +70,20 @@ export class MaterialSource {
 
   /** Like `image`, but decodes outside the page's thread, which keeps panning smooth. */
   async bitmap(path: string, signal: AbortSignal, timeouts = DEFAULT_TIMEOUTS): Promise<ImageBitmap> {
-    return this.read(path, readBitmap, signal, timeouts);
+    const fetched = this.ahead.get(path);
+    if (!fetched) return this.read(path, readBitmap, signal, timeouts);
+    // The caller closes it.
+    this.ahead.delete(path);
+    if (!this.isViewingReported) this.reportViewing(path);
+    return fetched;
+  }
+
+  /** An ordinary request for a tile puts the viewing into the audit log. It goes on when the slide is closed. */
+  private reportViewing(path: string): void {
+    this.isViewingReported = true;
+    this.blob(path, new AbortController().signal).catch((thrown: unknown) => {
+      if (thrown instanceof Problem && thrown.retryable) setTimeout(() => this.reportViewing(path), REPORT_AGAIN_MS);
+    });
   }
 
   private async read<T>(

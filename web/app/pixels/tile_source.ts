@@ -10,6 +10,8 @@ import { DEFAULT_TIMEOUTS, isDamage, type MaterialSource, RENDER_TIMEOUTS } from
 
 /** Begins the message of a tile that is damaged. */
 export const DAMAGED = "damaged";
+/** The audit log counts a tile of a larger level as a viewing. */
+const PREVIEW_SIDE_MAX = 4_096;
 
 export interface TileRequest {
   /** Resolves to a function that hands the tile, or its failure, to OpenSeadragon. */
@@ -115,6 +117,17 @@ export class SlideTileSource extends OpenSeadragon.TileSource {
   /** Brings a tile into the browser's cache. A failure shows when the tile is needed. */
   prefetch(level: number, x: number, y: number, signal: AbortSignal): void {
     if (!this.isSlow(level)) this.source.blob(this.getTileUrl(level, x, y), signal).catch(() => undefined);
+  }
+
+  /** The tiles of all levels of up to this width, as far as nodes give them as a preview. */
+  previewPaths(widthMax: number): string[] {
+    const paths = [];
+    for (let level = 0; level < this.grid.count; level += 1) {
+      const { width, height, columns, rows } = this.grid.level(this.apiLevel(level));
+      if ((level > 0 && width > widthMax) || Math.max(width, height) > PREVIEW_SIDE_MAX || this.isSlow(level)) break;
+      for (let at = 0; at < columns * rows; at += 1) paths.push(this.getTileUrl(level, at % columns, Math.floor(at / columns)));
+    }
+    return paths;
   }
 
   private isSlow(level: number): boolean {

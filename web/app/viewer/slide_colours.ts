@@ -14,6 +14,13 @@ const RELOAD_DELAY_MS = 200;
 
 export type ProfileState = "on" | "off" | "absent" | "unusable";
 
+/** By default, for a slide as it opens. */
+export function tileQuery(slide: SlideInfo, selection = defaultSelection(slide), appliesProfile = Boolean(slide.icc)): URLSearchParams {
+  const query = selectionQuery(slide, selection);
+  if (appliesProfile) query.set("icc", "srgb");
+  return query;
+}
+
 export class SlideColours {
   adjustment = NEUTRAL;
   profile: ProfileState = "absent";
@@ -90,8 +97,7 @@ export class SlideColours {
   }
 
   private tileSource(slide: SlideInfo, source: MaterialSource): SlideTileSource {
-    const query = selectionQuery(slide, this.selection);
-    if (this.profile === "on") query.set("icc", "srgb");
+    const query = tileQuery(slide, this.selection, this.profile === "on");
     return new SlideTileSource(slide, source, query, () => this.current?.slide === slide && this.setProfile("unusable"));
   }
 }

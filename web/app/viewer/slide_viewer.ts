@@ -172,6 +172,11 @@ export class SlideViewer {
     return this.osd.viewport.getContainerSize();
   }
 
+  /** A wider level is not needed to show that slide whole. */
+  overviewWidthMax({ width, height }: SlideInfo): number {
+    return (Math.min(this.size.x, (this.size.y * width) / height) * devicePixelRatio) / PIXEL_RATIO_MIN;
+  }
+
   /** The magnification at zoom 1, if the slide has a scale. */
   get nativeMagnification(): number | undefined {
     return nativeMagnification(this.slide?.objective_power, pixelSize(this.slide)?.[0]);

@@ -186,10 +186,10 @@ test("the home page fits a tablet and a phone", async () => {
 });
 
 test("next and previous stay within the case, in natural order", async () => {
-  const prepared = ben.waitForResponse((response) => response.request().method() === "HEAD" && response.ok());
+  const prepared = ben.waitForResponse((response) => response.url().includes("preview=true") && response.ok());
   await follow(ben, B2);
   await ben.getByText("1 of 2").waitFor();
-  const next = /materials\/(.+)\/slide/.exec((await prepared).url())?.[1];
+  const next = /m-[0-9a-z]+/.exec((await prepared).url())?.[0];
   for (const [key, name] of [["[", "B2 H&E"], ["]", "B10 Ki-67"], ["]", "B10 Ki-67"]] as const) {
     await ben.keyboard.press(key);
     assert.equal(await ben.locator(".list [aria-current] .card-name").innerText(), name);
@@ -208,7 +208,8 @@ test("a slide that goes to the trash is closed for all who view it, and comes ba
   await act(ada, B2, "Delete");
   await ada.getByRole("heading", { name: "This file is in the trash" }).waitFor();
   await ben.getByRole("heading", { name: "This slide has been deleted" }).waitFor();
-  await press(ada, "Undo");
+  // An earlier notice may still be there.
+  await press(ada.locator(".notice", { hasText: "trash" }), "Undo");
   for (const page of [ada, ben]) await page.locator(".scale-bar").waitFor();
   await ada.goBack();
 });
@@ -225,7 +226,7 @@ test("a slide is renamed and moved, with undo", async () => {
   await assertAccessible(ada);
   await submit(ada, { Case: "S26-12 · Skin, punch" });
   assert.equal((await stored("scan.svs")).case, skin);
-  await press(ada, "Undo");
+  await press(ada.locator(".notice", { hasText: "scan.svs" }), "Undo");
   await until(async () => (await stored("scan.svs")).case === undefined);
 });
 
