@@ -11,15 +11,22 @@ use crate::core::{
 use futures_util::{StreamExt as _, stream};
 use microtome_proto::{MaterialId, intake::ScanReport};
 use std::time::Duration;
+use tokio::{sync::mpsc, time::Instant};
 use tokio_util::sync::CancellationToken;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
-const BATCH_LEN: usize = 64;
+/// Enough small slides to keep the nodes busy while the first ones keep their keys.
+const BATCH_LEN: usize = 1_024;
+/// After this, a round begins no further check, so that it reports to `status` and notices a new leader.
+const ROUND_MAX: Duration = Duration::from_secs(30);
 const CONCURRENT_CALLS: usize = 4;
 /// A node checks one slide at a time, and gives way to viewers.
 const CALL_TIMEOUT: Duration = Duration::from_secs(120);
 /// Programs look at a key again after they have written it.
 const KEY_KEPT_FOR: Duration = Duration::from_secs(2);
+
+/// A slide, whether it has a key, and its report if it needed one.
+type Checked = Result<(MaterialId, bool, Option<ScanReport>), String>;
 
 pub(super) async fn run(control: &Control, stop: &CancellationToken) {
     let mut timer = LeaderTimer::every(
@@ -33,22 +40,41 @@ pub(super) async fn run(control: &Control, stop: &CancellationToken) {
             view.scan_keys::<PendingIntake>(&[], after.as_ref()).take(BATCH_LEN).collect::<Result<Vec<_>, _>>()
         });
         let pending = timer.check(pending).unwrap_or_default();
-        // Slides on unreachable nodes must not hold up the others.
-        after = pending.get(BATCH_LEN - 1).cloned();
-        stop.run_until_cancelled(Box::pin(take_in(control, pending, &mut timer))).await;
+        let (to_decide, checked) = mpsc::unbounded_channel();
+        let round = async { tokio::join!(check(control, pending, to_decide), take_in(control, checked, &mut timer)).0 };
+        after = stop.run_until_cancelled(Box::pin(round)).await.flatten();
     }
 }
 
-async fn take_in(control: &Control, pending: Vec<MaterialId>, timer: &mut LeaderTimer<'_>) {
-    let keys_kept_until = tokio::time::Instant::now() + KEY_KEPT_FOR;
-    let mut reports = stream::iter(pending).map(|id| scan_report(control, id)).buffer_unordered(CONCURRENT_CALLS);
-    // One decision at a time, because each depends on those before.
+/// Returns the slide after which the next round goes on, so that slides on unreachable nodes do not hold up the others.
+async fn check(
+    control: &Control,
+    pending: Vec<MaterialId>,
+    to_decide: mpsc::UnboundedSender<Checked>,
+) -> Option<MaterialId> {
+    let began = Instant::now();
+    let in_time = pending.clone().into_iter().take_while(|_| began.elapsed() < ROUND_MAX);
+    let mut reports = stream::iter(in_time).map(|id| scan_report(control, id)).buffer_unordered(CONCURRENT_CALLS);
+    let mut count = 0;
     while let Some(report) = reports.next().await {
-        let Some((id, has_key, scan)) = timer.check(report.transpose()).flatten() else { continue };
+        count += 1;
+        if let Some(report) = report {
+            to_decide.send(report).ok()?;
+        }
+    }
+    let has_more = count < pending.len() || count == BATCH_LEN;
+    if has_more { pending[..count].last().cloned() } else { None }
+}
+
+async fn take_in(control: &Control, mut checked: mpsc::UnboundedReceiver<Checked>, timer: &mut LeaderTimer<'_>) {
+    let keys_kept_until = Instant::now() + KEY_KEPT_FOR;
+    // One decision at a time, because each depends on those before.
+    while let Some(report) = checked.recv().await {
+        let Some((id, has_key, scan)) = timer.check(report) else { continue };
         let decide = || control.group.read(|view| next_step(view, &id, scan.clone()));
         let mut step = decide();
         if has_key
-            && tokio::time::Instant::now() < keys_kept_until
+            && Instant::now() < keys_kept_until
             && matches!(step, Ok(Some(Command::Intake(IntakeCommand::File(_)))))
         {
             tokio::time::sleep_until(keys_kept_until).await;
@@ -60,10 +86,7 @@ async fn take_in(control: &Control, pending: Vec<MaterialId>, timer: &mut Leader
 }
 
 /// Returns `None` to try again later, and no report if none is needed.
-pub(crate) async fn scan_report(
-    control: &Control,
-    id: MaterialId,
-) -> Option<Result<(MaterialId, bool, Option<ScanReport>), String>> {
+pub(crate) async fn scan_report(control: &Control, id: MaterialId) -> Option<Checked> {
     let record = control.group.read(|view| view.get_record::<Materials>(&id)).ok()??;
     if record.spec.lineage.continues.is_some() {
         return None;
