@@ -1,23 +1,23 @@
-//! Returns freed memory to the system.
+//! Chooses the allocator, and returns freed memory to the system.
 //!
-//! glibc's allocator does so by itself only at the end of a heap, so a server would stay as large as it was in its
-//! busiest minute.
+//! mimalloc does so by itself only while it is used, so an idle server could stay as large as it was in its busiest minute.
 
 use std::{thread, time::Duration};
 
-pub(crate) const INTERVAL: Duration = Duration::from_secs(30);
+/// A coordinator allocates many small texts, for which glibc's allocator is slower.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
-#[expect(unsafe_code, reason = "no safe function trims the heap")]
-unsafe extern "C" {
-    safe fn malloc_trim(kept_bytes: usize) -> std::ffi::c_int;
-}
+pub(crate) const INTERVAL: Duration = Duration::from_secs(30);
 
 /// Starts a thread that runs until the process ends.
 pub(crate) fn release_every(interval: Duration) {
     let release = move || {
         loop {
             thread::sleep(interval);
-            malloc_trim(0);
+            // mimalloc ignores a thread that has never allocated.
+            drop(std::hint::black_box(Box::new(0_u8)));
+            mimalloc::collect(true);
         }
     };
     if let Err(error) = thread::Builder::new().name("freed-memory".to_owned()).spawn(release) {

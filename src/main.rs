@@ -8,7 +8,7 @@ mod commands;
 #[cfg(servers)]
 mod config;
 mod failure;
-#[cfg(all(servers, target_env = "gnu"))]
+#[cfg(servers)]
 mod freed_memory;
 mod interrupt;
 mod progress;

@@ -237,7 +237,6 @@ pub(super) fn prepare_quietly() -> Result<(), ConfigError> {
 fn prepare_process(format: LogFormat, level: &str) -> Result<(), ConfigError> {
     // Keep materials, logs and passwords private from other local users.
     set_private_umask();
-    #[cfg(target_env = "gnu")]
     crate::freed_memory::release_every(crate::freed_memory::INTERVAL);
     log_to_stderr(format, level)
 }
