@@ -1,17 +1,18 @@
 //! A cluster of real processes on ephemeral loopback ports: one coordinator and several nodes.
 
-use std::fs::{self, File};
-use std::io::{BufRead as _, BufReader};
-use std::net::SocketAddr;
-use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
-use std::sync::mpsc;
-use std::time::{Duration, Instant};
+use std::{
+    fs::{self, File},
+    io::{BufRead as _, BufReader},
+    net::SocketAddr,
+    path::{Path, PathBuf},
+    process::{Command, Stdio},
+    sync::mpsc,
+    time::{Duration, Instant},
+};
 
 use anyhow::{Context as _, bail};
 use microtome_client::Client;
-use microtome_proto::MaterialId;
-use microtome_proto::page::PageQuery;
+use microtome_proto::{MaterialId, page::PageQuery};
 
 use crate::process::{Process, Usage};
 
@@ -80,6 +81,21 @@ impl Fleet {
         let node = start_node(&self.program, index + 1, &self.folder, &self.coordinator.url)?;
         self.nodes.insert(index, node);
         Ok(())
+    }
+
+    /// A node checks each new slide, which would count towards the first requests.
+    pub(crate) async fn wait_until_idle(&self) -> anyhow::Result<()> {
+        const QUIET_FOR: Duration = Duration::from_secs(2);
+        const IDLE_CPU_S: f64 = 0.1;
+        let started = Instant::now();
+        while started.elapsed() < READY_TIMEOUT {
+            let before = self.usage()?;
+            tokio::time::sleep(QUIET_FOR).await;
+            if self.usage()?.cpu_s - before.cpu_s < IDLE_CPU_S {
+                return Ok(());
+            }
+        }
+        bail!("the servers stay busy without requests")
     }
 
     /// Total resource usage of all servers so far.

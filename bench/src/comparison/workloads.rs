@@ -22,7 +22,8 @@ use std::{
     time::Duration,
 };
 
-pub(super) const WORKLOADS: [(&str, Workload); 7] = [
+pub(super) const WORKLOADS: [(&str, Workload); 8] = [
+    ("first read of a tile", Workload::FirstReads),
     ("tile as the scanner wrote it", Workload::Images { scenario: "native" }),
     ("Deep Zoom tile between the file's levels", Workload::Images { scenario: "between" }),
     ("IIIF image of 500 pixels", Workload::Images { scenario: "iiif" }),
@@ -44,6 +45,8 @@ pub(super) enum Workload {
     Images {
         scenario: &'static str,
     },
+    /// One pass over the scanner's tiles, in which the node verifies their hashes.
+    FirstReads,
     Upload,
     Writes {
         connections: u16,
@@ -96,6 +99,14 @@ impl<'a> Running<'a> {
                 let material = server.material(slide.kind).context("the slide was not stored")?;
                 io::copy(&mut File::open(stored_file(folder, material)?)?, &mut io::sink())?;
                 Ok(Self::Images(server, scenario, slide))
+            }
+            Workload::FirstReads => {
+                let mut running =
+                    Box::pin(Self::start(Workload::Images { scenario: "native" }, program, folder, inputs)).await?;
+                if let Self::Images(_, scenario, _) = &mut running {
+                    scenario.wraps = false;
+                }
+                Ok(running)
             }
             Workload::Upload => Ok(Self::Upload(Fleet::start(program, folder, 1).await?, &inputs.upload)),
             Workload::Writes { connections } => {

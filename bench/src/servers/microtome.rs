@@ -1,22 +1,20 @@
 //! Microtome: a coordinator and one node that holds the slides. Only the node's resource usage is counted.
 
-use std::collections::BTreeMap;
-use std::net::SocketAddr;
-use std::path::Path;
-use std::sync::Arc;
+use std::{collections::BTreeMap, net::SocketAddr, path::Path, sync::Arc};
 
 use anyhow::Context as _;
 use microtome_client::{Client, FileSource};
-use microtome_proto::MaterialId;
-use microtome_proto::material::CreateMaterial;
+use microtome_proto::{MaterialId, material::CreateMaterial};
 
 use super::{ImageServer, ServerKind};
-use crate::load_generator::GetRequest;
-use crate::local_cluster::Fleet;
-use crate::process::Usage;
-use crate::report::note;
-use crate::serving::workload::ImageSpec;
-use crate::slides::{InputSlide, SlideKind};
+use crate::{
+    load_generator::GetRequest,
+    local_cluster::Fleet,
+    process::Usage,
+    report::note,
+    serving::workload::ImageSpec,
+    slides::{InputSlide, SlideKind},
+};
 
 pub(crate) struct MicrotomeServer {
     pub(crate) fleet: Fleet,
@@ -33,6 +31,7 @@ impl MicrotomeServer {
             note(&format!("uploading {}", slide.path.display()));
             materials.insert(slide.kind, put(&fleet.cluster, &slide.path).await?);
         }
+        fleet.wait_until_idle().await?;
         let address = fleet.nodes[0].address()?;
         Ok(MicrotomeServer { fleet, materials, address })
     }
