@@ -11,19 +11,19 @@ import random
 import sys
 import threading
 import time
-from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
+from urllib.request import Request
 
 import large_image_source_tiff
 import tiffslide
 from local_servers import KEY, SECRET, compare, free_port, garage, run
+from screen_client import fetch_screen
 from source_slides import TILE, Served, serve, wait_for, write_slide
 
 SIDES = [216, 54, 13, 3]
 SLIDE = Path("slides/a.tif")
 ROUND_TRIP_S = 0.02
-CONNECTIONS = 6
 SCREEN = (9, 6)
 
 
@@ -55,6 +55,7 @@ def in_folder(program: str) -> None:
         print(f"the whole data folder: {room() / SLIDE.stat().st_size:.2%} of {SLIDE.stat().st_size} bytes")
         material = served.first_material()
         stored = json.loads(run(program, "put", str(SLIDE), "--wait", "--json", "--server", served.url))["id"]
+        wait_for(lambda: served.process.cpu_percent(2) < 5)
         library = large_image_source_tiff.open(SLIDE)
 
         def ours(seed: int) -> float:
@@ -95,14 +96,14 @@ class Distance:
 
 def our_screen(program: str, distance: Distance, corner: int) -> float:
     # A new process has no cache.
-    with serve(program) as served, ThreadPoolExecutor(CONNECTIONS) as pool:
+    with serve(program) as served:
         material = served.first_material()
         wait_for(lambda: served.ask("sources")[0]["readers"])
         time.sleep(2)
         tiles = itertools.product(*(range(corner, corner + count) for count in SCREEN))
         distance.requests = 0
         began = time.monotonic()
-        list(pool.map(lambda place: served.tile(material, *place), tiles))
+        fetch_screen([Request(f"{served.node}/tiles/{material}/0/{column}_{row}.jpg") for column, row in tiles])
         print(f"Microtome: {distance.requests} requests")
         return time.monotonic() - began
 

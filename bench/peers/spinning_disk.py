@@ -1,39 +1,58 @@
-"""Holds processes to the 150 reads a second of a disk with 7200 rpm, and starts the servers for that. Needs root."""
+"""Mounts a simulated disk with 7200 rpm, and starts the servers for it. Needs root, libfuse2, fusepy and psutil."""
 
 import contextlib
 import json
 import os
-import re
+import sys
+import time
 from collections.abc import Iterator
 from pathlib import Path
 
+import psutil
 from local_servers import free_port, run, server
 
-CGROUPS = Path("/sys/fs/cgroup")
+HEAD = Path(__file__).resolve().with_name("disk_head.py")
+# Linux's defaults for a SATA disk.
+QUEUE = {"rotational": "1", "max_sectors_kb": "1280", "read_ahead_kb": "128"}
 
 
-class SpinningDisk(contextlib.AbstractContextManager["SpinningDisk"]):
-    """For the disk of the current folder. The kernel allows 15 reads at once in each tenth of a second, of any length."""
-
-    def __init__(self) -> None:
-        number = os.stat(".").st_dev
-        device = Path(f"/sys/dev/block/{os.major(number)}:{os.minor(number)}").resolve()
-        self.disk = ((device.parent if (device / "partition").exists() else device) / "dev").read_text().strip()
-        old = (CGROUPS / "blkio").exists()
-        self.group = (CGROUPS / "blkio" if old else CGROUPS) / f"microtome-bench-{os.getpid()}"
-        self.counters = self.group / ("blkio.throttle.io_serviced" if old else "io.stat")
-        self.group.mkdir()
-        file, limit = ("blkio.throttle.read_iops_device", "150") if old else ("io.max", "riops=150")
-        (self.group / file).write_text(f"{self.disk} {limit}")
-
-    def __exit__(self, *_: object) -> None:
-        self.group.rmdir()
-
-    def add(self, pid: int) -> None:
-        (self.group / "cgroup.procs").write_text(str(pid))
+class SpinningDisk:
+    def __init__(self, device: str) -> None:
+        self.settings = Path("/sys/block") / Path(device).name
 
     def reads(self) -> int:
-        return sum(map(int, re.findall(rf"^{self.disk} (?:Read |.*rios=)(\d+)", self.counters.read_text(), re.M)))
+        return int((self.settings / "stat").read_text().split()[0])
+
+
+@contextlib.contextmanager
+def spinning_disk() -> Iterator[SpinningDisk]:
+    """Mounts it at `disk`. It lies below the file system, so the page cache and the kernel's readahead work as usual."""
+    run("mkfs.ext4", "-q", "-E", "assume_storage_prezeroed=1", "image", "100G")
+    Path("head").touch()
+    Path("disk").mkdir()
+    # In a session of its own, it outlasts Ctrl-C until the disk is unmounted.
+    with server("setsid", sys.executable, str(HEAD), "image", "head"), contextlib.ExitStack() as cleanup:
+        run("mountpoint", "head")
+        cleanup.callback(run, "umount", "head")
+        device = run("losetup", "--find", "--show", "--direct-io=on", "head").strip()
+        cleanup.callback(run, "losetup", "--detach", device)
+        disk = SpinningDisk(device)
+        for name, value in QUEUE.items():
+            (disk.settings / "queue" / name).write_text(value)
+        run("mount", "-o", "noatime,no_prefetch_block_bitmaps", device, "disk")
+        cleanup.callback(run, "umount", "disk")
+        yield disk
+
+
+def wait_until_idle() -> None:
+    """The check of a new slide reads the disk too."""
+    servers = psutil.Process().children()
+    for _ in range(150):
+        before = sum(process.cpu_times().user for process in servers)
+        time.sleep(2)
+        if sum(process.cpu_times().user for process in servers) - before < 0.1:
+            return
+    raise TimeoutError("the servers stay busy without requests")
 
 
 def evict(folder: str) -> None:
@@ -45,15 +64,15 @@ def evict(folder: str) -> None:
 
 
 @contextlib.contextmanager
-def microtome(program: str, slide: str, disk: SpinningDisk) -> Iterator[tuple[int, str]]:
-    """Yields the node's port and the slide's id. The node's folder is `node`."""
+def microtome(program: str, slide: str) -> Iterator[tuple[int, str]]:
+    """Yields the node's port and the slide's id. The node's folder is `disk/node`."""
     url, port = f"http://127.0.0.1:{free_port()}", free_port()
     Path("cluster.toml").write_text(f'[cluster]\npopulation = 1\n[[coordinators]]\nid = 1\nurl = "{url}"\n')
     os.environ.update(MICROTOME_CONFIG="cluster.toml", MICROTOME_SERVER=url, MICROTOME_NODE_RESERVE="16 MiB")
     with (
         server(program, "coordinators", "serve", "--id", "1", "--data-dir", "coordinator"),
-        server(program, "nodes", "serve", "--listen", f"127.0.0.1:{port}", "--data-dir", "node") as node,
+        server(program, "nodes", "serve", "--listen", f"127.0.0.1:{port}", "--data-dir", "disk/node"),
     ):
         material = json.loads(run(program, "put", slide, "--json"))["id"]
-        disk.add(node)
+        wait_until_idle()
         yield port, material
