@@ -183,9 +183,18 @@ fn dense_tissue_is_no_fluorescence() {
 
 #[test]
 fn an_overexposed_scan_is_named_and_white_glass_is_not() {
-    let warning = |light| warnings(&analyse(Analysis::Ihc, &covered(light, |_, _| true)));
-    assert_eq!(warning([255.0 / 240.0; 3]), "");
-    assert!(warning([1.07, 1.07, 1.15]).contains("overexposed"));
+    let warning = |light: f64| {
+        let mut picture = immunostain(in_nuclei);
+        for (x, y, pixel) in picture.enumerate_pixels_mut() {
+            // White behind straight borders would count as not scanned.
+            let is_tissue = x.abs_diff(480) + y.abs_diff(480) < 320;
+            let colour = if is_tissue { pixel.0 } else { [240; 3] };
+            pixel.0 = colour.map(|value| (f64::from(value) * light) as u8);
+        }
+        warnings(&analyse(Analysis::Ihc, &slide_of(&picture, 0.5)))
+    };
+    assert_eq!(warning(255.0 / 240.0), "");
+    assert!(warning(1.116).contains("overexposed"));
 }
 
 #[test]
