@@ -55,6 +55,9 @@ def in_folder(program: str) -> None:
         print(f"the whole data folder: {room() / SLIDE.stat().st_size:.2%} of {SLIDE.stat().st_size} bytes")
         material = served.first_material()
         stored = json.loads(run(program, "put", str(SLIDE), "--wait", "--json", "--server", served.url))["id"]
+        # Large uploads bypass the page cache.
+        for file in SLIDE, next(Path("server").rglob(f"{stored}/file")):
+            file.read_bytes()
         wait_for(lambda: served.process.cpu_percent(2) < 5)
         library = large_image_source_tiff.open(SLIDE)
 
