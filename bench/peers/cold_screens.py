@@ -64,7 +64,7 @@ def main(program: str, slide: str) -> None:
             measure("full resolution beside a download", disk, same, deep_zoom(0))
         analysis = json.loads(run(program, "run", "nuclei", material, "--json"))["id"]
         measure("full resolution beside an analysis", disk, same, deep_zoom(0))
-        assert json.loads(run(program, "runs", "show", analysis, "--json"))["state"] == "running", "take a larger slide"
+        assert json.loads(run(program, "runs", "show", analysis, "--json"))["run"]["state"] == "running", "take a larger slide"
 
 
 if __name__ == "__main__":
