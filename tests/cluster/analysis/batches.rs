@@ -12,11 +12,18 @@ use microtome_proto::{
 };
 use serde_json::Value;
 
+/// Analyses have a low priority, so on a busy machine the time limit holds for each run.
 async fn wait_for_batch(cluster: &Cluster, batch: &Batch) -> Batch {
-    eventually("the batch finishes", || async {
-        cluster.client.batch(&batch.id).await.ok().filter(|batch| batch.state != BatchState::Running)
-    })
-    .await
+    let mut done = 0;
+    loop {
+        let has_advanced = |batch: &Batch| batch.state != BatchState::Running || batch.runs.done > done;
+        let poll = || async { cluster.client.batch(&batch.id).await.ok().filter(has_advanced) };
+        let now = eventually("the batch advances", poll).await;
+        if now.state != BatchState::Running {
+            return now;
+        }
+        done = now.runs.done;
+    }
 }
 
 /// The 95 valid slides succeed, one notification covers the batch, and repeating the batch reuses all results.
