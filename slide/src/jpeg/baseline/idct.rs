@@ -22,31 +22,26 @@ const fn fixed(factor: f64) -> i32 {
     (factor * (1 << FACTOR_BITS) as f64 + if factor < 0.0 { -0.5 } else { 0.5 }) as i32
 }
 
-/// Maps a row-major index to a zigzag index.
-const RANKS: [u8; 64] = {
-    let (mut ranks, mut rank) = ([0; 64], 0);
-    while rank < 64 {
-        ranks[ZIGZAG[rank] as usize] = rank as u8;
-        rank += 1;
-    }
-    ranks
-};
-
-/// The bytes of a [`Block`] in the order of [`row_pairs`].
-const PAIRED_BYTES: [u8; 128] = {
-    let (mut bytes, mut at) = ([0; 128], 0);
-    while at < 128 {
-        let position = at / 2;
-        bytes[at] = RANKS[position / 2 + position % 2 * 32] * 2 + (at % 2) as u8;
-        at += 1;
-    }
-    bytes
-};
-
-/// The quantised coefficients of a block, in zigzag order.
+/// The quantised coefficients of a block, as interleaved rows: 0 and 4, 1 and 5, 2 and 6, 3 and 7.
 pub(super) type Block = [i16; 64];
 
-/// Quantisation factors in zigzag order. They are unsigned, but the low 16 bits of a product are the same with `i16`.
+/// Maps a row-major index to its place in a [`Block`].
+const fn place(natural: usize) -> usize {
+    natural % 32 * 2 + natural / 32
+}
+
+/// Maps a zigzag index to its place in a [`Block`]. The decoder may step up to 255 too far, which leads behind the block.
+pub(super) static PLACES: [u8; 64 + 256] = {
+    let mut places = [64; 64 + 256];
+    let mut rank = 0;
+    while rank < 64 {
+        places[rank] = place(ZIGZAG[rank] as usize) as u8;
+        rank += 1;
+    }
+    places
+};
+
+/// Quantisation factors in a [`Block`]'s order. They are unsigned, but the low 16 bits of a product are the same with `i16`.
 #[derive(Debug, Clone)]
 #[repr(align(64))]
 pub(super) struct Quanta(pub(super) [i16; 64]);
@@ -54,19 +49,17 @@ pub(super) struct Quanta(pub(super) [i16; 64]);
 /// Returns the dequantised coefficient at a row-major index.
 #[inline(always)]
 fn coefficient(block: &Block, quanta: &Quanta, natural: usize) -> i32 {
-    let rank = usize::from(RANKS[natural]);
-    block[rank].wrapping_mul(quanta.0[rank]).into()
+    let at = place(natural);
+    block[at].wrapping_mul(quanta.0[at]).into()
 }
 
-/// Returns the dequantised coefficients as interleaved rows: 0 and 4, 1 and 5, 2 and 6, 3 and 7.
+/// Returns the dequantised coefficients, with a vector for each pair of rows.
 #[inline(always)]
 fn row_pairs<S: Simd>(simd: S, block: &Block, quanta: &Quanta) -> [i16x16<S>; 4] {
     let first = i16x32::from_slice(simd, &block[..32]) * i16x32::from_slice(simd, &quanta.0[..32]);
     let second = i16x32::from_slice(simd, &block[32..]) * i16x32::from_slice(simd, &quanta.0[32..]);
-    let (first, second): (u8x64<S>, u8x64<S>) = (first.bitcast(), second.bitcast());
-    let upper = simd.concat_swizzle_dyn_u8x64(first, second, u8x64::from_slice(simd, &PAIRED_BYTES[..64]));
-    let lower = simd.concat_swizzle_dyn_u8x64(first, second, u8x64::from_slice(simd, &PAIRED_BYTES[64..]));
-    let (upper, lower) = (simd.split_i16x32(upper.bitcast()), simd.split_i16x32(lower.bitcast()));
+    let upper = simd.split_i16x32(first);
+    let lower = simd.split_i16x32(second);
     [upper.0, upper.1, lower.0, lower.1]
 }
 
@@ -318,10 +311,10 @@ mod tests {
             block[0] = next(600) as i16 - 300;
             for _ in 0..index % 40 {
                 let natural = next([2, 4, 8][index % 3]) * 8 + next([8, 4, 2][index % 3]);
-                let rank = usize::from(RANKS[natural as usize]);
-                let limit = 30 / quanta.0[rank];
-                if rank > 0 {
-                    block[rank] = next(2 * limit as u32 + 1) as i16 - limit;
+                let at = place(natural as usize);
+                let limit = 30 / quanta.0[at];
+                if at > 0 {
+                    block[at] = next(2 * limit as u32 + 1) as i16 - limit;
                 }
             }
             (block, quanta)
