@@ -1,7 +1,8 @@
 """Commands once reported success on a file, and kept quiet about its coming deletion."""
 
 import pytest
-from scanner_room import ScannerRoom
+from scanner_room import ScannerRoom, slide
+from servers import eventually
 
 
 @pytest.fixture(scope="module")
@@ -27,3 +28,16 @@ def test_a_move_tells_the_deletion_date_that_the_file_keeps(room):
     file = room.put("brief.txt", "--expires-in", "30d")
     day = room.get(f"materials/{file}")["expires_at"][:10]
     assert f"it expires at {day}" in room.run("materials", "mv", file, "--case", "S26-1")
+
+
+def result_of(room, file):
+    return room.get(f"materials/{room.json('run', 'tissue', file, '--wait')['outputs'][0]['material']}")
+
+
+def test_a_result_expires_only_with_its_slide(room):
+    room.write("brief.svs", slide("brief"))
+    file = room.put("brief.svs", "--expires-in", "1d", "--idle", "1d")
+    result = result_of(room, file)
+    assert not result.keys() & {"expires_at", "idle_s"}
+    room.request(f"/v1/materials/{file}", "PATCH", json={"expires_in_s": 1}).raise_for_status()
+    eventually(lambda: room.request(f"/v1/materials/{result['id']}").status_code in (404, 410))

@@ -207,7 +207,7 @@ impl RunRecord {
     }
 
     /// Returns whether its results follow its inputs, because it does not publish them.
-    pub(crate) fn has_dependent_results(&self) -> bool {
+    pub fn has_dependent_results(&self) -> bool {
         !self.inputs.is_empty() && self.pipeline != INSTALL && self.options.destination_spaces().is_empty()
     }
 

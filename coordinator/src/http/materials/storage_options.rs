@@ -5,6 +5,7 @@ use crate::{
         access::{Action, Resource, Subject},
         accounts::records::Cases,
         arrivals::views::slide_with_part,
+        cluster::records::has_grants,
         compat::since,
         materials::records::Materials,
         runs::records::Runs,
@@ -101,7 +102,7 @@ impl App {
     }
 
     /// Returns the owner and storage options of a run's output. They are inherited from the input, except for the key
-    /// and for the expiry of an input that has since been overwritten.
+    /// and, as a rule, the expiry.
     pub(crate) fn output_options(
         &self,
         origin: &Origin,
@@ -124,6 +125,7 @@ impl App {
             return Ok((run.owner.clone(), options));
         }
         self.read_state(|view| {
+            let goes_with_input = run.has_dependent_results() && has_grants(view)?;
             let Some(id) = run.inputs.into_iter().next() else { return Ok((run.owner, StorageOptions::default())) };
             let Some(input) = view.get_record::<Materials>(&id)? else { return Ok(Default::default()) };
             let mut storage_options = StorageOptions { condition: None, metadata: BTreeMap::new(), ..input.spec.terms };
@@ -131,6 +133,11 @@ impl App {
                 && view.get_record::<FilesByKey>(&(space.clone(), key))?.as_ref() != Some(&id)
             {
                 storage_options.expires_at = space_or_default(view, &space)?.settings.expires_in_s.map(ends_at);
+            }
+            // A copy of the input's expiry would miss its holds, reads and later changes.
+            if goes_with_input {
+                storage_options.expires_at = None;
+                storage_options.idle_s = None;
             }
             Ok((input.spec.owner, storage_options))
         })
