@@ -41,3 +41,10 @@ def test_a_result_expires_only_with_its_slide(room):
     assert not result.keys() & {"expires_at", "idle_s"}
     room.request(f"/v1/materials/{file}", "PATCH", json={"expires_in_s": 1}).raise_for_status()
     eventually(lambda: room.request(f"/v1/materials/{result['id']}").status_code in (404, 410))
+
+
+def test_put_gives_a_stored_file_the_expiry_that_it_announces(room):
+    room.write("again.txt", b"again")
+    file = room.put("again.txt", "--space", "notes")
+    assert room.put("again.txt", "--space", "notes", "--expires-in", "1d") == file
+    assert "expires_at" in room.get(f"materials/{file}")

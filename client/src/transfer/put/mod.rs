@@ -137,13 +137,16 @@ pub(crate) async fn send_file(
         let source = FileSource::open(path)?;
         (FileKey::of(&source, &destination)?, Arc::new(source))
     };
+    let asks_for_expiry = options.store.expires_in.is_some() || options.store.idle.is_some();
     let mut once = options.once;
     if let Some(space) = &options.space
         && let Some(key) = &added.path
         && let Some(earlier) = SpaceListing::of_keys(context, space, key).await?
     {
-        // Only an upload brings new metadata to a stored file.
-        once |= options.store.metadata.is_empty() && !earlier.candidates(Some(key), &name, source.size()).is_empty();
+        // Only an upload brings new metadata or an expiry to a stored file. One that has left keeps its expiry anyway.
+        for stored in earlier.candidates(Some(key), &name, source.size()) {
+            once |= options.store.metadata.is_empty() && (stored.has_left || !asks_for_expiry);
+        }
         if added.continues.is_none() && !is_one_file {
             added.continues = earlier.smaller(key, source.size()).map(|stored| stored.id.clone());
         }
@@ -175,6 +178,9 @@ pub(crate) async fn send_file(
     let stored = upload.run().await.with_context(|| path.display().to_string())?;
     if stored.already_stored {
         context.note(&format!("{name} is already stored as {}: nothing was sent", stored.material.id));
+        if asks_for_expiry {
+            context.note(&format!("the requested expiry was not set: {name} stays as it is"));
+        }
         return Ok(stored);
     }
     let material = match context.client.material(&stored.material.id).await {
