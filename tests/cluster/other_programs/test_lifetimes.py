@@ -48,3 +48,11 @@ def test_put_gives_a_stored_file_the_expiry_that_it_announces(room):
     file = room.put("again.txt", "--space", "notes")
     assert room.put("again.txt", "--space", "notes", "--expires-in", "1d") == file
     assert "expires_at" in room.get(f"materials/{file}")
+
+
+def test_a_folder_is_stored_once_in_a_case_with_an_expiry(room):
+    room.write("letters/letter.txt", b"letter")
+    room.run("cases", "add", "lab", "S26-2", "--expires-in", "30d")
+    for _ in range(2):
+        room.run("put", "letters", "--case", "S26-2")
+    assert [file["name"] for file in room.get("materials")["items"]].count("letter.txt") == 1

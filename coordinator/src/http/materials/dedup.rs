@@ -17,7 +17,7 @@ use crate::{
     http::{App, spaces::unicode::nfc, validate},
 };
 use microtome_proto::{
-    MaterialId, Problem,
+    MaterialId, Problem, Timestamp,
     limits::SLIDE_PARTS_MAX,
     material::{Condition, CreateMaterial, CreateMaterialAdditions, StorageOptions},
     media_type::is_slide_archive,
@@ -121,7 +121,13 @@ impl App {
                     return Ok(Some((id, record)));
                 }
             }
-            let query = DedupQuery { terms, size: params.size, blake3, population: params.population.unwrap_or(1) };
+            let mut wanted = terms.clone();
+            // A case's period starts anew with each request, so no stored file would last long enough.
+            if terms.case.is_some() && terms.expires_at.is_some() && params.expires_in_s.is_none() {
+                wanted.expires_at = Some(Timestamp::now());
+            }
+            let query =
+                DedupQuery { terms: &wanted, size: params.size, blake3, population: params.population.unwrap_or(1) };
             let mut found = find_duplicate(view, subject, &query)?;
             if found.is_none() && is_key_derived && terms.key.is_some() {
                 // Earlier versions derived no key.
