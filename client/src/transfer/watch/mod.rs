@@ -111,6 +111,7 @@ impl FolderWatcher<'_> {
         let mut tally = self.context.outcome_counter();
         let mut groups = SlideGroups::default();
         let mut next_loss_check = Instant::now();
+        let mut is_first_scan = true;
         let separates_files = self.context.separates_files;
         loop {
             if !self.options.once {
@@ -144,7 +145,12 @@ impl FolderWatcher<'_> {
                 next_loss_check =
                     Instant::now() + LOSS_CHECK_INTERVAL.max(Duration::from_millis(10) * found.len() as u32);
             }
+            let present = found.len();
             found.retain(|item| !self.is_done(item));
+            if is_first_scan && found.len() < present {
+                self.context.note(&skipped_message("files", present - found.len()));
+            }
+            is_first_scan = false;
             let mut pending: HashSet<_> = found.iter().map(|item| item.path.clone()).collect();
             changing.retain(|path, _| pending.contains(path));
             incomplete.retain(|path, _| pending.contains(path));
@@ -356,6 +362,13 @@ impl FolderWatcher<'_> {
             other => other,
         }
     }
+}
+
+/// The log names no destination, so a change of it cannot be noticed.
+fn skipped_message(items: &str, count: usize) -> String {
+    format!(
+        "{items} that an earlier watch has sent, here or elsewhere: {count}. Only 'microtome put' sends them to another place"
+    )
 }
 
 fn not_ready_message(file: &Path, reason: &str) -> String {

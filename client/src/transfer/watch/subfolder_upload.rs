@@ -93,6 +93,7 @@ pub async fn subfolders(
     let mut failed = HashMap::<Subfolder, Instant>::new();
     let mut unmarked = BTreeMap::<PathBuf, String>::new();
     let mut tally = context.outcome_counter();
+    let mut is_first_scan = true;
     loop {
         let start = Instant::now();
         if !options.once {
@@ -102,7 +103,12 @@ pub async fn subfolders(
         let task_path = root.clone();
         let found = tokio::task::spawn_blocking(move || find_subfolders(&task_path, &ignored)).await?;
         let mut found = found.with_context(|| root.display().to_string())?;
+        let present = found.len();
         processed.retain_changed(root, &mut found).await?;
+        if is_first_scan && found.len() < present {
+            context.note(&super::skipped_message("folders", present - found.len()));
+        }
+        is_first_scan = false;
         failed.retain(|_, at| options.once || at.elapsed() < RETRY_DELAY);
         changing.retain(|unit, _| found.contains(unit));
         unmarked.retain(|path, _| found.iter().any(|found| found.name == *path));
