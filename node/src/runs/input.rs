@@ -31,6 +31,7 @@ use std::{
 /// Buffer size for verification.
 const BUFFER_LEN: usize = 1 << 20;
 const HASH_POLL_INTERVAL: std::time::Duration = std::time::Duration::from_secs(1);
+const NAME_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(2);
 
 /// A material that stays available locally until this is dropped.
 pub(super) struct LocalInput {
@@ -190,6 +191,13 @@ impl LocalInput {
                 None => Self::get(store, id, folder, handle).await?,
             };
             inputs.push(Self { pixel_size: job.pixel_sizes.get(id).copied(), ..input });
+        }
+        // Outputs are named after the first input, whose replica hears of a rename only later.
+        if let Some(first) = inputs.first_mut() {
+            let current = tokio::time::timeout(NAME_TIMEOUT, Box::pin(store.client.material(&first.id))).await;
+            if let Ok(Ok(material)) = current {
+                first.name = material.name;
+            }
         }
         Ok(inputs)
     }

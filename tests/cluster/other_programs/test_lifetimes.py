@@ -56,3 +56,10 @@ def test_a_folder_is_stored_once_in_a_case_with_an_expiry(room):
     for _ in range(2):
         room.run("put", "letters", "--case", "S26-2")
     assert [file["name"] for file in room.get("materials")["items"]].count("letter.txt") == 1
+
+
+def test_a_result_has_the_name_that_its_slide_has_just_got(room):
+    room.write("before.svs", slide("renamed"))
+    file = room.put("before.svs")
+    room.run("materials", "rename", file, "after.svs")
+    assert result_of(room, file)["name"].startswith("after")
