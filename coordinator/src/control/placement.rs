@@ -348,6 +348,9 @@ pub(super) fn placement_error(reason: NoCandidate, size: u64) -> Problem {
         NoCandidate::InventoryPending => {
             Problem::new(Code::NotReady, "a storage node has just started or is still reporting its inventory")
         }
+        NoCandidate::Maintenance => {
+            Problem::new(Code::NotReady, "every reachable storage node is in maintenance: see 'microtome nodes ls'")
+        }
         NoCandidate::Full => {
             Problem::new(Code::NoSpace, format!("no available node has {} of free space", wording::size(size)))
         }

@@ -19,6 +19,8 @@ pub enum NoCandidate {
     NoNodeUp,
     /// A node will accept it once it has reported its inventory.
     InventoryPending,
+    /// All nodes that are up are in maintenance.
+    Maintenance,
     /// No active node has enough free space.
     Full,
     /// A part has no replica on a reachable node.
@@ -67,8 +69,10 @@ impl Room<'_> {
     pub(crate) fn no_candidate_reason(&self) -> NoCandidate {
         if self.nodes().iter().any(|node| node.status.is_reporting_inventory()) {
             NoCandidate::InventoryPending
-        } else if self.nodes().iter().any(|node| node.status.is_up()) {
+        } else if self.nodes().iter().any(|node| node.status.is_up() && !node.status.is_in_maintenance()) {
             NoCandidate::Full
+        } else if self.nodes().iter().any(|node| node.status.is_up()) {
+            NoCandidate::Maintenance
         } else {
             NoCandidate::NoNodeUp
         }
