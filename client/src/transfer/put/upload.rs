@@ -39,6 +39,16 @@ pub(crate) struct UploadedFile {
     pub(super) already_stored: bool,
 }
 
+/// These uploads state no condition. The cluster adds one for a sender who may not overwrite.
+fn explain_used_key(mut error: ClientError) -> ClientError {
+    if let ClientError::Problem(problem) = &mut error
+        && problem.code == Code::PreconditionFailed
+    {
+        problem.way_out = String::from("You may add files to this space, but not overwrite them: choose another key.");
+    }
+    error
+}
+
 impl FileUpload<'_> {
     pub(super) async fn run(&self) -> Result<UploadedFile, ClientError> {
         let sent = |material| UploadedFile { material, already_stored: false, continues: false };
@@ -62,7 +72,7 @@ impl FileUpload<'_> {
             ..self.new.clone()
         };
         let Extended { base: material, added, .. } =
-            self.context.client.create_material_extended(&new, &self.added).await?;
+            self.context.client.create_material_extended(&new, &self.added).await.map_err(explain_used_key)?;
         if material.upload_url.is_none() && material.size > 0 {
             return Ok(UploadedFile { material, already_stored: true, continues: false });
         }
