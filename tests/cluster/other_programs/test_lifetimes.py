@@ -31,7 +31,7 @@ def test_a_move_tells_the_deletion_date_that_the_file_keeps(room):
 
 
 def result_of(room, file):
-    return room.get(f"materials/{room.json('run', 'tissue', file, '--wait')['outputs'][0]['material']}")
+    return room.get(f"materials/{room.json('run', 'tissue', file)['outputs'][0]['material']}")
 
 
 def test_a_result_expires_only_with_its_slide(room):
