@@ -172,7 +172,7 @@ impl World {
             Action::LogIn(person) => self.add_credential(person, Scope::Person, None),
             Action::LogOut => self.credentials[credential].logged_out = true,
 
-            Action::Grant(scope) => self.add_credential(person, scope, Some(credential)),
+            Action::Grant(scope) => self.add_credential(person, self.with_policy(person, scope), Some(credential)),
             Action::RevokeToken(it) | Action::Unshare(it) | Action::EndGrant(it) => self.credentials[it].revoked = true,
             Action::Disable(user) | Action::RemoveAccount(user) => _ = self.disabled.insert(user),
         }
@@ -180,6 +180,17 @@ impl World {
 }
 
 impl World {
+    /// A share keeps the policy that is in force when it is made.
+    fn with_policy(&self, person: usize, scope: Scope) -> Scope {
+        let in_force = |asked: Hide, place: Place| asked.max(self.policy(place)).max(self.hidden_from(person, place));
+        match scope {
+            Scope::Link(target @ Target::File(file), asked) => Scope::Link(target, in_force(asked, self.place(file))),
+            Scope::Link(target @ Target::Place(place), asked) => Scope::Link(target, in_force(asked, place)),
+            Scope::ReadKey(Some(space), asked) => Scope::ReadKey(Some(space), in_force(asked, Place::Space(space))),
+            _ => scope,
+        }
+    }
+
     fn keep_policies_of_links(&mut self, moved: usize) {
         let place = self.place(moved);
         for link in 0..self.credentials.len() {

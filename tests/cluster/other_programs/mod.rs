@@ -67,6 +67,11 @@ fn other_protocols_follow_their_specifications() {
 }
 
 #[test]
+fn links_and_accounts_do_what_their_commands_say() {
+    pytest("test_links_and_accounts.py", &[]);
+}
+
+#[test]
 fn annotation_files_are_imported() {
     pytest("test_annotation_files.py", &[]);
 }

@@ -85,7 +85,7 @@ pub(super) async fn create(
             .await?;
     let share = ShareId::from_random(request.random() as u64);
     let token = s3.is_none().then(|| format!("{share}.{:032x}", request.random()));
-    let record = ShareRecord {
+    let mut record = ShareRecord {
         token_hash: token.as_deref().map(token_hash).unwrap_or_default(),
         hide,
         s3,
@@ -94,7 +94,11 @@ pub(super) async fn create(
         ..app.new_share(&caller, target, expires_in_s)?
     };
     require_target(&app, &subject, &record).await?;
-    if attributes && app.read_state(|view| views::policy(view, &subject, &record))? == Ok(Redaction::Identifiers) {
+    if s3 != Some(S3Access::Write) {
+        // The creator is told this policy, so it must outlast that of the space.
+        record.hide = app.read_state(|view| views::policy(view, &subject, &record))??;
+    }
+    if attributes && record.hide == Redaction::Identifiers {
         return Err(validate::bad_request("this share hides identifiers, so it cannot give out attached attributes"));
     }
 

@@ -1,0 +1,28 @@
+"""Links, teams and the audit log do what their commands say."""
+
+import pytest
+import requests
+from test_intake import svs
+from test_worklist import Department
+
+
+@pytest.fixture(scope="module")
+def lab(tmp_path_factory):
+    with Department(tmp_path_factory.mktemp("lab")) as cluster:
+        (cluster.folder / "Doe.svs").write_bytes(svs())
+        yield cluster.found()
+
+
+def add_space(lab, name, **settings):
+    lab.request(f"/v1/spaces/{name}", "PUT", json=settings).raise_for_status()
+
+
+def test_a_link_keeps_the_policy_with_which_it_was_made(lab):
+    """It listed real names once the space's policy was lifted."""
+    add_space(lab, "study", hide="identifiers")
+    lab.put("Doe.svs", "--space", "study")
+    link = lab.json("shares", "add", "study")["url"]
+    lab.run("spaces", "set", "study", "--hide", "nothing")
+    assert "Doe" not in requests.get(link).text
+    assert "slide-" in requests.get(link).text
+    assert "Doe" in requests.get(lab.json("shares", "add", "study")["url"]).text
