@@ -26,3 +26,11 @@ def test_a_link_keeps_the_policy_with_which_it_was_made(lab):
     assert "Doe" not in requests.get(link).text
     assert "slide-" in requests.get(link).text
     assert "Doe" in requests.get(lab.json("shares", "add", "study")["url"]).text
+
+
+def test_a_stopped_link_is_listed_with_the_policy_of_its_space(lab):
+    """It seemed to hide nothing."""
+    add_space(lab, "course", members={"team:t-1": "manager"})
+    lab.run("shares", "add", "course", "--label", "stopped", "--token", lab.tokens["senior"])
+    lab.run("spaces", "set", "course", "--hide", "label", "--no-member", "team:lab")
+    assert [it["hide"] for it in lab.json("shares", "ls") if it.get("label") == "stopped"] == ["label"]

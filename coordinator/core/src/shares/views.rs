@@ -7,6 +7,7 @@ use crate::{
     cluster::records::is_from_before_restore,
     materials::records::Materials,
     shares::file_tree::Found,
+    spaces::records::Spaces,
     state::reader::{StateError, StateReader, TableReader as _},
 };
 use microtome_proto::{
@@ -132,7 +133,10 @@ pub fn list(view: &dyn StateReader, caller: &Subject, at: Timestamp) -> Result<V
 }
 
 pub fn present(view: &dyn StateReader, id: ShareId, record: ShareRecord) -> Result<Share, StateError> {
-    let hide = policy(view, &Subject::of_owner(view, record.owner.as_ref())?, &record)?.unwrap_or(record.hide);
+    let hide = match policy(view, &Subject::of_owner(view, record.owner.as_ref())?, &record)? {
+        Ok(hide) => hide,
+        Err(_) => record.hide.max(policy_of_space(view, &record)?),
+    };
     let ShareRecord { target, label, s3, created_by, created_at, expires_at, used_at, .. } = record;
     Ok(Share {
         id,
@@ -145,4 +149,15 @@ pub fn present(view: &dyn StateReader, id: ShareId, record: ShareRecord) -> Resu
         expires_at,
         used_at,
     })
+}
+
+/// Returns what a share's space makes it hide, whatever rights its creator has.
+fn policy_of_space(view: &dyn StateReader, record: &ShareRecord) -> Result<Redaction, StateError> {
+    let name = match &record.target {
+        ShareTarget::Space(name) if record.s3 != Some(S3Access::Write) => Some(name.clone()),
+        ShareTarget::Material(id) => view.get_record::<Materials>(id)?.and_then(|file| file.spec.terms.space),
+        _ => None,
+    };
+    let Some(name) = name else { return Ok(Redaction::Nothing) };
+    Ok(view.get_record::<Spaces>(&name)?.map_or(Redaction::Nothing, |space| space.settings.hide))
 }
