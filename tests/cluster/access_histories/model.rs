@@ -274,7 +274,12 @@ impl World {
             Scope::MaterialToken(own) | Scope::GuestLink(own) => self.reads(person, file).and(own == file && is_stored),
             Scope::Link(Target::File(own), _) => shared.and(own == file).min(self.may_grant(person, scope)),
             Scope::Link(Target::Place(own), _) => shared.and(own == place).min(self.may_grant(person, scope)),
-            Scope::Consultation(own, ..) => shared.and(place == Place::Case(own)).min(self.may_grant(person, scope)),
+            Scope::Consultation(own, ..) => {
+                let kind = self.files[file].kind;
+                let shown =
+                    shared.and(matches!(kind, Kind::Slide | Kind::ScannedReport)).promised_if(kind == Kind::Slide);
+                shown.and(place == Place::Case(own)).min(self.may_grant(person, scope))
+            }
             Scope::ReadKey(None, _) => shared.and(matches!(place, Place::Space(_))),
             Scope::ReadKey(Some(own), _) | Scope::WriteKey(own) => shared.and(place == Place::Space(own)),
         };

@@ -34,3 +34,16 @@ def test_a_stopped_link_is_listed_with_the_policy_of_its_space(lab):
     lab.run("shares", "add", "course", "--label", "stopped", "--token", lab.tokens["senior"])
     lab.run("spaces", "set", "course", "--hide", "label", "--no-member", "team:lab")
     assert [it["hide"] for it in lab.json("shares", "ls") if it.get("label") == "stopped"] == ["label"]
+
+
+def test_a_consultation_serves_no_report(lab):
+    """The guest could fetch files that the page left out."""
+    (lab.folder / "report.txt").write_text("benign")
+    for name in ["report.txt", "Doe.svs"]:
+        lab.put(name, "--case", "S26-12")
+    link = lab.run("cases", "consult", "S26-12", "--downloads", "--hide", "nothing").split("#")[1]
+    key = requests.post(f"{lab.url}/v1/consultation/unlock", json={"link": link}).json()["key"]
+    files = f"{lab.url}/t/{key}/files/"
+    assert requests.get(files + "Doe.svs").ok
+    assert requests.get(files + "report.txt").status_code == 404
+    assert "report" not in requests.get(files).text

@@ -206,6 +206,8 @@ impl ValidShare {
             (ShareTarget::Space(space), Some(key)) => {
                 view.get_record::<FilesByKey>(&(space.clone(), key.clone()))?.as_ref() == Some(&id)
             }
+            // A guest gets no more than the consultation's page shows.
+            _ if self.record.consultation.is_some() => record.is_scan(),
             _ => record.is_complete_upload(),
         };
         let is_shared = is_in_tree && self.subject().may(view, Action::Read, Resource::Material(&id, &record))?;
