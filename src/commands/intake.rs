@@ -6,11 +6,11 @@ use crate::{
         arguments::{names, password_input},
         materials::find::parse_variant,
     },
-    terminal::note,
+    terminal::{note, time},
 };
 use clap::Args;
 use microtome_proto::{
-    CaseId, Code, Extended,
+    CaseId, Code, Extended, Timestamp,
     account::{Case, Confidential},
     announcement::AnnouncedSlide,
     consultation::{CreateConsultation, CreateConsultationAdditions},
@@ -19,6 +19,9 @@ use microtome_proto::{
     redaction::Redaction,
 };
 use std::path::PathBuf;
+
+/// How far this computer's clock may be ahead of the cluster's without a false warning.
+const CLOCK_TOLERANCE_MS: u64 = 600_000;
 
 /// Asks a person before files go into a case that they do not name. A script only gets the warning.
 pub(crate) async fn confirm_mismatches(context: &Context, case: &CaseId, query: &MismatchQuery) -> anyhow::Result<()> {
@@ -72,6 +75,13 @@ pub(crate) async fn consult(context: &Context, options: ConsultArgs) -> anyhow::
     let mut new = Extended::new(new, CreateConsultationAdditions::default());
     new.added.question = question;
     let created = context.client.create_full_consultation(&names::case(context, &case).await?, &new).await?;
+    let wanted_end = Timestamp::now().plus_millis(new.base.expires_in_s * 1_000);
+    if created.expires_at.plus_millis(CLOCK_TOLERANCE_MS) < wanted_end {
+        note(&format!(
+            "this link ends early, at {}, when your token expires: for a longer time, log in",
+            time(created.expires_at)
+        ));
+    }
     if context.terminal.json {
         return context.terminal.document(&created);
     }
