@@ -150,6 +150,11 @@ impl App {
     pub(in crate::http) async fn record_use(&self, share: &ValidShare) -> Result<(), Problem> {
         if share.record.used_at.is_none_or(|used_at| Timestamp::now().millis_since(used_at) >= USE_INTERVAL_MS) {
             self.group.propose(Command::Share(ShareCommand::RecordUse { share: share.id.clone() })).await?;
+            if share.record.s3.is_some()
+                && let Some(user) = &share.record.account
+            {
+                self.record_key_activity(user)?;
+            }
         }
         Ok(())
     }

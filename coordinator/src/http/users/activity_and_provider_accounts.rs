@@ -81,6 +81,18 @@ impl App {
         Ok(())
     }
 
+    /// Records that one of a user's S3 key pairs is in use.
+    pub(in crate::http) fn record_key_activity(&self, user: &UserId) -> Result<(), Problem> {
+        // The grants of a provider's user end when their activity does, so a key pair must not keep itself alive.
+        if let Some(record) = self.read_state(|view| view.get_record::<Users>(user))?
+            && record.identity.is_none()
+            && is_activity_stale(&record)
+        {
+            self.propose_in_background(user.clone(), UserLifecycleCommand::Active { user: user.clone() });
+        }
+        Ok(())
+    }
+
     /// Proposes the command without delaying the request.
     fn propose_in_background(&self, user: UserId, command: UserLifecycleCommand) {
         let writing = Arc::clone(&self.activity_writes.0);
