@@ -66,6 +66,8 @@ fn describe(review: &Review, restored_at: Timestamp) -> Vec<String> {
     let mut lines = vec![
         format!("The cluster was restored at {}. Nothing expires or is deleted automatically.", time(restored_at)),
         "Accounts, passwords and memberships are as old as the backup: repeat what was changed since.".to_owned(),
+        "So are the settings of spaces, such as what they hide: set them again first, or links may give out originals."
+            .to_owned(),
     ];
     for section in &review.sections {
         lines.extend([String::new(), format!("{}:", section.summary)]);
