@@ -133,6 +133,22 @@ impl Settings {
         let Some(folder) = &self.folder else { return Ok(None) };
         let roots = ConfigLayers::from_text("cluster.toml", self.text())?.source_roots()?;
         let served = || roots.iter().filter(|root| root.space.is_some());
+        if let Some(old) = moved_from
+            && let Some(current) = served().find(|root| folder.starts_with(&root.location))
+        {
+            let old = resolved(old)?;
+            if let Some(former) = served().find(|root| Path::new(&root.location) == old)
+                && let Some(space) = &former.space
+                && old != *folder
+            {
+                bail!(
+                    "{0} is served already, so --moved-from cannot move '{space}' there. Start without it, and run: microtome spaces attach '{space}' '{0}'",
+                    folder.display()
+                );
+            }
+            // The command that made the move may be repeated.
+            note(&format!("--moved-from changes nothing, because {} is served already", current.location));
+        }
         // A known folder that is missing is an alert, and no reason not to start.
         if let Some(root) = served().find(|root| Path::new(&root.location) == folder) {
             return Ok(root.space.clone());

@@ -101,6 +101,7 @@ def test_another_folder_is_not_taken_for_a_moved_one(tmp_path):
     (tmp_path / "private").mkdir()
     with serving("serve", "private"):
         eventually(lambda: requests.get(f"{url}/v1/sources/private").ok)
+    assert "spaces attach 'my slides'" in run("serve", "private", "--moved-from=my slides").stderr
     assert "--moved-from" in run("serve", "disk/my slides").stderr
     with serving("serve", "disk/my slides", "--moved-from=my slides"):
         assert only_slide(url) == material
