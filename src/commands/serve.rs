@@ -231,7 +231,8 @@ fn prepare(common: &ServerArgs) -> anyhow::Result<ConfigLayers> {
 
 /// For a server that runs in its user's terminal.
 pub(super) fn prepare_quietly() -> Result<(), ConfigError> {
-    prepare_process(LogFormat::Text, "warn")
+    // That module says where the first password is.
+    prepare_process(LogFormat::Text, "warn,microtome_coordinator::control::account_maintenance=info")
 }
 
 fn prepare_process(format: LogFormat, level: &str) -> Result<(), ConfigError> {
