@@ -5,11 +5,16 @@ mod settings;
 use super::serve::{ignore_hangups, log_warnings, prepare_quietly, stop_on_signal};
 use crate::{
     config::{ConfigFlags, ConfigLayers},
-    terminal::Terminal,
+    terminal::{Terminal, note},
 };
 use anyhow::Context as _;
 use clap::Args;
+use microtome_client::Client;
 use microtome_coordinator::Config as CoordinatorConfig;
+use microtome_proto::{
+    source::AttachSource,
+    token::{Claims, Role, now_s},
+};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use settings::Settings;
 use std::{
@@ -25,6 +30,9 @@ use tokio::sync::oneshot;
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// The page is announced after this even if the node has not registered.
 const REGISTRATION_TIMEOUT: Duration = Duration::from_secs(10);
+const ATTACH_TIMEOUT: Duration = Duration::from_secs(5);
+/// Outlasts a slow start.
+const TOKEN_LIFETIME_S: u64 = 600;
 
 #[derive(Debug, Args)]
 pub(crate) struct ServeArgs {
@@ -56,6 +64,8 @@ pub(crate) async fn run(terminal: Terminal, args: ServeArgs) -> anyhow::Result<(
     log_warnings(&layers);
     ignore_hangups()?;
     let url = coordinator.url.clone();
+    let root = coordinator.source_roots.iter().find(|root| root.space == space).cloned();
+    let token = own_token(&layers)?;
     let stop = stop_on_signal()?;
     // The node stops first, so that it can say so.
     let node_has_ended = tokio_util::sync::CancellationToken::new();
@@ -76,6 +86,14 @@ pub(crate) async fn run(terminal: Terminal, args: ServeArgs) -> anyhow::Result<(
             let Ok(node) = listening.await else { return };
             let _ = tokio::time::timeout(REGISTRATION_TIMEOUT, until_registered(node)).await;
             let server = url.unwrap_or_else(|| format!("http://{address}"));
+            if let Some(space) = &space
+                && let Some(root) = &root
+                && let Err(error) = attach_again(&Client::new(vec![server.clone()], token), space, &root.location).await
+            {
+                note(&format!(
+                    "cannot make sure that '{space}' is attached: {error:#}. See 'microtome spaces sources'"
+                ));
+            }
             announce(terminal, &settings, &server, space.as_deref(), !args.no_browser);
         };
         tokio::join!(microtome_node::run(node, stop.clone(), ready), stop.run_until_cancelled(announcing))
@@ -84,6 +102,24 @@ pub(crate) async fn run(terminal: Terminal, args: ServeArgs) -> anyhow::Result<(
     };
     let (coordinated, stored) = tokio::join!(coordinating, storing);
     coordinated.and(stored)
+}
+
+fn own_token(layers: &ConfigLayers) -> anyhow::Result<Option<String>> {
+    let auth = layers.auth()?;
+    let Some(signer) = auth.signer()? else { return Ok(None) };
+    Ok(Some(signer.sign(&Claims::new("serve", Role::Administrator, now_s(), TOKEN_LIFETIME_S))?))
+}
+
+/// The coordinator attaches a configured folder only once, so that `spaces detach` lasts.
+async fn attach_again(client: &Client, space: &str, location: &str) -> anyhow::Result<()> {
+    let sources = tokio::time::timeout(ATTACH_TIMEOUT, client.sources()).await??;
+    if sources.iter().any(|source| source.space == space && source.is_detached) {
+        let mut request = AttachSource::default();
+        location.clone_into(&mut request.location);
+        client.attach_source(space, &request).await?;
+        note(&format!("{location} was detached, and is attached again"));
+    }
+    Ok(())
 }
 
 async fn until_registered(node: SocketAddr) -> reqwest::Result<()> {

@@ -62,6 +62,15 @@ def test_it_goes_on_where_it_was(tmp_path):
         assert only_slide(url) == material
 
 
+def test_a_detached_folder_returns_when_it_is_named():
+    with serving("serve", "my slides", listen()) as url:
+        material = only_slide(url)
+        assert run("spaces", "detach", "my slides", "--server", url).returncode == 0
+    with serving("serve", "my slides"):
+        assert not requests.get(f"{url}/v1/sources/my slides").json().get("is_detached")
+        assert only_slide(url) == material
+
+
 def test_without_a_folder_it_takes_uploads():
     with serving("serve", listen()) as url:
         assert run("put", "my slides/a.svs", "--wait", "--server", url).returncode == 0
