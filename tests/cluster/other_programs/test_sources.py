@@ -367,6 +367,7 @@ def test_a_restored_cluster_catches_up(tmp_path):
     with Lab(tmp_path, nodes=1) as lab:
         source = Source(lab, "study")
         [material] = source.attach(a=1)
+        lab.run("cluster", "backup", "mistyped/nightly", check=False)
         lab.run("cluster", "backup", "nightly")
         source.move("a.svs", "b.svs")
         source.write("c.svs", slide(2))
@@ -375,6 +376,8 @@ def test_a_restored_cluster_catches_up(tmp_path):
         lab.run("materials", "hold", held, "--legal", "Claim 17")
         restore(lab, "nightly")
         eventually(lambda: lab.says("cluster", "recover") and source.keys().get("c.svs"))
+        assert not source.evidence("failed")
+        assert "mistyped" not in str(lab.get("alerts")["evidence"])
         eventually(lambda: lab.says("cluster", "review", "--end")[0] == 0)
         source.scan()
         source.verified()

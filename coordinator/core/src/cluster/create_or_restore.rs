@@ -104,6 +104,12 @@ pub fn found_from(
     name.clone_into(&mut meta.name);
     // Only versions that know this record can use such a state, so there is no need to wait for older ones.
     meta.raised_to = meta.raised_to.max(since::RESTORES);
+    // A backup holds the result of the attempt before it, and has itself just been read.
+    if founding.from == FoundingSource::Backup
+        && let Some(check) = &mut meta.backup_check
+    {
+        check.error = None;
+    }
     let revoked_version = meta.revoked_version;
     let users_skipped = self::founding(before)?.users_skipped;
     let founding = skip_numbers(&mut meta, FoundingRecord { users_skipped, ..founding }, RESTORE_MARGINS);

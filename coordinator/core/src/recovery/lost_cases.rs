@@ -62,7 +62,7 @@ pub(super) fn recover(
         found.case.name = distinct_name(&found.case.name, former_id);
     }
     forget_unknown_users(txn, &mut found, notes)?;
-    let what = if known.is_some() { "has its later changes again" } else { "was recovered" };
+    let what = if known.is_some() { "gets its later changes back" } else { "returns with it" };
     notes.push(format!("its case {} {what}", found.case.name));
     write_case(txn, &id, Some(&CaseRecord::from_portable(found.case, found.version)))?;
     Ok(Some(id))
@@ -114,7 +114,7 @@ fn recover_team(
         created_at: found.team_created_at,
     };
     txn.put::<Teams>(&id, &team)?;
-    notes.push(format!("its team '{}' ({id}) was recovered without members: add them", team.name));
+    notes.push(format!("its team '{}' ({id}) returns without members: add them", team.name));
     Ok(id)
 }
 

@@ -1,6 +1,8 @@
 //! Judges each source, and says how many files depend on it alone.
 
-use crate::{alerts::check::Check, state::reader::StateError, view_context::ClusterSnapshot};
+use crate::{
+    alerts::check::Check, cluster::records::awaits_review, state::reader::StateError, view_context::ClusterSnapshot,
+};
 use microtome_proto::{
     Timestamp,
     evidence::Evidence,
@@ -40,7 +42,8 @@ pub(crate) fn evidence(snapshot: &ClusterSnapshot<'_>, at: Timestamp) -> Result<
 
 fn of_reach(snapshot: &ClusterSnapshot<'_>, source: &Source, check: Check<'_>) -> Result<Evidence, StateError> {
     let name = format!("The source of '{}'", source.space);
-    if let Some(problem) = &source.problem {
+    let is_under_review = awaits_review(snapshot.view)?;
+    if !is_under_review && let Some(problem) = &source.problem {
         return Ok(check.failed(format!("{name} fails: {problem}"), CHECK_THE_MOUNT));
     }
     if source.readers.is_empty() {
@@ -53,6 +56,9 @@ fn of_reach(snapshot: &ClusterSnapshot<'_>, source: &Source, check: Check<'_>) -
             format!("{name} works, but {problem}"),
             "Check its mount there, or take it out of that node's [sources].",
         ));
+    }
+    if is_under_review {
+        return Ok(check.awaited(format!("{name} is reached, but not scanned before the review ends")));
     }
     let SourceTotals { files, unverified, .. } = source.totals;
     let Some(scan) = &source.last_scan else {
