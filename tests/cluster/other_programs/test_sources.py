@@ -180,6 +180,7 @@ def test_lost_or_damaged_hashes_are_made_again(lab, source):
 def test_deleting_frees_nothing_and_lasts(lab, source):
     [material] = source.attach(a=1)
     assert "nothing is freed" in lab.says("rm", material)[1]
+    assert (source.scan(), source.state()["last_scan"]["left_out"]["count"]) == ({}, 1)
     source.move("a.svs", "b.svs")
     assert (source.scan(), source.keys()) == ({}, {})
     source.write("b.svs", slide(2))

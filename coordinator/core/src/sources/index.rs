@@ -1,6 +1,6 @@
 //! Keeps the tables of sources in step with their materials.
 
-use super::records::{SourceChecks, SourceFile, SourceFiles, TotalsOfSources};
+use super::records::{SourceChecks, SourceFile, SourceFiles, Sources, TotalsOfSources};
 use crate::{
     materials::records::MaterialRecord,
     state::{
@@ -49,6 +49,11 @@ pub(crate) fn update(
     } else if after.is_none() {
         let left = KnownFile { has_work: true, is_deleted: true, is_withdrawn: true, ..known(id, record, file) };
         txn.put::<SourceFiles>(&key, &Some(left))?;
+        // The keeper repeats its last report while the listing and the revision stay the same.
+        if let Some(mut source) = txn.get_record::<Sources>(&file.space)? {
+            source.scans.revision = format!("without {id}");
+            txn.put::<Sources>(&file.space, &source)?;
+        }
     }
     let [old, new] = [before, after].map(contribution);
     if old == new {
