@@ -189,6 +189,14 @@ def test_deleting_frees_nothing_and_lasts(lab, source):
     assert source.scan("--restore-deleted") == {"new": 1}
 
 
+def test_the_outputs_of_namesakes_do_not_replace_each_other(lab, source):
+    slides = source.attach(**{"x/a": 1, "y/a": 2})
+    source.verified()
+    to = ["--to", source.space, "--key={name}/{output}"]
+    assert "overwrite each other" in lab.says("run", "ihc", slides[0], "--region-class=a", "--each-annotation", *to)[1]
+    assert "replace each other" in lab.says("run", "tissue", "--each", *slides, *to)[1]
+
+
 def test_nothing_outside_the_root_is_read(lab, source):
     lab.write("private/a.svs", slide(9))
     (source.folder / "link.svs").symlink_to(lab.folder / "private/a.svs")

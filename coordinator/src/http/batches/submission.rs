@@ -47,6 +47,8 @@ pub(super) async fn submit(
     }?;
     options.parent = app.stored_parent(caller)?;
     let separate_outputs = if params.together { None } else { params.to.clone() };
+    let inputs_per_run = params.group_size.unwrap_or(1).max(1) as usize;
+    let first_inputs: Vec<_> = params.inputs.iter().step_by(inputs_per_run).cloned().collect();
     let mut selection = BatchSelection::new(subject.clone(), params, options, &pipeline);
     selection.backlog.class_parameter = class.as_ref().map(|class| class.parameter.clone());
     let retry_failed = matches!(attempt, Attempt::Retry(_));
@@ -71,7 +73,12 @@ pub(super) async fn submit(
                     .filter(|file| file.kind == MaterialKind::Slide || (takes_all && file.kind == MaterialKind::Other)),
             )?;
         }
-        app.checked_batch(caller, selection, selected, class.as_ref()).await?
+        let checked = app.checked_batch(caller, selection, selected, class.as_ref()).await?;
+        // After the check of rights, because a refusal tells something about the names.
+        if !retry_failed && let Some(to) = &separate_outputs {
+            app.check_listed_differ(to, &first_inputs)?;
+        }
+        checked
     };
     let command = PipelineCommand::Batch { request, batch: Box::new(NewBatch { retry_failed, ..batch }) };
     let Outcome::Batch { batch } = app.group.propose_by(by, Command::Pipeline(command)).await?.into_result()? else {

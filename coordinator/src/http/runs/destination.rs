@@ -15,7 +15,7 @@ use crate::{
     },
 };
 use microtome_proto::{
-    Problem, RunId,
+    MaterialId, Problem, RunId,
     material::{CreateMaterial, StorageOptions},
     run::{Destination, PLACEHOLDERS},
 };
@@ -61,6 +61,10 @@ pub(crate) fn check_names_differ<'a>(
     Ok(())
 }
 
+fn key_of_input(input: &MaterialRecord) -> String {
+    input.arrival().key.unwrap_or_else(|| input.spec.name.replace('/', "_"))
+}
+
 /// Strips the extension and replaces slashes, so that the name is a single key segment.
 fn stem(name: &str) -> String {
     let stem = match name.rsplit_once('.') {
@@ -91,6 +95,26 @@ impl App {
         Ok(Destination { space, key })
     }
 
+    /// Like [`check_names_differ`], for a batch that lists its inputs. It takes the first input of each run.
+    pub(crate) fn check_listed_differ(&self, to: &Destination, inputs: &[MaterialId]) -> Result<(), Problem> {
+        if to.key.contains("{run}") {
+            return Ok(());
+        }
+        let mut keys = BTreeMap::new();
+        for id in inputs {
+            let Some(input) = self.read_state(|view| view.get_record::<Materials>(id))? else { continue };
+            let values = [key_of_input(&input), stem(&input.spec.name), String::new(), String::new(), String::new()];
+            if let Some(other) = keys.insert(expand(&to.key, &values), id)
+                && other != id
+            {
+                return Err(bad_request(format!(
+                    "the results of {other} and {id} would replace each other: put {{run}} into the key"
+                )));
+            }
+        }
+        Ok(())
+    }
+
     /// Returns the storage options for an output of a run with a destination.
     pub(crate) fn destination_options(
         &self,
@@ -104,10 +128,8 @@ impl App {
             None => None,
         };
         let name = input.as_ref().map_or(&run.name, |input| &input.spec.name);
-        let key_of_input =
-            |input: MaterialRecord| input.arrival().key.unwrap_or_else(|| input.spec.name.replace('/', "_"));
         let values = [
-            input.clone().map_or_else(|| run.name.clone(), key_of_input),
+            input.as_ref().map_or_else(|| run.name.clone(), key_of_input),
             stem(name),
             output.key.clone().unwrap_or_else(|| output.name.replace('/', "_")),
             run.created_at.to_string().chars().take("2026-12-24".len()).collect(),
