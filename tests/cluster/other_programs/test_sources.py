@@ -197,6 +197,13 @@ def test_the_outputs_of_namesakes_do_not_replace_each_other(lab, source):
     assert "replace each other" in lab.says("run", "tissue", "--each", *slides, *to)[1]
 
 
+def test_a_preview_is_not_in_the_table(lab, source):
+    [material] = source.attach(a=1)
+    source.verified()
+    lab.run("run", "tissue", material, "--name=Preview of thresholds", "--follow")
+    assert "tissue." not in lab.run("table", "--space", source.space)
+
+
 def test_nothing_outside_the_root_is_read(lab, source):
     lab.write("private/a.svs", slide(9))
     (source.folder / "link.svs").symlink_to(lab.folder / "private/a.svs")

@@ -19,6 +19,8 @@ use std::collections::BTreeMap;
 
 /// Longer parameters are abridged in the titles of columns.
 const LABEL_CHARS_MAX: usize = 60;
+/// The viewer gives this name to its trials on the visible area, in `score_preview.tsx`.
+const PREVIEW_NAME: &str = "Preview of thresholds";
 
 pub(super) struct NewestResults {
     pipeline: Option<String>,
@@ -71,6 +73,7 @@ impl NewestResults {
     fn is_wanted(&self, run: &RunRecord) -> bool {
         let names = [run.pipeline.as_str(), without_version(&run.pipeline)];
         run.inputs.len() == 1
+            && run.name != PREVIEW_NAME
             && run.options.input_folder.is_none()
             && run.options.task.is_none()
             && self.pipeline.as_deref().is_none_or(|wanted| names.contains(&wanted))
