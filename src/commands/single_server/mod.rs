@@ -88,7 +88,8 @@ pub(crate) async fn run(terminal: Terminal, args: ServeArgs) -> anyhow::Result<(
             let server = url.unwrap_or_else(|| format!("http://{address}"));
             if let Some(space) = &space
                 && let Some(root) = &root
-                && let Err(error) = attach_again(&Client::new(vec![server.clone()], token), space, &root.location).await
+                && let Err(error) =
+                    Box::pin(attach_again(&Client::new(vec![server.clone()], token), space, &root.location)).await
             {
                 note(&format!(
                     "cannot make sure that '{space}' is attached: {error:#}. See 'microtome spaces sources'"

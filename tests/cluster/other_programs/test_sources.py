@@ -193,7 +193,7 @@ def test_the_outputs_of_namesakes_do_not_replace_each_other(lab, source):
     slides = source.attach(**{"x/a": 1, "y/a": 2})
     source.verified()
     to = ["--to", source.space, "--key={name}/{output}"]
-    assert "overwrite each other" in lab.says("run", "ihc", slides[0], "--region-class=a", "--each-annotation", *to)[1]
+    assert "overwrite each other" in lab.says("run", "ihc", slides[0], "--class=a", "--each-annotation", *to)[1]
     assert "replace each other" in lab.says("run", "tissue", "--each", *slides, *to)[1]
 
 
@@ -201,7 +201,7 @@ def test_a_preview_is_not_in_the_table(lab, source):
     [material] = source.attach(a=1)
     source.verified()
     lab.run("run", "tissue", material, "--name=Preview of thresholds", "--follow")
-    assert "tissue." not in lab.run("table", "--space", source.space)
+    assert "tissue." not in lab.run("materials", "table", "--space", source.space)
 
 
 def test_nothing_outside_the_root_is_read(lab, source):

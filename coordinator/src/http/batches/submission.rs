@@ -47,7 +47,7 @@ pub(super) async fn submit(
     }?;
     options.parent = app.stored_parent(caller)?;
     let separate_outputs = if params.together { None } else { params.to.clone() };
-    let inputs_per_run = params.group_size.unwrap_or(1).max(1) as usize;
+    let inputs_per_run = params.group_size.unwrap_or(1).max(1);
     let first_inputs: Vec<_> = params.inputs.iter().step_by(inputs_per_run).cloned().collect();
     let mut selection = BatchSelection::new(subject.clone(), params, options, &pipeline);
     selection.backlog.class_parameter = class.as_ref().map(|class| class.parameter.clone());
