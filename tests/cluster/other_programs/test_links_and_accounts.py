@@ -47,3 +47,11 @@ def test_a_consultation_serves_no_report(lab):
     assert requests.get(files + "Doe.svs").ok
     assert requests.get(files + "report.txt").status_code == 404
     assert "report" not in requests.get(files).text
+
+
+def test_a_new_administrator_is_audited_as_one(lab):
+    """With a display name, the entry lacked the rank."""
+    user = {"name": "chief", "password": "a long password", "administrator": True, "display_name": "The chief"}
+    lab.request("/v1/users", "POST", json=user).raise_for_status()
+    assert lab.json("cluster", "audit", "--action", "create_user")[0]["detail"] == "chief, administrator"
+    lab.run("cluster", "audit", "verify")

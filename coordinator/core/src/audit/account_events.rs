@@ -12,6 +12,7 @@ use crate::{
         commands::{AccountCommand, CaseChanges, NewCase},
         registration_and_removal_commands::UserLifecycleCommand,
     },
+    command::Command,
     outcome::Outcome,
 };
 
@@ -19,9 +20,7 @@ pub(super) fn of_account(command: &AccountCommand, outcome: &Outcome) -> Coverag
     match command {
         AccountCommand::FirstUser { name, .. } => creation("create_user", outcome, name),
         AccountCommand::CreateUser { name, service, administrator, .. } => {
-            let kind = if *service { ", service account" } else { "" };
-            let rank = if *administrator { ", administrator" } else { "" };
-            creation("create_user", outcome, format!("{name}{kind}{rank}"))
+            creation("create_user", outcome, format!("{name}{}", kind_and_rank(*service, *administrator)))
         }
         AccountCommand::UpdateUser { user, name, password, administrator, disabled } => {
             OldEntry(AuditEvent::new("update_user", user).with(join([
@@ -76,6 +75,21 @@ pub(super) fn of_account(command: &AccountCommand, outcome: &Outcome) -> Coverag
         AccountCommand::DeleteCase { case } => OldEntry(AuditEvent::new("delete_case", case)),
         AccountCommand::Lifecycle(command) => of_lifecycle(command, outcome),
     }
+}
+
+fn kind_and_rank(service: bool, administrator: bool) -> String {
+    let kind = if service { ", service account" } else { "" };
+    let rank = if administrator { ", administrator" } else { "" };
+    format!("{kind}{rank}")
+}
+
+/// Returns the end of a detail that earlier versions leave out of their hash chain.
+pub(super) fn rank_of_new_user(command: &Command) -> Option<String> {
+    if let Command::Once { command, .. } = command {
+        return rank_of_new_user(command);
+    }
+    let Command::Account(AccountCommand::Lifecycle(UserLifecycleCommand::Add(user))) = command else { return None };
+    Some(kind_and_rank(user.service, user.administrator))
 }
 
 fn of_lifecycle(command: &UserLifecycleCommand, outcome: &Outcome) -> Coverage<'static> {

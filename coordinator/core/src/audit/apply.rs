@@ -1,6 +1,7 @@
 //! Writes the entries for an applied command, and applies the log's own commands.
 
 use super::{
+    account_events::rank_of_new_user,
     command_events::coverage,
     commands::AuditCommand,
     events::{AuditEvent, Coverage},
@@ -45,7 +46,12 @@ pub(crate) fn record(txn: &mut StateTransaction<'_>, proposal: &Proposal, outcom
     run_inputs::remember_submitter(txn, outcome, &by)?;
     if let Coverage::Run(run, step) = coverage {
         run_inputs::record(txn, *at, run, step)?;
-    } else if let Some(event) = coverage.event() {
+    } else if let Some(mut event) = coverage.event() {
+        if let Some(rank) = rank_of_new_user(command)
+            && meta(txn)?.protocol() >= since::AUDIT_OF_NEW_USERS_RANKS
+        {
+            event.detail.push_str(&rank);
+        }
         if let Command::MoveToCase { material, .. } = command {
             run_inputs::record_moved_result(txn, *at, &by, material)?;
             for result in txn.changed_keys::<Materials>().iter().filter(|id| *id != material) {

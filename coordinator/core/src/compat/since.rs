@@ -57,6 +57,8 @@ pub const STANDBYS: u32 = ARRIVALS;
 
 pub const JOB_RECORDS: u32 = ARRIVALS;
 
+pub(crate) const AUDIT_OF_NEW_USERS_RANKS: u32 = ARRIVALS;
+
 pub const APOSTROPHES: u32 = ARRIVALS;
 
 /// Batches of any size, schedules with a filter, and no index of metadata in the state.
