@@ -55,3 +55,13 @@ def test_a_new_administrator_is_audited_as_one(lab):
     lab.request("/v1/users", "POST", json=user).raise_for_status()
     assert lab.json("cluster", "audit", "--action", "create_user")[0]["detail"] == "chief, administrator"
     lab.run("cluster", "audit", "verify")
+
+
+def test_the_audit_log_knows_every_spelling_of_a_number(lab):
+    """Other separators found nothing."""
+    lab.run("cases", "add", "lab", "S26.1202")
+    lab.run("materials", "mv", lab.put("s.tif"), "--case", "S26.1202")
+    entries = lab.json("cluster", "audit", "--case", "S26.1202")
+    assert "create_material" in [it["act"] for it in entries]
+    assert lab.json("cluster", "audit", "--case", "s26_1202") == entries
+    assert lab.json("cluster", "audit", "--case", "s26_120") == []

@@ -6,6 +6,7 @@ use super::{
     records::{Audit, AuditFile, AuditFiles},
 };
 use crate::{
+    accounts::{case_numbers::cases_with_number, records::Teams},
     listing::pagination::{self, PresentError},
     materials::records::Materials,
     state::reader::{StateError, StateReader, TableReader as _},
@@ -14,6 +15,7 @@ use crate::{
 use microtome_proto::{
     CaseId,
     audit::{AuditFilter, AuditSearch, ChainedEntry},
+    case_number::{number_key, spellings},
     page::{Page, PageQuery},
 };
 use std::collections::BTreeSet;
@@ -25,6 +27,8 @@ const SCANNED_MAX: usize = 10_000;
 struct NameFilter {
     folded: String,
     ids: BTreeSet<String>,
+    /// The key of the name as a case number. An id has none.
+    number: Option<String>,
 }
 
 impl NameFilter {
@@ -54,11 +58,16 @@ impl NameFilter {
             || (hash.is_empty() && entry.act.ends_with("_material") && starts_detail())
     }
 
+    fn is_number(&self, name: &str) -> bool {
+        !name.is_empty() && self.number == Some(number_key(name))
+    }
+
     fn is_case_of(&self, entry: &ChainedEntry) -> bool {
         self.is_id(&entry.case)
             || self.is_name(&entry.case_name)
             || self.ids.contains(&entry.object)
             || self.ids.contains(&entry.material)
+            || self.is_number(&entry.case_name)
     }
 }
 
@@ -110,6 +119,9 @@ impl AuditPager {
         let object = wanted(filter.object.as_deref(), |name| name_index::ids(view, NameOf::File, name))?;
         let case = wanted(search.case.as_deref(), |name| {
             let mut ids = name_index::ids(view, NameOf::Case, name)?;
+            if name.parse::<CaseId>().is_err() {
+                ids.extend(ids_by_number(view, name)?);
+            }
             for renamed in ids.clone().iter().filter(|id| id.parse::<CaseId>().is_ok()) {
                 ids.extend(name_index::ids(view, NameOf::Case, renamed)?);
             }
@@ -199,9 +211,23 @@ impl AuditPager {
     }
 }
 
+/// The index of names knows only the spelling that a case had.
+fn ids_by_number(view: &dyn StateReader, number: &str) -> Result<BTreeSet<String>, StateError> {
+    let mut ids = BTreeSet::new();
+    for spelling in spellings(number) {
+        ids.extend(name_index::ids(view, NameOf::Case, &spelling)?);
+    }
+    for team in view.scan_keys::<Teams>(&[], None) {
+        ids.extend(cases_with_number(view, &team?, number)?.iter().map(ToString::to_string));
+    }
+    Ok(ids)
+}
+
 fn wanted(
     name: Option<&str>,
     ids: impl FnOnce(&str) -> Result<BTreeSet<String>, StateError>,
 ) -> Result<Option<NameFilter>, StateError> {
-    name.map(|name| Ok(NameFilter { folded: fold(name), ids: ids(name)? })).transpose()
+    let Some(name) = name else { return Ok(None) };
+    let number = if name.parse::<CaseId>().is_ok() { None } else { Some(number_key(name)) };
+    Ok(Some(NameFilter { folded: fold(name), ids: ids(name)?, number }))
 }
