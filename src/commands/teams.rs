@@ -51,9 +51,9 @@ pub(crate) enum TeamsCommand {
         team: String,
         /// User name or ID
         user: String,
-        /// Role in the team: member or administrator
-        #[arg(long, value_name = "ROLE", default_value = "member")]
-        role: TeamRole,
+        /// Role in the team: member or administrator; without it, a member keeps their role and others become members
+        #[arg(long, value_name = "ROLE")]
+        role: Option<TeamRole>,
     },
     /// Create an invitation to a team
     Invite {
@@ -114,7 +114,12 @@ pub(crate) async fn run(context: &Context, command: TeamsCommand) -> anyhow::Res
             context.terminal.done(&format!("deleted {team}"))
         }
         TeamsCommand::AddMember { team, user, role } => {
-            print_team(context, &client.put_member(&names::team(context, &team).await?, &user, role).await?)
+            let team = names::team(context, &team).await?;
+            let role = match role {
+                Some(role) => role,
+                None => role_in(&client.team(&team).await?, &user).unwrap_or(TeamRole::Member),
+            };
+            print_team(context, &client.put_member(&team, &user, role).await?)
         }
         TeamsCommand::Invite { team, email, role, expires_in } => {
             let expires_in_s = expires_in.map(|time| time.as_secs());
@@ -139,6 +144,12 @@ pub(crate) async fn run(context: &Context, command: TeamsCommand) -> anyhow::Res
             context.terminal.done(&format!("removed {user} from {team}"))
         }
     }
+}
+
+fn role_in(team: &Team, user: &str) -> Option<TeamRole> {
+    let name = user.to_lowercase();
+    let member = team.members.iter().find(|one| one.user.as_str() == user || one.name.to_lowercase() == name)?;
+    Some(member.role)
 }
 
 async fn list(context: &Context) -> anyhow::Result<()> {

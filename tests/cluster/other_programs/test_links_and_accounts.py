@@ -65,3 +65,15 @@ def test_the_audit_log_knows_every_spelling_of_a_number(lab):
     assert "create_material" in [it["act"] for it in entries]
     assert lab.json("cluster", "audit", "--case", "s26_1202") == entries
     assert lab.json("cluster", "audit", "--case", "s26_120") == []
+
+
+def test_adding_a_member_again_keeps_the_role(lab):
+    """It demoted an administrator."""
+
+    def role_after(*flags):
+        members = lab.json("teams", "add-member", "lab", "Senior", *flags)["members"]
+        return next(it["role"] for it in members if it["name"] == "senior")
+
+    assert role_after("--role", "administrator") == "administrator"
+    assert role_after() == "administrator"
+    assert role_after("--role", "member") == "member"
