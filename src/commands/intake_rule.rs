@@ -78,6 +78,10 @@ impl IntakeArgs {
             rule.base = IntakeRule::default();
             rule.added.barcodes.iter_mut().for_each(Vec::clear);
             rule.added.ignored_sources.iter_mut().for_each(Vec::clear);
+            // The server keeps a field that is left out.
+            if rule.added.from_administrators.is_some() {
+                rule.added.from_administrators = Some(false);
+            }
         }
         let is_first_example =
             self.accession.is_some() && rule.examples.is_empty() && rule.added.barcodes.iter().all(Vec::is_empty);

@@ -77,3 +77,11 @@ def test_adding_a_member_again_keeps_the_role(lab):
     assert role_after("--role", "administrator") == "administrator"
     assert role_after() == "administrator"
     assert role_after("--role", "member") == "member"
+
+
+def test_a_cleared_rule_is_off_for_administrators(lab):
+    """That setting stayed on."""
+    example = ["--example", "S26-01234.svs", "--accession", "S26-01234"]
+    lab.run("cases", "intake", "lab", *example, "--from-administrators", "true")
+    lab.run("cases", "intake", "lab", "--clear")
+    assert not lab.json("cases", "intake", "lab")["rule"].get("from_administrators")
