@@ -1,7 +1,13 @@
 """Links, teams and the audit log do what their commands say."""
 
+import struct
+import subprocess
+from pathlib import Path
+
+import boto3
 import pytest
 import requests
+from servers import Cluster, eventually
 from test_intake import svs
 from test_worklist import Department
 
@@ -85,3 +91,24 @@ def test_a_cleared_rule_is_off_for_administrators(lab):
     lab.run("cases", "intake", "lab", *example, "--from-administrators", "true")
     lab.run("cases", "intake", "lab", "--clear")
     assert not lab.json("cases", "intake", "lab")["rule"].get("from_administrators")
+
+
+def test_a_key_pair_keeps_its_account_in_use(tmp_path):
+    """A scanner that used only S3 could be removed with its files."""
+    source = Path(__file__).parents[2] / "support/clock.c"
+    subprocess.run(["cc", "-shared", "-fPIC", "-o", tmp_path / "clock.so", source], check=True)
+    offset = tmp_path / "offset"
+    offset.write_bytes(struct.pack("q", -2 * 3600 * 10**9))
+    with Cluster(tmp_path, LD_PRELOAD=str(tmp_path / "clock.so"), MICROTOME_CLOCK=str(offset)) as cluster:
+
+        def last_activity():
+            return next(it.get("last_active_at") for it in cluster.json("users", "ls") if it["name"] == "scanner")
+
+        cluster.run("users", "add", "scanner", "--service")
+        key = cluster.json("shares", "add-key", "--token", cluster.run("users", "token", "scanner", "--label", "S3"))
+        before = eventually(last_activity)
+        with offset.open("r+b") as file:
+            file.write(bytes(8))
+        pair = {"aws_access_key_id": key["id"], "aws_secret_access_key": key["secret_key"]}
+        boto3.client("s3", endpoint_url=cluster.url, region_name="us-east-1", **pair).list_buckets()
+        eventually(lambda: last_activity() > before)
