@@ -204,6 +204,15 @@ def test_a_preview_is_not_in_the_table(lab, source):
     assert "tissue." not in lab.run("materials", "table", "--space", source.space)
 
 
+def test_a_batch_does_not_take_over_trashed_outputs(lab, source):
+    source.attach(a=1)
+    source.verified()
+    words = ["run", "tissue", "--space", source.space, "--follow"]
+    [run] = lab.get(f"batches/{lab.json(*words)['id']}/runs")["items"]
+    lab.run("materials", "trash", run["outputs"][0]["material"])
+    assert not lab.json(*words)["runs"].get("earlier")
+
+
 def test_nothing_outside_the_root_is_read(lab, source):
     lab.write("private/a.svs", slide(9))
     (source.folder / "link.svs").symlink_to(lab.folder / "private/a.svs")

@@ -12,7 +12,8 @@ use crate::{
     cluster::id_allocation::{meta, next_counter},
     compat::since,
     idempotency::{RequestRecord, Requests, key_reused, previous_request},
-    listing, materials,
+    listing,
+    materials::{self, records::Materials},
     outcome::Outcome,
     pipelines::commands::NewBatch,
     runs::{
@@ -125,6 +126,7 @@ pub(super) fn add_run(
     if let Some((run, state)) = find_previous_run(txn, &key)?
         && reuse.takes(state)
         && !is_by_earlier_detectors(txn, &run)?
+        && !has_trashed_output(txn, &run)?
     {
         tally.earlier += 1;
         count_end(tally, state);
@@ -143,6 +145,18 @@ pub(super) fn add_run(
 fn is_by_earlier_detectors(txn: &StateTransaction<'_>, run: &RunId) -> Result<bool, ApplyError> {
     Ok(meta(txn)?.protocol() >= since::CALIBRATION
         && runs::write_record::require_run(txn, run)?.is_by_earlier_detectors())
+}
+
+fn has_trashed_output(txn: &StateTransaction<'_>, run: &RunId) -> Result<bool, ApplyError> {
+    if meta(txn)?.protocol() < since::TRASHED_OUTPUTS {
+        return Ok(false);
+    }
+    for output in runs::write_record::require_run(txn, run)?.outputs {
+        if txn.get_record::<Materials>(&output.material)?.is_some_and(|file| file.trashed_until.is_some()) {
+            return Ok(true);
+        }
+    }
+    Ok(false)
 }
 
 pub(crate) fn cancel(txn: &mut StateTransaction<'_>, at: Timestamp, batch: &BatchId) -> ApplyResult {

@@ -65,6 +65,8 @@ pub const APOSTROPHES: u32 = ARRIVALS;
 pub const SELECTIONS: u32 = ARRIVALS;
 /// Batches repeat the runs of earlier detectors.
 pub(crate) const CALIBRATION: u32 = ARRIVALS;
+/// Batches repeat a run that has an output in the trash.
+pub(crate) const TRASHED_OUTPUTS: u32 = ARRIVALS;
 pub const SOURCES: u32 = ARRIVALS;
 /// A result that is recovered without its run stays a result.
 pub(crate) const RECOVERED_RESULTS: u32 = ARRIVALS;
