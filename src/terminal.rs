@@ -179,6 +179,11 @@ pub(crate) fn error_record(value: &impl Serialize) {
     let _ = writeln!(io::stderr().lock(), "{}", escaping::json(&serde_json::to_string(value).unwrap_or_default()));
 }
 
+/// Formats a count with the singular or plural noun.
+pub(crate) fn pluralise(count: u64, singular: &str, plural: &str) -> String {
+    format!("{count} {}", if count == 1 { singular } else { plural })
+}
+
 /// Formats a timestamp with a precision of one second.
 pub(crate) fn time(time: Timestamp) -> String {
     let text = time.to_string();

@@ -1,6 +1,6 @@
 //! `cases`: manages a team's cases.
 
-use super::arguments::names;
+use super::arguments::names::{self, Names};
 use crate::{
     commands::{
         Context,
@@ -8,7 +8,7 @@ use crate::{
         intake::{missing_slides, note_mismatches, warn_of_free_number},
         materials::{daily_verbs, find},
     },
-    terminal::time,
+    terminal::{name_of, pluralise, time},
 };
 use clap::{Args, Subcommand};
 use comfy_table::Cell;
@@ -19,7 +19,8 @@ use microtome_proto::{
     case_number::number_key,
     material::Material,
     note::CreateNote,
-    worklist::{CasePriority, PatchAssignment},
+    search::CaseSearch,
+    worklist::{CasePriority, PatchAssignment, WorklistQuery},
 };
 
 /// Lists, creates, updates and deletes cases.
@@ -139,7 +140,7 @@ pub(crate) async fn run(context: &Context, command: CasesCommand) -> anyhow::Res
                 expires_in_s: lifetime::confirmed(context, expires_in)?.map(|time| time.as_secs()),
                 idle_expires_in_s: lifetime::confirmed(context, idle_expires_in)?.map(|time| time.as_secs()),
             };
-            print_case(context, &client.create_case(&request).await?)
+            print_case(context, &client.create_case(&request).await?, Vec::new()).await
         }
         CasesCommand::Show { case } => show(context, &case).await,
         CasesCommand::Ls { case: Some(case), .. } => {
@@ -153,7 +154,7 @@ pub(crate) async fn run(context: &Context, command: CasesCommand) -> anyhow::Res
             if number_key(&before.name) != number_key(&after.name) {
                 warn_of_free_number(context, &before).await;
             }
-            print_case(context, &after)
+            print_case(context, &after, Vec::new()).await
         }
         CasesCommand::Find(options) => find::cases(context, options).await,
         CasesCommand::Mark { case, state, read, unread } => {
@@ -163,7 +164,13 @@ pub(crate) async fn run(context: &Context, command: CasesCommand) -> anyhow::Res
                     &PatchCaseStatus { state, read: (read || unread).then_some(read) },
                 )
                 .await?;
-            context.terminal.done(&format!("marked {case}"))
+            let mut marks = Vec::from_iter(state.map(state_in_words));
+            if read {
+                marks.push("read by you".to_owned());
+            } else if unread {
+                marks.push("not read by you".to_owned());
+            }
+            context.terminal.done(&format!("marked {case} as {}", marks.join(" and ")))
         }
         CasesCommand::Intake(options) => super::intake_rule::run(context, *options).await,
         CasesCommand::Consult(options) => super::intake::consult(context, options).await,
@@ -174,7 +181,7 @@ pub(crate) async fn run(context: &Context, command: CasesCommand) -> anyhow::Res
                 expected_slides: expect.map(|slides| (slides > 0).then_some(slides)),
             };
             client.assign_case(&names::case(context, &case).await?, &patch).await?;
-            context.terminal.done(&format!("changed {case}"))
+            context.terminal.done(&format!("changed {case}: {}", describe_assignment(&patch)))
         }
         CasesCommand::Notes { case, add, to } => {
             notes(context, &case, add.map(|text| CreateNote { text, to, annotation: None })).await
@@ -189,6 +196,26 @@ pub(crate) async fn run(context: &Context, command: CasesCommand) -> anyhow::Res
             context.terminal.done(&format!("deleted {case}; its materials are being removed"))
         }
     }
+}
+
+fn state_in_words(state: CaseState) -> String {
+    name_of(&state).replace('_', " ")
+}
+
+fn describe_assignment(patch: &PatchAssignment) -> String {
+    let mut changes = Vec::new();
+    if let Some(assignee) = &patch.assignee {
+        changes.push(format!("assigned to {}", assignee.as_deref().unwrap_or("nobody")));
+    }
+    if let Some(priority) = &patch.priority {
+        changes.push(format!("priority {}", name_of(priority)));
+    }
+    match patch.expected_slides {
+        Some(Some(count)) => changes.push(format!("expects {}", pluralise(count.into(), "slide", "slides"))),
+        Some(None) => changes.push("expects an unknown number of slides".to_owned()),
+        None => {}
+    }
+    changes.join(", ")
 }
 
 /// Lists the files of a case, and warns of those that name another.
@@ -209,12 +236,19 @@ async fn show(context: &Context, case: &str) -> anyhow::Result<()> {
         }
         return context.terminal.document(&document);
     }
-    print_case(context, &case)?;
+    let search = CaseSearch { id: Some(case.id.clone()), ..CaseSearch::default() };
+    let worklist = async { Ok(context.client.worklist(&search, &WorklistQuery::default()).await?.items) };
+    let mut details = Vec::new();
+    if let Some(work) = names::attempt(worklist).await.first() {
+        details.push(("state", state_in_words(work.found.state)));
+        details.push(("assignee", work.assignee.as_ref().map_or("nobody", |user| &user.name).to_owned()));
+        details.push(("priority", name_of(&work.priority)));
+    }
     for slide in missing {
         let pieces: Vec<_> = [slide.part, slide.block, slide.stain].into_iter().flatten().collect();
-        context.terminal.pairs(&[("missing", format!("{} {}", slide.barcode, pieces.join(" ")))])?;
+        details.push(("missing", format!("{} {}", slide.barcode, pieces.join(" "))));
     }
-    Ok(())
+    print_case(context, &case, details).await
 }
 
 async fn list(context: &Context, team: Option<String>) -> anyhow::Result<()> {
@@ -223,8 +257,14 @@ async fn list(context: &Context, team: Option<String>) -> anyhow::Result<()> {
     if context.terminal.json {
         return context.terminal.document(&cases);
     }
+    let names = Names::of_teams(&context.client).await;
     let rows = cases.iter().map(|case| {
-        vec![Cell::new(&case.id), Cell::new(&case.team), Cell::new(&case.name), Cell::new(time(case.created_at))]
+        vec![
+            Cell::new(&case.id),
+            Cell::new(names.label(&case.team)),
+            Cell::new(&case.name),
+            Cell::new(time(case.created_at)),
+        ]
     });
     context.terminal.table(&["ID", "TEAM", "NAME", "SINCE"], rows.collect(), &[])
 }
@@ -244,20 +284,22 @@ async fn notes(context: &Context, case: &str, new: Option<CreateNote>) -> anyhow
     context.terminal.table(&["TIME", "BY", "NOTE"], rows.collect(), &[])
 }
 
-fn print_case(context: &Context, case: &Case) -> anyhow::Result<()> {
+async fn print_case(context: &Context, case: &Case, details: Vec<(&str, String)>) -> anyhow::Result<()> {
     if context.terminal.json {
         return context.terminal.document(case);
     }
 
+    let names = Names::of_teams(&context.client).await;
     let mut pairs = vec![
         ("case", case.id.to_string()),
         ("name", case.name.clone()),
-        ("team", case.team.to_string()),
-        ("created by", case.created_by.clone()),
+        ("team", names.label(&case.team)),
+        ("created by", names.label(&case.created_by)),
         ("since", time(case.created_at)),
     ];
     pairs.extend(Some(case.description.clone()).filter(|text| !text.is_empty()).map(|text| ("about", text)));
     pairs.extend(case.expires_in_s.map(|seconds| ("expiry", lifetime::after_arrival(seconds))));
     pairs.extend(case.idle_expires_in_s.map(|seconds| ("idle expiry", lifetime::after_last_read(seconds))));
+    pairs.extend(details);
     context.terminal.pairs(&pairs)
 }

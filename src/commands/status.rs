@@ -1,10 +1,7 @@
 //! `status`: says whether all is well, and if not, what to do.
 
-use super::{
-    Context,
-    nodes::{operation_summary::pluralise, operations::format_repair_progress},
-};
-use crate::terminal::{size, state, time};
+use super::{Context, nodes::operations::format_repair_progress};
+use crate::terminal::{pluralise, size, state, time};
 use anyhow::Context as _;
 use clap::Args;
 use comfy_table::Cell;
@@ -69,7 +66,11 @@ fn summary(cluster: &Cluster, placement: Option<&PlacementStatus>, alerts: &Aler
     };
     let replicas = match cluster.healing.materials {
         0 => "complete".to_owned(),
-        count => format!("missing for {count} materials; {}", format_repair_progress(&cluster.healing)),
+        count => format!(
+            "missing for {}; {}",
+            pluralise(count, "material", "materials"),
+            format_repair_progress(&cluster.healing)
+        ),
     };
     vec![
         ("cluster", format!("{}, version {}", cluster.name, cluster.version)),

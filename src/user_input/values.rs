@@ -102,6 +102,17 @@ pub(crate) fn period_in_words(seconds: u64) -> String {
     format!("{} {name}{plural}{days}", seconds / len)
 }
 
+/// Returns a parser of whole numbers. That of clap states its range in Rust's notation.
+pub(crate) fn from_one_to<T>(max: T) -> impl Fn(&str) -> Result<T, String> + Clone
+where
+    T: Copy + FromStr + From<u8> + PartialOrd + fmt::Display,
+{
+    move |text| match text.parse() {
+        Ok(number) if (T::from(1)..=max).contains(&number) => Ok(number),
+        _ => Err(format!("expected a whole number from 1 to {max}")),
+    }
+}
+
 /// Reads `key=value`.
 pub(crate) fn parse_pair(text: &str) -> Result<(String, String), String> {
     match text.split_once('=') {
@@ -118,6 +129,10 @@ mod tests {
     fn sizes_and_durations_are_parsed() {
         assert_eq!("10 GiB".parse(), Ok(Size(10 << 30)));
         assert_eq!("4096".parse(), Ok(Size(4096)));
+        assert_eq!(["1", "16"].map(from_one_to(16_u32)), [Ok(1), Ok(16)]);
+        for text in ["0", "17", "many"] {
+            assert_eq!(from_one_to(16_u32)(text).unwrap_err(), "expected a whole number from 1 to 16");
+        }
         assert!("ten".parse::<Size>().is_err());
         assert_eq!(parse_duration("12h"), Ok(Duration::from_secs(43_200)));
         for (text, words) in [

@@ -63,6 +63,7 @@ pub mod spaces;
 pub mod standby;
 pub mod state;
 pub mod tables;
+mod time_in_words;
 pub mod view_context;
 pub mod worklist;
 

@@ -1,9 +1,9 @@
-//! Finds cases, teams, schedules and users by name as well as by id.
+//! Finds cases, teams, schedules and users by name as well as by id, and the names to show beside ids.
 
 use crate::commands::Context;
 use anyhow::Context as _;
 use microtome_client::{
-    fetch_all_pages,
+    Client, ClientError, fetch_all_pages,
     transfer::failure::{NotFound, WrongUsage},
 };
 use microtome_proto::{
@@ -11,13 +11,97 @@ use microtome_proto::{
     case_number::number_key,
     page::{Page, PageQuery},
     search::CaseSearch,
+    site::SiteScope,
     space::Member,
 };
-use std::{fmt::Display, str::FromStr};
+use std::{collections::BTreeMap, fmt::Display, str::FromStr, time::Duration};
 use unicode_normalization::UnicodeNormalization as _;
 
 /// Maximum number of ids in an error.
 const NAMED_MAX: usize = 10;
+/// Beyond this many cases, one listing replaces the request for each.
+const SINGLE_CASES_MAX: usize = 10;
+/// A name is not worth the client's long wait for a cluster that has gone.
+const LOOK_UP_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Names by id. They are asked for with the caller's own rights, and an id stands alone if that fails.
+#[derive(Debug, Default)]
+pub(crate) struct Names(BTreeMap<String, String>);
+
+impl Names {
+    pub(crate) async fn of_nodes(client: &Client) -> Self {
+        let nodes = attempt(fetch_all_pages(async |query| client.nodes(&query).await)).await;
+        Self(nodes.into_iter().map(|node| (node.id.to_string(), node.name)).collect())
+    }
+
+    /// The caller's teams and their members.
+    pub(crate) async fn of_teams(client: &Client) -> Self {
+        let mut names = BTreeMap::new();
+        for team in attempt(fetch_all_pages(async |query| client.teams(&query).await)).await {
+            names.insert(team.id.to_string(), team.name);
+            names.extend(team.members.into_iter().map(|member| (member.user.to_string(), member.name)));
+        }
+        Self(names)
+    }
+
+    /// Only administrators may list users, so others do not ask.
+    pub(crate) async fn add_users(&mut self, client: &Client) {
+        let users = attempt(async {
+            let me = client.me().await?;
+            if me.administrator {
+                return fetch_all_pages(async |query| client.users(&query).await).await;
+            }
+            Ok(Vec::from_iter(me.user))
+        });
+        self.0.extend(users.await.into_iter().map(|user| (user.id.to_string(), user.name)));
+    }
+
+    /// Labels a case, and remembers its name for the next file.
+    pub(crate) async fn case(&mut self, client: &Client, id: &CaseId) -> String {
+        if !self.0.contains_key(id.as_str()) && self.0.len() <= SINGLE_CASES_MAX {
+            let cases = if self.0.len() < SINGLE_CASES_MAX {
+                attempt(async { Ok(vec![client.case(id).await?]) }).await
+            } else {
+                attempt(fetch_all_pages(async |query| client.cases(None, &query).await)).await
+            };
+            // A failure is remembered too.
+            self.0.insert(id.to_string(), String::new());
+            self.0.extend(cases.into_iter().map(|case| (case.id.to_string(), case.name)));
+        }
+        self.label(id)
+    }
+
+    /// For example "Histology (t-1)".
+    pub(crate) fn label(&self, id: &impl Display) -> String {
+        let id = id.to_string();
+        with_name(&id, self.0.get(&id).map_or("", String::as_str))
+    }
+
+    pub(crate) fn member(&self, member: &Member) -> String {
+        match member {
+            Member::User(id) => format!("user:{}", self.label(id)),
+            Member::Team(id) => format!("team:{}", self.label(id)),
+        }
+    }
+
+    /// Names the team in a text that begins with the scope of a replication. A later id may be the other cluster's.
+    pub(crate) fn in_scope(&self, scope: &SiteScope, text: &impl Display) -> String {
+        let SiteScope::Team(id) = scope else { return text.to_string() };
+        text.to_string().replacen(id.as_str(), &self.label(id), 1)
+    }
+}
+
+/// Fetches what a command can do without.
+pub(crate) async fn attempt<T>(look_up: impl Future<Output = Result<Vec<T>, ClientError>>) -> Vec<T> {
+    match tokio::time::timeout(LOOK_UP_TIMEOUT, Box::pin(look_up)).await {
+        Ok(Ok(found)) => found,
+        _ => Vec::new(),
+    }
+}
+
+pub(crate) fn with_name(id: &str, name: &str) -> String {
+    if name.is_empty() { id.to_owned() } else { format!("{name} ({id})") }
+}
 
 pub(crate) async fn case(context: &Context, text: &str) -> anyhow::Result<CaseId> {
     let cases = fetch_all_pages(async |PageQuery { limit, cursor }| {

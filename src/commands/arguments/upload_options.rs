@@ -7,6 +7,7 @@ use crate::{
         arguments::lifetime::{self, Lifetime},
     },
     terminal::note,
+    user_input::values::from_one_to,
 };
 use clap::Args;
 use microtome_client::transfer::{
@@ -23,7 +24,7 @@ use std::{
 #[derive(Debug, Args)]
 pub(crate) struct StorageArgs {
     /// Number of replicas; defaults to the cluster's setting. Files that are already stored with fewer get more
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=i64::from(POPULATION_MAX)))]
+    #[arg(long, value_name = "N", value_parser = from_one_to(POPULATION_MAX))]
     population: Option<u32>,
     /// Delete the files after this time, even if they are in use, such as 30min, 12h, 7d or 6mo
     #[arg(long, value_name = "TIME")]
@@ -85,7 +86,7 @@ pub(crate) struct FolderArgs {
     #[arg(long)]
     pub(crate) separate_files: bool,
     /// Number of concurrent uploads
-    #[arg(long, value_name = "N", default_value_t = FolderOptions::default().jobs, value_parser = clap::value_parser!(u8).range(1..=64))]
+    #[arg(long, value_name = "N", default_value_t = FolderOptions::default().jobs, value_parser = from_one_to(64_u8))]
     jobs: u8,
     /// Data folder of a local node; files are hard-linked into it instead of copied, and must not be modified
     /// afterwards

@@ -3,7 +3,7 @@
 use super::{Context, runs::result_download};
 use crate::{
     progress::Progress,
-    terminal::{name_of, note, state, time},
+    terminal::{name_of, note, pluralise, state, time},
 };
 use anyhow::bail;
 use clap::Subcommand;
@@ -72,7 +72,7 @@ pub(crate) async fn run(context: &Context, command: BatchesCommand) -> anyhow::R
             let runs = fetch_all_pages(async |query| context.client.batch_runs(&batch, &query).await).await?;
             let without_run = (context.client.batch(&batch).await?.runs.total as usize).saturating_sub(runs.len());
             if without_run > 0 {
-                note(&format!("{without_run} files have no run, and are left out"));
+                note(&format!("left out: {} without a run", pluralise(without_run as u64, "file", "files")));
             }
             result_download::download(context, batch.as_str(), runs, &folder).await
         }

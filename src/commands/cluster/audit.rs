@@ -2,8 +2,13 @@
 
 use super::audit_verification::{VerifyArgs, verify};
 use crate::{
-    commands::{Context, arguments::dates::parse_past, materials::find::parse_variant},
+    commands::{
+        Context,
+        arguments::{dates::parse_past, names::with_name},
+        materials::find::parse_variant,
+    },
     terminal::{DataOutput, note, time},
+    user_input::values::from_one_to,
 };
 use clap::{Args, Subcommand};
 use comfy_table::Cell;
@@ -41,7 +46,7 @@ pub(crate) struct AuditArgs {
     #[arg(long, value_name = "FORMAT", value_parser = parse_variant::<AuditFormat>, conflicts_with = "limit")]
     export: Option<AuditFormat>,
     /// Maximum number of entries
-    #[arg(long, value_name = "N", default_value_t = 50, value_parser = clap::value_parser!(u32).range(1..))]
+    #[arg(long, value_name = "N", default_value_t = 50, value_parser = from_one_to(u32::MAX))]
     limit: u32,
 }
 
@@ -101,8 +106,4 @@ pub(crate) async fn audit(context: &Context, options: AuditArgs) -> anyhow::Resu
         note(&format!("Only the newest {limit} entries are shown. Use --limit or --export for older ones."));
     }
     Ok(())
-}
-
-fn with_name(id: &str, name: &str) -> String {
-    if name.is_empty() { id.to_owned() } else { format!("{name} ({id})") }
 }

@@ -5,7 +5,7 @@ use crate::{
         Context,
         nodes::{listing::clock, operations::format_repair_progress, rebalance},
     },
-    terminal::{self, size},
+    terminal::{self, pluralise, size},
 };
 use comfy_table::{Cell, Color};
 use microtome_proto::{
@@ -35,11 +35,13 @@ pub(crate) async fn cluster(context: &Context) -> anyhow::Result<()> {
     let healing = if healing.materials == 0 && healing.copies == 0 {
         "nothing".to_owned()
     } else {
-        let (materials, copies, left) = (healing.materials, healing.copies, format_repair_progress(healing));
+        let materials = pluralise(healing.materials, "material", "materials");
+        let clones = pluralise(healing.copies, "clone", "clones");
+        let left = format_repair_progress(healing);
         let waits = healing
             .repair_starts_at
             .map(|at| format!("; {} waiting for their nodes until {}", healing.waiting, terminal::time(at)));
-        format!("{materials} materials, {copies} clones in progress, {left}{}", waits.unwrap_or_default())
+        format!("{materials}, {clones} in progress, {left}{}", waits.unwrap_or_default())
     };
     let mut pairs = vec![
         ("cluster", format!("{} ({})", cluster.name, cluster.id)),

@@ -1,8 +1,8 @@
 //! `recover`: re-registers files that exist on nodes but are missing from the cluster state.
 
 use crate::{
-    commands::Context,
-    terminal::{self, note, size},
+    commands::{Context, arguments::names::Names},
+    terminal::{self, note, pluralise, size},
 };
 use clap::Args;
 use comfy_table::Cell;
@@ -68,14 +68,15 @@ pub(crate) async fn run(context: &Context, options: RecoverArgs) -> anyhow::Resu
         }
         note(&format!("{} files so far", report.recovered.len() + report.left.len()));
     }
+    let names = Names::of_nodes(&context.client).await;
     if context.terminal.json {
         context.terminal.document(&report)?;
     } else if context.client.nodes(&PageQuery::default()).await?.items.is_empty() {
         note("no node has registered, so nothing was looked at: start the nodes, and see 'microtome status'");
     } else {
-        report.show(context)?;
+        report.show(context, &names)?;
     }
-    report.check_complete()
+    report.check_complete(&names)
 }
 
 impl RecoveryReport {
@@ -86,11 +87,11 @@ impl RecoveryReport {
         self.silent_nodes.extend(page.silent_nodes);
     }
 
-    fn check_complete(&self) -> anyhow::Result<()> {
+    fn check_complete(&self, names: &Names) -> anyhow::Result<()> {
         if self.silent_nodes.is_empty() {
             return Ok(());
         }
-        let nodes: Vec<_> = self.silent_nodes.iter().map(ToString::to_string).collect();
+        let nodes: Vec<_> = self.silent_nodes.iter().map(|node| names.label(node)).collect();
         let text = format!(
             "these nodes are unreachable, so their files were not examined: {}. Run the command again when they are \
              back",
@@ -99,15 +100,18 @@ impl RecoveryReport {
         Err(ItemsFailed { text, kind: FailureKind::PartlyDone }.into())
     }
 
-    fn show(&self, context: &Context) -> anyhow::Result<()> {
-        let rows = self.recovered.iter().chain(&self.left).chain(&self.deleted).map(row).collect::<Vec<_>>();
+    fn show(&self, context: &Context, names: &Names) -> anyhow::Result<()> {
+        let rows = self
+            .recovered
+            .iter()
+            .chain(&self.left)
+            .chain(&self.deleted)
+            .map(|item| row(item, names))
+            .collect::<Vec<_>>();
         if !rows.is_empty() {
             context.terminal.table(&["MATERIAL", "NAME", "SIZE", "CREATED", "PLACE", "NODES", "NOTES"], rows, &[2])?;
         }
-        let count = |files: &[UnknownMaterial]| match files.len() {
-            1 => "1 file".to_owned(),
-            count => format!("{count} files"),
-        };
+        let count = |files: &[UnknownMaterial]| pluralise(files.len() as u64, "file", "files");
         if !self.deleted.is_empty() {
             note(&format!("{} deleted; the nodes are now removing the replicas", count(&self.deleted)));
         } else if self.recovered.is_empty() && self.left.is_empty() {
@@ -127,13 +131,13 @@ impl RecoveryReport {
     }
 }
 
-fn row(item: &UnknownMaterial) -> Vec<Cell> {
+fn row(item: &UnknownMaterial, names: &Names) -> Vec<Cell> {
     let location = match (&item.space, &item.key) {
         (Some(space), Some(key)) => format!("{space}/{key}"),
         (Some(space), None) => space.clone(),
         (None, _) => "–".to_owned(),
     };
-    let nodes: Vec<_> = item.nodes.iter().map(ToString::to_string).collect();
+    let nodes: Vec<_> = item.nodes.iter().map(|node| names.label(node)).collect();
     vec![
         Cell::new(&item.material),
         Cell::new(&item.name),

@@ -1,10 +1,12 @@
 //! `cluster replicate`: copies a whole cluster, a space or the cases of a team, to another cluster.
 
 use crate::{
-    commands::{Context, GlobalArgs, arguments::names},
+    commands::{
+        Context, GlobalArgs,
+        arguments::names::{self, Names},
+    },
     interrupt::Interrupt,
-    terminal::span,
-    user_input::values::parse_duration,
+    user_input::values::{from_one_to, parse_duration},
 };
 use anyhow::{Context as _, bail};
 use clap::Args;
@@ -18,6 +20,7 @@ use microtome_client::{
 use microtome_proto::{
     limits::{LIFE_S_MAX, POPULATION_MAX},
     site::SiteScope,
+    wording::period,
 };
 use std::{path::PathBuf, time::Duration};
 
@@ -77,10 +80,10 @@ pub(crate) struct ReplicateArgs {
     #[arg(long)]
     overwrite: bool,
     /// Number of replicas at the target [default: the target's setting]
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=i64::from(POPULATION_MAX)))]
+    #[arg(long, value_name = "N", value_parser = from_one_to(POPULATION_MAX))]
     population: Option<u32>,
     /// Number of files copied concurrently
-    #[arg(long, value_name = "N", default_value_t = 4, value_parser = clap::value_parser!(u8).range(1..=32))]
+    #[arg(long, value_name = "N", default_value_t = 4, value_parser = from_one_to(32_u8))]
     jobs: u8,
     /// Give up if no archived file is restored for this long; --follow waits indefinitely
     #[arg(long, value_name = "TIME", default_value = "1h", value_parser = parse_duration)]
@@ -129,13 +132,16 @@ pub(super) async fn run(context: &Context, args: &ReplicateArgs) -> anyhow::Resu
         replicate::report_failed_start(&source, &args.to, &options).await;
     }
     let target = target?.transfers();
-    let print =
-        |status: &Status| context.display.suspend(|| context.terminal.record_or_line(status, &status.to_string()));
+    let names = if args.team.is_some() { Names::of_teams(&context.client).await } else { Names::default() };
+    let print = |status: &Status| {
+        context.display.suspend(|| context.terminal.record_or_line(status, &names.in_scope(&options.from, status)))
+    };
     let print_standby = |status: &StandbyStatus| {
         context.display.suspend(|| context.terminal.record_or_line(status, &status.to_string()))
     };
     if !args.status {
-        let stopped = || format!("stopped replicating {}: run the same command to resume", options.from);
+        let scope = names.in_scope(&options.from, &options.from);
+        let stopped = || format!("stopped replicating {scope}: run the same command to resume");
         let work = async {
             if args.hand_over {
                 standby::hand_over(&source, &target, &options, &print_standby).await
@@ -159,7 +165,7 @@ pub(super) async fn run(context: &Context, args: &ReplicateArgs) -> anyhow::Resu
     if let Some(max) = max_delay.map(|max| max.as_secs()).filter(|max| delay_s > *max) {
         bail!(
             "the delay is longer than {}: check that 'microtome cluster replicate' is running, and its log",
-            span(max)
+            period(max)
         );
     }
     Ok(())

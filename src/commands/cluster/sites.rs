@@ -1,12 +1,12 @@
 //! `sites`.
 
 use crate::{
-    commands::Context,
-    terminal::{name_of, span, time},
+    commands::{Context, arguments::names::Names},
+    terminal::{name_of, time},
 };
 use clap::Args;
 use comfy_table::Cell;
-use microtome_proto::site::Site;
+use microtome_proto::{site::Site, wording::period};
 
 #[derive(Debug, Args)]
 pub(crate) struct SitesArgs {
@@ -30,13 +30,14 @@ async fn list(context: &Context) -> anyhow::Result<()> {
     if context.terminal.json {
         return context.terminal.document(&sites);
     }
+    let names = Names::of_teams(&context.client).await;
     let row = |site: &Site| {
         vec![
             Cell::new(&site.id),
-            Cell::new(&site.settings.link),
+            Cell::new(names.in_scope(&site.settings.link.scope, &site.settings.link)),
             Cell::new(site.result.map(|result| name_of(&result).replace('_', " ")).unwrap_or_default()),
             Cell::new(site.complete_at.map(time).unwrap_or_default()),
-            Cell::new(span(site.settings.keep_s)),
+            Cell::new(period(site.settings.keep_s)),
         ]
     };
     context.terminal.table(

@@ -1,12 +1,9 @@
 //! `attach`: gives slides the columns of a spreadsheet.
 
 use crate::{
-    commands::{
-        Context, arguments::selection::SelectionArgs, materials::find::parse_variant,
-        nodes::operation_summary::pluralise,
-    },
+    commands::{Context, arguments::selection::SelectionArgs, materials::find::parse_variant},
     progress::Progress,
-    terminal::{name_of, size},
+    terminal::{name_of, pluralise, size},
 };
 use anyhow::{Context as _, ensure};
 use clap::{ArgGroup, Args};

@@ -2,15 +2,18 @@
 
 use super::{
     archive, dicom_download,
-    move_and_trash::{announce_results, describe_hold},
+    move_and_trash::{announce_results, describe_hold, describe_trash},
 };
 use crate::{
     commands::{
         Context,
-        arguments::selection::{ChosenFiles, NO_MATCH, SelectionArgs},
+        arguments::{
+            names::Names,
+            selection::{ChosenFiles, NO_MATCH, SelectionArgs},
+        },
     },
     progress::Progress,
-    terminal::{DataOutput, name_of, note, output_failed, size, span, state, time},
+    terminal::{DataOutput, name_of, note, output_failed, pluralise, size, state, time},
     user_input::values::parse_pair,
 };
 use anyhow::{Context as _, bail};
@@ -27,6 +30,7 @@ use microtome_proto::{
     slide::SlideInfo,
     source::{InSource, SourceFileState},
     space::SpaceFile,
+    wording::period,
 };
 use std::{
     io,
@@ -163,7 +167,7 @@ pub(crate) fn show_list(context: &Context, materials: &[Material]) -> anyhow::Re
 
 /// Formats the expiry date and the idle timeout, if set.
 fn expiry(material: &Material) -> String {
-    let idle = material.terms.idle_s.map(|seconds| format!("unread for {}", span(seconds)));
+    let idle = material.terms.idle_s.map(|seconds| format!("unread for {}", period(seconds)));
     let expiry: Vec<_> = material.terms.expires_at.map(time).into_iter().chain(idle).collect();
     if expiry.is_empty() { "-".to_owned() } else { expiry.join(", or ") }
 }
@@ -210,6 +214,9 @@ pub(crate) async fn show(context: &Context, options: ShowArgs) -> anyhow::Result
         ("copies", format!("{} of {} wanted", material.population_live, material.population)),
         ("created", time(material.created_at)),
     ];
+    if let Some(until) = material.trashed_until {
+        pairs.push(("in the trash", describe_trash(until)));
+    }
     if material.terms.expires_at.is_some() || material.terms.idle_s.is_some() {
         pairs.push(("ends", expiry(&material)));
     }
@@ -223,7 +230,9 @@ pub(crate) async fn show(context: &Context, options: ShowArgs) -> anyhow::Result
     pairs.extend(material.used_at.map(|used_at| ("last read", time(used_at))));
     pairs.extend(material.replicas.iter().find_map(|replica| replica.check.clone()).map(|check| ("check", check)));
     pairs.extend(material.blake3.clone().map(|hash| ("blake3", hash)));
-    pairs.extend(material.terms.case.as_ref().map(|case| ("case", case.to_string())));
+    if let Some(case) = &material.terms.case {
+        pairs.push(("case", Names::default().case(&context.client, case).await));
+    }
     pairs.extend(material.terms.space.clone().map(|space| ("space", space)));
     pairs.extend(material.terms.key.clone().map(|key| ("key", key)));
     if let Some(arrival) = &material.added.arrival
@@ -250,9 +259,15 @@ pub(crate) async fn show(context: &Context, options: ShowArgs) -> anyhow::Result
         None => {}
     }
     context.terminal.pairs(&pairs)?;
+    let names = Names::of_nodes(&context.client).await;
     let row = |replica: &microtome_proto::material::Replica| {
         let live = if replica.live { "yes" } else { "no" };
-        let cells = [Cell::new(&replica.node), state(&replica.state), Cell::new(live), Cell::new(replica.generation)];
+        let cells = [
+            Cell::new(names.label(&replica.node)),
+            state(&replica.state),
+            Cell::new(live),
+            Cell::new(replica.generation),
+        ];
         cells.into_iter().chain([Cell::new(&replica.url)]).collect()
     };
     let rows = material.replicas.iter().map(row).collect();
@@ -288,7 +303,8 @@ fn describe_source(source: &InSource) -> String {
 
 fn describe_slide(slide: &SlideInfo) -> String {
     let mpp = slide.mpp_x.map(|mpp| format!(", {mpp} µm per pixel")).unwrap_or_default();
-    format!("{}, {} × {} pixels, {} levels{mpp}", slide.vendor, slide.width, slide.height, slide.levels.len())
+    let levels = pluralise(slide.levels.len() as u64, "level", "levels");
+    format!("{}, {} × {} pixels, {levels}{mpp}", slide.vendor, slide.width, slide.height)
 }
 
 /// Formats the live and the target replica count.

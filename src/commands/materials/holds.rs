@@ -71,7 +71,9 @@ async fn change(
     }
     change_each(context, &ids, done, async |id| {
         let material = hold_when_copied(context, id, &without_shortening(context, id, patch).await?).await?;
-        if patch.legal_hold == Some(None) && material.hold.keep_until.is_some() {
+        if let Some(fate) = overdue_deletion(&material, Timestamp::now()) {
+            note(&format!("{} ({id}) {fate}", material.name));
+        } else if patch.legal_hold == Some(None) && material.hold.keep_until.is_some() {
             note(&format!(
                 "{} ({id}) still has a date until which it is kept: add --date to remove that",
                 material.name
@@ -80,6 +82,24 @@ async fn change(
         Ok(material)
     })
     .await
+}
+
+/// Says what becomes of a file that only its hold has kept.
+fn overdue_deletion(material: &Material, now: Timestamp) -> Option<&'static str> {
+    if material.hold.legal_hold.is_some() || material.hold.keep_until > Some(now) {
+        return None;
+    }
+    for end in [material.terms.expires_at, material.trashed_until].into_iter().flatten() {
+        if end <= now {
+            return Some("has expired, so it is now being deleted for good");
+        }
+    }
+    let unread_s = now.millis_since(material.used_at.unwrap_or(material.created_at)) / 1_000;
+    if unread_s >= material.terms.idle_s? {
+        // Reads are recorded late, so only the cluster knows for sure.
+        return Some("has been unread for too long, so it may be deleted for good at any moment");
+    }
+    None
 }
 
 /// A file in a source is held only once it has a replica.

@@ -3,21 +3,24 @@
 use crate::{
     commands::{
         Context,
-        arguments::{names, selection::ChosenFiles},
+        arguments::{
+            names::{self, Names},
+            selection::ChosenFiles,
+        },
         intake::confirm_mismatches,
     },
-    terminal::{note, time},
+    terminal::{note, pluralise, time},
 };
 use anyhow::{Context as _, bail};
 use clap::Args;
 use microtome_proto::{
-    CaseId, Code, MaterialId,
+    CaseId, Code, MaterialId, Timestamp,
     intake::MismatchQuery,
     material::{Content, Material, MoveMaterial, PatchMaterial},
     run::ResultCounts,
     search::CaseSearch,
 };
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 
 #[derive(Debug, Args)]
 pub(crate) struct RenameArgs {
@@ -60,14 +63,21 @@ pub(crate) async fn move_to_case(context: &Context, options: MoveArgs) -> anyhow
 /// Refuses to choose among several cases, because a slide in the wrong case belongs to the wrong patient.
 async fn matching_case(context: &Context, material: Material) -> anyhow::Result<CaseId> {
     let barcode = if let Some(Content::Slide { barcode }) = material.content { barcode } else { None };
-    let mut cases = BTreeSet::new();
+    let mut cases = BTreeMap::new();
     for text in barcode.into_iter().chain([material.name.clone()]) {
         let search = CaseSearch { for_name: Some(text), limit: Some(2), ..CaseSearch::default() };
-        cases.extend(context.client.search_cases(&search).await?.items.into_iter().map(|found| found.case.id));
+        cases.extend(
+            context.client.search_cases(&search).await?.items.into_iter().map(|found| (found.case.id, found.case.name)),
+        );
     }
     match (cases.pop_first(), cases.pop_first()) {
-        (Some(case), None) => Ok(case),
-        (Some(one), Some(other)) => bail!("both {one} and {other} match '{}': choose with --case", material.name),
+        (Some((case, _)), None) => Ok(case),
+        (Some(one), Some(other)) => bail!(
+            "both {} and {} match '{}': choose with --case",
+            names::with_name(one.0.as_str(), &one.1),
+            names::with_name(other.0.as_str(), &other.1),
+            material.name
+        ),
         _ => bail!("no case matches '{}': create it with 'microtome cases add', or use --case", material.name),
     }
 }
@@ -87,7 +97,7 @@ pub(crate) async fn announce_results(context: &Context, id: &MaterialId, fate: &
         Err(error) if error.code() == Some(Code::NotFound) => return Ok(()),
         counts => counts?,
     };
-    let results = |count: usize| if count == 1 { "1 result".to_owned() } else { format!("{count} results") };
+    let results = |count: usize| pluralise(count as u64, "result", "results");
     if removed > 0 {
         note(&format!("{} of {id} will be {fate} with it", results(removed)));
     }
@@ -111,9 +121,13 @@ pub(crate) async fn change_each(
     change: impl AsyncFn(&MaterialId) -> anyhow::Result<Material>,
 ) -> anyhow::Result<()> {
     let mut outcomes = context.transfers().outcome_counter();
+    let mut names = Names::default();
     for id in ids {
         let changed = change(id).await.with_context(|| format!("{id} was not {done}"));
-        let outcome = changed.and_then(|material| print(context, done, &material));
+        let outcome = match changed {
+            Ok(material) => print(context, done, &material, &mut names).await,
+            Err(error) => Err(error),
+        };
         if ids.len() == 1 {
             return outcome;
         }
@@ -125,21 +139,26 @@ pub(crate) async fn change_each(
     outcomes.finish(ids.len(), done)
 }
 
-fn print(context: &Context, done: &str, material: &Material) -> anyhow::Result<()> {
+async fn print(context: &Context, done: &str, material: &Material, names: &mut Names) -> anyhow::Result<()> {
     if context.terminal.json {
         return context.terminal.record(material);
     }
     let place = match (material.trashed_until, &material.terms.case) {
-        (Some(until), _) => format!("; 'microtome materials untrash' restores it until {}", time(until)),
-        (None, Some(case)) => format!(" in {case}"),
+        (Some(until), _) => format!("; {}", describe_trash(until)),
+        (None, Some(case)) => format!(" in {}", names.case(&context.client, case).await),
         (None, None) => String::new(),
     };
     let lifetime = match (describe_hold(material), material.terms.expires_at) {
         (Some(hold), _) => format!("; {hold}"),
+        (None, Some(at)) if at <= Timestamp::now() => format!("; it expired at {}", time(at)),
         (None, Some(at)) => format!("; it expires at {}", time(at)),
         (None, None) => String::new(),
     };
     context.terminal.line(&format!("{done} {}: {}{place}{lifetime}", material.id, material.name))
+}
+
+pub(crate) fn describe_trash(until: Timestamp) -> String {
+    format!("'microtome materials untrash' restores it until {}", time(until))
 }
 
 /// Says why a material cannot be deleted, if so.

@@ -1,13 +1,10 @@
 //! `population`: changes the number of replicas of stored materials.
 
 use crate::{
-    commands::{
-        Context,
-        arguments::selection::SelectionArgs,
-        nodes::operation_summary::{amount, pluralise},
-    },
+    commands::{Context, arguments::selection::SelectionArgs, nodes::operation_summary::amount},
     progress::Progress,
-    terminal::size,
+    terminal::{pluralise, size},
+    user_input::values::from_one_to,
 };
 use anyhow::ensure;
 use clap::Args;
@@ -25,7 +22,7 @@ use microtome_proto::{
 )]
 pub(crate) struct PopulationArgs {
     /// Number of replicas
-    #[arg(value_name = "N", value_parser = clap::value_parser!(u32).range(1..=i64::from(POPULATION_MAX)))]
+    #[arg(value_name = "N", value_parser = from_one_to(POPULATION_MAX))]
     population: u32,
     #[command(flatten)]
     selection: Selection,

@@ -3,7 +3,7 @@
 use crate::{
     commands::{Context, arguments::names},
     interrupt::Interrupt,
-    terminal::{note, size},
+    terminal::{note, pluralise, size},
     user_input::values::parse_duration,
 };
 use clap::Args;
@@ -87,5 +87,8 @@ fn print_file(context: &Context, file: &WatchRecord) -> anyhow::Result<()> {
 fn print_folder(context: &Context, processed: &ProcessedFolder) -> anyhow::Result<()> {
     let ProcessedFolder { folder, files, bytes, batch, page, .. } = processed;
     let batch = batch.as_ref().map(|batch| format!("  {batch}")).unwrap_or_default();
-    context.terminal.record_or_line(processed, &format!("{folder}  {files} files, {}{batch}  {page}", size(*bytes)))
+    context.terminal.record_or_line(
+        processed,
+        &format!("{folder}  {}, {}{batch}  {page}", pluralise(*files, "file", "files"), size(*bytes)),
+    )
 }

@@ -3,7 +3,7 @@
 use super::operations;
 use crate::{
     commands::Context,
-    terminal::{self, note, size, state},
+    terminal::{self, note, pluralise, size, state},
 };
 use comfy_table::{Cell, Color};
 use microtome_client::fetch_all_pages;
@@ -29,9 +29,11 @@ pub(crate) async fn nodes(context: &Context) -> anyhow::Result<()> {
     for node in &nodes {
         if let Some(unknown @ 1..) = node.report.as_ref().map(|report| report.unknown_copies) {
             note(&format!(
-                "{} holds {unknown} replicas that are missing from the cluster state: list them with 'microtome \
+                "{} ({}) holds {} missing from the cluster state: list them with 'microtome \
                  cluster recover --dry-run'",
-                node.id
+                node.name,
+                node.id,
+                pluralise(unknown, "replica that is", "replicas that are")
             ));
         }
     }

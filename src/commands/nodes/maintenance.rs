@@ -1,10 +1,11 @@
 //! `maintenance`: planned downtime of a storage node.
 
-use super::{
-    operation_summary::{amount, pluralise},
-    operations::resolve_node,
+use super::{operation_summary::amount, operations::resolve_node};
+use crate::{
+    commands::Context,
+    terminal::{self, pluralise},
+    user_input::values::parse_duration,
 };
-use crate::{commands::Context, terminal, user_input::values::parse_duration};
 use clap::Args;
 use microtome_client::fetch_all_pages;
 use microtome_proto::node_operation::{MaintenanceResult, OperationOptions};

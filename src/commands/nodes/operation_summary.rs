@@ -1,17 +1,12 @@
 //! Describes the result or the dry run of a node operation or a rebalance.
 
-use crate::terminal::size;
+use crate::terminal::{pluralise, size};
 use microtome_proto::node_operation::{Amount, NodeOperationResult, Operation, RebalanceResult, RemovalImpact};
 use std::time::Duration;
 
 /// Formats a replica count and its total size.
 pub(crate) fn amount(amount: Amount) -> String {
     format!("{} ({})", pluralise(amount.copies, "replica", "replicas"), size(amount.bytes))
-}
-
-/// Formats a count with the singular or plural noun.
-pub(crate) fn pluralise(count: u64, singular: &str, plural: &str) -> String {
-    format!("{count} {}", if count == 1 { singular } else { plural })
 }
 
 /// Formats a duration.

@@ -1,11 +1,11 @@
 //! `cordon`, `uncordon`, `drain` and `remove`: operations on storage nodes.
 
-use super::operation_summary::{self, pluralise, time};
+use super::operation_summary::{self, time};
 use crate::{
     commands::Context,
     interrupt::Interrupt,
     progress::Progress,
-    terminal::{note, size},
+    terminal::{note, pluralise, size},
 };
 use anyhow::bail;
 use clap::Args;

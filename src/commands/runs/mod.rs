@@ -5,11 +5,11 @@ mod logs;
 pub(super) mod result_download;
 mod ro_crate;
 
-use super::{Context, batches};
+use super::{Context, arguments::names::Names, batches};
 use crate::{
     progress::Progress,
-    terminal::{name_of, note, state, time},
-    user_input::values::parse_pair,
+    terminal::{name_of, note, pluralise, size, state, time},
+    user_input::values::{from_one_to, parse_pair},
 };
 use anyhow::bail;
 use clap::{Args, Subcommand};
@@ -21,6 +21,7 @@ use microtome_proto::{
     limits::RUN_PARTS_MAX,
     provenance::{Provenance, RunFile, RunFolder},
     run::{CreateRun, Destination, Run as RunInfo, RunState},
+    wording::period,
 };
 use serde_json::{Map, Value};
 use std::{path::PathBuf, time::Duration};
@@ -38,7 +39,7 @@ pub(crate) struct RunArgs {
     #[command(flatten)]
     how: CommonRunArgs,
     /// Split the run across at most this many nodes; 1 disables splitting
-    #[arg(long, value_name = "N", conflicts_with = "many", value_parser = clap::value_parser!(u32).range(1..=i64::from(RUN_PARTS_MAX)))]
+    #[arg(long, value_name = "N", conflicts_with = "many", value_parser = from_one_to(RUN_PARTS_MAX))]
     parts: Option<u32>,
     /// Start one run per material, skipping materials that were already processed
     #[arg(long, group = "many", conflicts_with = "selected")]
@@ -251,7 +252,7 @@ pub(crate) async fn run(context: &Context, options: RunArgs) -> anyhow::Result<(
     if context.terminal.json {
         context.terminal.document(&run)?;
     } else if options.follow {
-        print(context, &run, Vec::new())?;
+        print(context, &run, Vec::new()).await?;
     } else {
         context.terminal.line(run.id.as_str())?;
     }
@@ -261,12 +262,13 @@ pub(crate) async fn run(context: &Context, options: RunArgs) -> anyhow::Result<(
 /// Waits for a run to finish and shows its progress.
 pub(crate) async fn follow(client: &Client, id: &RunId, name: &str) -> anyhow::Result<RunInfo> {
     let progress = Progress::of_fraction(name);
+    let names = Names::of_nodes(client).await;
     loop {
         let run = client.run(id).await?;
         if run.state.is_final() {
             return Ok(run);
         }
-        let node = run.node.as_ref().map(|node| format!(" on {node}")).unwrap_or_default();
+        let node = run.node.as_ref().map(|node| format!(" on {}", names.label(node))).unwrap_or_default();
         let label = match run.reason.filter(|_| run.state == RunState::Waiting) {
             Some(reason) => reason,
             None if run.progress.label.is_empty() => name_of(&run.state),
@@ -321,27 +323,31 @@ async fn show(context: &Context, id: &RunId) -> anyhow::Result<()> {
     details.extend(parameters.map(|(name, value)| ("parameter", format!("{name}={value}"))));
     details.extend(inputs.into_iter().map(|input| ("input", file(input))));
     details.extend(databases.into_iter().map(|database| ("database", file(database))));
-    let folder = |RunFolder { name, files, blake3 }| format!("{name} ({files} files), BLAKE3 {blake3}");
+    let folder = |RunFolder { name, files, blake3 }| {
+        format!("{name} ({}), BLAKE3 {blake3}", pluralise(files as u64, "file", "files"))
+    };
     details.extend(input_folder.map(|input| ("input folder", folder(input))));
     details.extend(large_databases.into_iter().map(|database| ("database", folder(database))));
     details.extend(run.reason.clone().map(|reason| ("reason", reason)));
-    print(context, &run, details)
+    print(context, &run, details).await
 }
 
-fn print(context: &Context, run: &RunInfo, details: Vec<(&'static str, String)>) -> anyhow::Result<()> {
+async fn print(context: &Context, run: &RunInfo, details: Vec<(&'static str, String)>) -> anyhow::Result<()> {
     let results = match &run.result {
         Some(Value::Object(results)) => results.clone(),
         _ => Map::new(),
     };
+    let names = Names::of_nodes(&context.client).await;
     let mut pairs = vec![
         ("run", run.id.to_string()),
         ("state", name_of(&run.state)),
-        ("node", run.node.as_ref().map_or_else(|| "–".to_owned(), ToString::to_string)),
+        ("node", run.node.as_ref().map_or_else(|| "–".to_owned(), |node| names.label(node))),
         ("attempts", run.attempts.to_string()),
-        ("bytes moved", run.bytes_moved.to_string()),
+        ("bytes moved", size(run.bytes_moved)),
     ];
     if let (Some(start), Some(end)) = (run.started_at, run.ended_at) {
-        pairs.push(("took", format!("{:.1} s", end.millis_since(start) as f64 / 1000.0)));
+        let seconds = end.millis_since(start) as f64 / 1000.0;
+        pairs.push(("took", if seconds < 60.0 { format!("{seconds:.1} s") } else { period(seconds as u64) }));
     }
     pairs.extend(details);
     let warnings = results.get("warnings").and_then(Value::as_array).into_iter().flatten().filter_map(Value::as_str);
@@ -366,6 +372,7 @@ async fn list(context: &Context) -> anyhow::Result<()> {
         note("no runs yet: start one with 'microtome run tissue ID'");
         return Ok(());
     }
+    let names = Names::of_nodes(&context.client).await;
     let row = |run: &RunInfo| {
         vec![
             Cell::new(&run.id),
@@ -373,7 +380,7 @@ async fn list(context: &Context) -> anyhow::Result<()> {
             Cell::new(&run.name),
             state(&run.state),
             Cell::new(format!("{:.0} %", run.progress.value * 100.0)),
-            Cell::new(run.node.as_ref().map_or("–", |node| node.as_str())),
+            Cell::new(run.node.as_ref().map_or_else(|| "–".to_owned(), |node| names.label(node))),
             Cell::new(run.inputs.iter().map(MaterialId::as_str).collect::<Vec<_>>().join(" ")),
             Cell::new(time(run.created_at)),
         ]

@@ -1,7 +1,11 @@
 //! `runs get` and `batches get`: all output files, with the record of what they were computed from.
 
 use super::ro_crate;
-use crate::{commands::Context, progress::Progress, terminal::note};
+use crate::{
+    commands::Context,
+    progress::Progress,
+    terminal::{note, pluralise},
+};
 use anyhow::{Context as _, bail};
 use microtome_client::transfer::export::paths::{ExportEntry, tree};
 use microtome_proto::{
@@ -25,7 +29,7 @@ pub(crate) async fn download(context: &Context, title: &str, runs: Vec<Run>, fol
     if runs.is_empty() {
         bail!("{title} has no results yet: wait until it has finished");
     } else if !open.is_empty() {
-        note(&format!("{} runs have not finished, and are left out", open.len()));
+        note(&format!("left out: {} not finished", pluralise(open.len() as u64, "run that has", "runs that have")));
     }
     let mut files = Vec::new();
     for output in runs.iter().flat_map(|run| &run.outputs) {
@@ -69,7 +73,7 @@ pub(crate) async fn download(context: &Context, title: &str, runs: Vec<Run>, fol
     if context.terminal.json {
         context.terminal.document(&written)
     } else {
-        context.terminal.line(&format!("{} files in {}", written.len(), folder.display()))
+        context.terminal.line(&format!("{} in {}", pluralise(written.len() as u64, "file", "files"), folder.display()))
     }
 }
 

@@ -3,7 +3,7 @@
 use crate::{
     commands::Context,
     progress::Progress,
-    terminal::{DataOutput, note},
+    terminal::{DataOutput, note, pluralise},
 };
 use anyhow::{Context as _, ensure};
 use clap::Subcommand;
@@ -110,10 +110,11 @@ fn print_report(context: &Context, id: &MaterialId, report: &ImportReport, dry_r
         (record["id"], record["imported"]) = (json!(id), json!(imported));
         return context.terminal.record(&record);
     }
+    let imported = pluralise(imported, "annotation", "annotations");
     let verb = if dry_run { "would import" } else { "imported" };
-    context.terminal.line(&format!(
-        "{verb} {imported} annotations to {id}: {added} added, {replaced} replaced, {unchanged} unchanged"
-    ))?;
+    context
+        .terminal
+        .line(&format!("{verb} {imported} to {id}: {added} added, {replaced} replaced, {unchanged} unchanged"))?;
     context.terminal.lines(notes.iter().map(|(reason, count)| format!("{count} {reason}")))
 }
 

@@ -182,7 +182,7 @@ fn identifiers(terminal: Terminal, file: &Path) -> anyhow::Result<()> {
     }
     note(&no_overlay.map_or_else(
         || {
-            "'microtome shares add --hide identifiers' gives this file out without these, and without its name"
+            "'microtome shares add --hide identifiers' gives this file out without its name and the values above"
                 .to_owned()
         },
         |why| format!("the file may reveal more. A share that hides anything gives out only its tiles, because {why}"),

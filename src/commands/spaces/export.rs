@@ -1,6 +1,10 @@
 //! `spaces export`: writes spaces to folders of plain files.
 
-use crate::{commands::Context, interrupt::Interrupt, terminal::note};
+use crate::{
+    commands::Context,
+    interrupt::Interrupt,
+    terminal::{note, pluralise},
+};
 use clap::{Args, ValueEnum};
 use microtome_client::transfer::{
     export::{self, ExportChange, ExportLayout, ExportOptions, ExportReport},
@@ -126,6 +130,9 @@ impl ExportArgs {
 /// Synchronises the folders with the spaces.
 pub(super) async fn run(context: &Context, args: ExportArgs) -> anyhow::Result<()> {
     let (follows, options, transfers) = (args.follow, args.into_options()?, context.transfers());
+    if !context.terminal.json {
+        note("only files are exported, without their annotations and notes");
+    }
     if follows {
         let stopped = || format!("stopped updating {}: run the same command to resume", options.dir.display());
         let print = |change: &ExportChange| print_change(context, change);
@@ -158,7 +165,8 @@ pub(super) async fn run(context: &Context, args: ExportArgs) -> anyhow::Result<(
 
 fn print_report(context: &Context, prefix: &str, report: &ExportReport) -> anyhow::Result<()> {
     if report.gone > 0 {
-        note(&format!("{prefix}{} files are no longer in the space; --delete removes them", report.gone));
+        let gone = pluralise(report.gone, "file is", "files are");
+        note(&format!("{prefix}{gone} no longer in the space; --delete removes such files"));
     }
     context.terminal.line(&format!("{prefix}{}", report.describe()))
 }

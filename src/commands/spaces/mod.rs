@@ -3,7 +3,10 @@
 mod export;
 mod sources;
 
-use super::{Context, arguments::names};
+use super::{
+    Context,
+    arguments::names::{self, Names},
+};
 use crate::{
     commands::arguments::lifetime::{self, Lifetime},
     terminal::{name_of, note, size, time},
@@ -138,14 +141,14 @@ pub(crate) async fn run(context: &Context, command: SpacesCommand) -> anyhow::Re
         SpacesCommand::Detach(SpaceNameArgs { name }) => sources::detach(context, &name).await,
         SpacesCommand::Sources => sources::list(context).await,
         SpacesCommand::Ls => list(context).await,
-        SpacesCommand::Show(SpaceNameArgs { name }) => print_space(context, &context.client.space(&name).await?),
+        SpacesCommand::Show(SpaceNameArgs { name }) => print_space(context, &context.client.space(&name).await?).await,
         SpacesCommand::Set(set) => {
             let patch = Box::pin(set.patch(context)).await?;
             let changed = match context.client.patch_space(&set.name, &patch).await {
                 Err(error) if error.code() == Some(Code::NotFound) => context.client.put_space(&set.name, &patch).await,
                 other => other,
             };
-            print_space(context, &changed?)
+            print_space(context, &changed?).await
         }
         SpacesCommand::Export(options) => Box::pin(export::run(context, *options)).await,
         SpacesCommand::Rm(SpaceNameArgs { name }) => {
@@ -213,11 +216,16 @@ async fn list(context: &Context) -> anyhow::Result<()> {
     context.terminal.table(&["SPACE", "VISIBILITY", "MATERIALS", "SIZE", "QUOTA"], rows, &[2, 3, 4])
 }
 
-fn print_space(context: &Context, space: &Space) -> anyhow::Result<()> {
+async fn print_space(context: &Context, space: &Space) -> anyhow::Result<()> {
     if context.terminal.json {
         return context.terminal.document(space);
     }
     let settings = &space.description;
+    let mut names = Names::default();
+    if !settings.members.is_empty() || !settings.hide_from.is_empty() {
+        names = Names::of_teams(&context.client).await;
+        names.add_users(&context.client).await;
+    }
     let bytes = |quota: Option<u64>| quota.map_or_else(|| "none".to_owned(), size);
     let mut pairs = vec![
         ("space", space.name.clone()),
@@ -230,11 +238,18 @@ fn print_space(context: &Context, space: &Space) -> anyhow::Result<()> {
     pairs.extend(settings.idle_expires_in_s.map(|seconds| ("idle expiry", lifetime::after_last_read(seconds))));
     pairs.extend(settings.former_addresses.iter().map(|address| ("former address", address.clone())));
     pairs.extend((!settings.hide.is_nothing()).then(|| ("hides", settings.hide.to_string())));
-    pairs.extend(settings.hide_from.iter().map(|(member, hide)| ("hides from", format!("{member}  {hide}"))));
+    pairs.extend(
+        settings.hide_from.iter().map(|(member, hide)| ("hides from", format!("{}  {hide}", names.member(member)))),
+    );
     let limits = settings.pipelines.and_then(|limits| toml::to_string(&limits).ok());
     pairs.extend(limits.map(|limits| ("pipelines", limits.trim().replace(" = ", "=").replace('\n', ","))));
-    pairs.extend(space.created_at.map(|at| ("described", time(at))));
-    pairs.extend(settings.members.iter().map(|(member, role)| ("member", format!("{member}  {}", name_of(role)))));
+    pairs.extend(space.created_at.map(|at| ("set up", time(at))));
+    pairs.extend(
+        settings
+            .members
+            .iter()
+            .map(|(member, role)| ("member", format!("{}  {}", names.member(member), name_of(role)))),
+    );
     context.terminal.pairs(&pairs)
 }
 

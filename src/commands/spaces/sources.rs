@@ -1,7 +1,7 @@
 //! `spaces attach`, `scan`, `detach` and `sources`.
 
 use crate::{
-    commands::Context,
+    commands::{Context, arguments::names::Names},
     progress::Progress,
     terminal::{note, size, time},
     user_input::values::parse_duration,
@@ -114,7 +114,10 @@ async fn follow_scan(context: &Context, requested: Source) -> anyhow::Result<()>
     }
     // Another scan may have followed at once.
     source.last_scan = source.last_changes.clone().filter(is_answer).or(source.last_scan);
-    if context.terminal.json { context.terminal.document(&source) } else { print(context, &source) }
+    if context.terminal.json {
+        return context.terminal.document(&source);
+    }
+    print(context, &source, &Names::of_nodes(&context.client).await)
 }
 
 fn failed(space: &str, problem: &str) -> anyhow::Error {
@@ -140,16 +143,17 @@ pub(super) async fn list(context: &Context) -> anyhow::Result<()> {
     if sources.is_empty() {
         note("no sources yet: add one with 'microtome spaces attach SPACE LOCATION'");
     }
+    let names = Names::of_nodes(&context.client).await;
     for source in &sources {
-        print(context, source)?;
+        print(context, source, &names)?;
         context.terminal.line("")?;
     }
     Ok(())
 }
 
-fn print(context: &Context, source: &Source) -> anyhow::Result<()> {
+fn print(context: &Context, source: &Source, names: &Names) -> anyhow::Result<()> {
     let totals = &source.totals;
-    let readers: Vec<_> = source.readers.iter().map(NodeId::as_str).collect();
+    let readers: Vec<_> = source.readers.iter().map(|node| names.label(node)).collect();
     let mut pairs = vec![
         ("space", source.space.clone()),
         ("source", format!("{}{}", source.location, if source.is_detached { " (detached)" } else { "" })),

@@ -8,9 +8,8 @@ use crate::{
     commands::{
         Context,
         arguments::selection::{NO_MATCH, SelectionArgs},
-        nodes::operation_summary::pluralise,
     },
-    terminal::note,
+    terminal::{note, pluralise},
 };
 use anyhow::Context as _;
 use clap::Args;

@@ -132,7 +132,7 @@ def test_a_lost_site_costs_no_work(tmp_path_factory):
         new = rebuilt.scan("new.svs", "--case", "S26-00002")
         eventually(lambda: not rebuilt.counts_by_kind()[PENDING_INTAKE])
         with step("replicate --all again"):
-            assert "; 1 files copied" in rebuilt.replicate(second)
+            assert "; 1 file copied" in rebuilt.replicate(second)
         assert second.content(new) == slide("new.svs")
         assert_shows(second, everything(rebuilt, list(rebuilt.paths(OWN_ROUTES))))
         print(f"drill: {len(before)} and {len(worked)} answers")

@@ -87,13 +87,13 @@ def test_a_lost_disk_at_either_site_is_reported_and_refilled(pair):
         eventually(lambda: not first.findings())
     assert second.content(material) == slide("a.svs")
     first.lose_replicas()
-    assert "1 files copied back" in first.replicate(second)
+    assert "1 file copied back" in first.replicate(second)
     assert first.content(material) == slide("a.svs")
 
     (second.folder / "0/materials" / material / "file").write_bytes(bytes(len(slide("a.svs"))))
     second.restart()
     second.says("get", material, "-o", "damaged")
-    eventually(lambda: "1 files missing" in first.replicate(second, "--all --status"))
+    eventually(lambda: "1 file missing" in first.replicate(second, "--all --status"))
     first.replicate(second)
     assert second.content(material) == slide("a.svs")
 
@@ -171,7 +171,7 @@ def test_a_restored_first_site_takes_nothing_from_the_standby(pair, takes_over):
         second.replicate(first, "--all --hand-over")
     else:
         first.replicate(second, "--all --accept-restore")
-    assert "files copied" not in first.replicate(second)
+    assert " copied" not in first.replicate(second)
     for site in pair:
         assert site.notes("S26-12") == ["after the backup"] * takes_over + ["after the restore"]
         assert sorted(points(site, material)) == [[1, 0]] * takes_over + [[2, 0]]
@@ -186,7 +186,7 @@ def test_a_second_site_with_copies_becomes_a_standby_without_sending_them_again(
     first.replicate(second, "study")
     assert "cluster stand-by" in first.replicate(second, status=4)
     second.run("cluster", "stand-by", first.get("cluster")["id"])
-    assert "files copied" not in first.replicate(second)
+    assert " copied" not in first.replicate(second)
     assert second.keys("study") == {"a.svs": material}
     assert not second.by("reader", "GET me").ok
     second.log_in()

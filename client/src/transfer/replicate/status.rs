@@ -133,15 +133,22 @@ pub(super) fn is_archived(file: &Material) -> bool {
     file.state == MaterialState::Archived
 }
 
+/// Pairs a count with the words that suit it.
+pub(super) fn counted<'a, N: PartialEq + From<u8>>(count: N, singular: &'a str, plural: &'a str) -> (N, &'a str) {
+    let words = if count == N::from(1) { singular } else { plural };
+    (count, words)
+}
+
 impl fmt::Display for Status {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { space, files, missing, changes, .. } = self;
+        let noun = if *files == 1 { "file" } else { "files" };
         match missing {
-            0 if !self.is_up_to_date() => write!(f, "{space}: not up to date, {files} files")?,
-            0 => write!(f, "{space}: up to date, {files} files ({})", size(self.bytes))?,
+            0 if !self.is_up_to_date() => write!(f, "{space}: not up to date, {files} {noun}")?,
+            0 => write!(f, "{space}: up to date, {files} {noun} ({})", size(self.bytes))?,
             _ => {
                 let (delay, bytes) = (HumanDuration(Duration::from_secs(self.delay_s)), size(self.missing_bytes));
-                write!(f, "{space}: {delay} behind, {missing} of {files} files missing ({bytes})")?;
+                write!(f, "{space}: {delay} behind, {missing} of {files} {noun} missing ({bytes})")?;
             }
         }
         if self.lacks_work {
@@ -157,18 +164,18 @@ impl fmt::Display for Status {
             (changes.moved, "moved"),
             (changes.held, "held"),
             (changes.annotated, "annotated"),
-            (changes.cases, "cases"),
-            (changes.notes, "notes"),
-            (self.due, "changes due"),
+            counted(changes.cases, "case", "cases"),
+            counted(changes.notes, "note", "notes"),
+            counted(self.due, "change due", "changes due"),
             (self.changed_at_target, "changed at the target"),
-            (self.differing, "differences"),
+            counted(self.differing, "difference", "differences"),
             (self.left_out, "left out"),
-            (self.conflicts, "conflicts"),
+            counted(self.conflicts, "conflict", "conflicts"),
             (self.gone, "only at the target"),
             (self.held_only_at_target, "held only at the target"),
             (self.placed_differently, "in another place at the target"),
-            (self.holds_missing, "holds missing"),
-            (self.withheld, "changes withheld"),
+            counted(self.holds_missing, "hold missing", "holds missing"),
+            counted(self.withheld, "change withheld", "changes withheld"),
         ];
         details.iter().filter(|(count, _)| *count > 0).try_for_each(|(count, what)| write!(f, "; {count} {what}"))
     }

@@ -188,6 +188,7 @@ impl Rules<'_> {
     fn files_in(&self, action: Action, place: &Place) -> Answer {
         let is_uploader = self.subject.owns(place.owner.as_ref());
         let mut hidden = Redaction::Nothing;
+        let mut is_redacted = false;
         let (reads, uploads, writes, controls, publishes, link_policy);
         match (&place.case, &place.space) {
             (Some(case), _) => {
@@ -201,6 +202,8 @@ impl Rules<'_> {
                 let roles = roles::in_space(self.view, self.subject, space)?;
                 (uploads, writes, link_policy) = (roles.uploads, roles.writes, roles.link_policy);
                 hidden = roles.hidden;
+                // Outsiders must not learn the policy of a space.
+                is_redacted = roles.is_reader && hidden > self.subject.scope.hides();
                 controls = roles.manages || (is_uploader && roles.is_reading_member);
                 reads = controls || (roles.is_reader && roles.hidden <= self.subject.scope.hides());
                 publishes = roles.manages || (controls && link_policy.is_nothing());
@@ -211,6 +214,9 @@ impl Rules<'_> {
             }
         }
         let (is_allowed, who) = match action {
+            Read | ReadAnnotations | Analyse | Unarchive | Delegate if is_redacted => {
+                (reads, "readers from whom nothing is hidden, and its space hides labels or identifiers from you")
+            }
             See => (reads || (is_uploader && uploads), "those who read its case or space"),
             Read | ReadAnnotations | Analyse | Unarchive | Delegate => (reads, "those who read its case or space"),
             ReadAttributes => {
@@ -219,7 +225,7 @@ impl Rules<'_> {
             Upload => (is_uploader && uploads, "its uploader, while they may upload to its case or space"),
             Annotate => (controls || (reads && writes), "the members of its case and the writers of its space"),
             Change | Move | Delete | Share => {
-                (controls, "those who manage its case or space, and its uploader while a member")
+                (controls, "those who manage its case or space, and its uploader while a member other than a dropper")
             }
             Publish => (publishes, "those who may give it out, such as a manager of its space"),
             Overwrite | Manage | Administer => (false, "administrators"),

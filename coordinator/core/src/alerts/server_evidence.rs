@@ -12,7 +12,9 @@ use crate::{
     placement::room::{NodeRoom, Room},
     state::reader::StateError,
 };
-use microtome_proto::{cluster::Coordinator, evidence::Evidence, node::Availability, time::CLOCK_TOLERANCE_MS};
+use microtome_proto::{
+    cluster::Coordinator, evidence::Evidence, node::Availability, time::CLOCK_TOLERANCE_MS, wording::period,
+};
 use std::time::Duration;
 
 /// A disk alert ends this many percentage points below its threshold.
@@ -109,7 +111,7 @@ impl AlertInputs<'_> {
         let offset_ms = offset_ms.filter(|offset_ms| offset_ms.unsigned_abs() > CLOCK_TOLERANCE_MS)?;
         let (seconds, direction) =
             (offset_ms.unsigned_abs() / 1_000, if offset_ms > 0 { "ahead of" } else { "behind" });
-        let summary = format!("The clock of {} is {seconds} s {direction} most servers", server.subject);
+        let summary = format!("The clock of {} is {} {direction} most servers", server.subject, period(seconds));
         Some(
             Check::new("clock", &server.subject, self.at)
                 .failed(summary, "Run chrony or systemd-timesyncd on every machine."),

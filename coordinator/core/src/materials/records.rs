@@ -10,6 +10,7 @@ use crate::{
         key_encoding,
         tables::{is_default, table},
     },
+    time_in_words::time,
 };
 use microtome_proto::{
     MaterialId, NodeId, PipelineId, Timestamp,
@@ -280,7 +281,9 @@ impl MaterialRecord {
     pub fn hold_reason(&self, at: Timestamp) -> Option<String> {
         match (&self.hold.legal_hold, self.hold.keep_until) {
             (Some(reason), _) => Some(format!("'{}' is under a legal hold ({reason})", self.spec.name)),
-            (None, Some(until)) if at < until => Some(format!("'{}' must be kept until {until}", self.spec.name)),
+            (None, Some(until)) if at < until => {
+                Some(format!("'{}' must be kept until {}", self.spec.name, time(until)))
+            }
             _ => None,
         }
     }

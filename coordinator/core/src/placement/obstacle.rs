@@ -1,6 +1,9 @@
 //! The reasons why a replica is not cloned or deleted yet, and their remedies.
 
-use crate::nodes::status::{NodeStatus, NodeStatuses};
+use crate::{
+    nodes::status::{NodeStatus, NodeStatuses},
+    time_in_words::time,
+};
 use microtome_proto::{
     MaterialId, NodeId, RunId, node::Availability, node_operation::UnplacedReason, placement::WaitEnd,
 };
@@ -72,7 +75,8 @@ impl NodeObstacle {
                 )
             }
             Self::Maintenance => {
-                let until = status.record.maintenance_until.map(|at| format!(" until {at}")).unwrap_or_default();
+                let until =
+                    status.record.maintenance_until.map(|at| format!(" until {}", time(at))).unwrap_or_default();
                 format!("is in maintenance{until}. Wait, or run 'microtome nodes maintenance {id} --end'")
             }
             Self::NoRoom => {

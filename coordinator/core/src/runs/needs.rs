@@ -154,7 +154,7 @@ impl RunNeeds {
                 None if status.has_faulty_disk => NodeObstacle::FaultyDisk.describe(id, status),
                 obstacle => obstacle.unwrap_or(NodeObstacle::Cordoned).describe(id, status),
             };
-            return format!("a node that takes runs like this one: {id} {cause}");
+            return format!("a node that takes runs like this one: {} {cause}", nodes.name_and_id(id));
         }
         let available: Vec<_> = run_nodes(nodes).filter(|status| status.accepts_work()).map(capacity_of).collect();
         let is_large_enough = available.iter().flatten().any(|capacity| self.fit_in(capacity));

@@ -66,7 +66,10 @@ fn delete_space(txn: &mut StateTransaction<'_>, name: &String) -> ApplyResult {
     };
     let totals = txn.get_record::<SpaceTotals>(name)?.unwrap_or_default();
     if totals.replicas > 0 {
-        let detail = format!("{} materials are still in the space '{name}': delete them first", totals.replicas);
+        let detail = match totals.replicas {
+            1 => format!("1 material is still in the space '{name}': delete it first"),
+            count => format!("{count} materials are still in the space '{name}': delete them first"),
+        };
         return reject(Code::Conflict, detail);
     }
     for address in &record.settings.former_addresses {

@@ -53,7 +53,7 @@ pub(crate) async fn create(
         (None, Some(user)) => user,
         (None, None) => {
             return Err(validate::bad_request(
-                "administrator is missing: it is required if the caller has no user account",
+                "administrator is missing: you have no user account, so name the team's administrator (--administrator USER)",
             ));
         }
         (Some(named), own) => {

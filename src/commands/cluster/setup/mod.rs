@@ -14,6 +14,7 @@ mod systemd;
 use crate::{
     config::{ConfigFlags, ConfigLayers},
     terminal::{Terminal, note, time},
+    user_input::values::from_one_to,
 };
 use anyhow::Context as _;
 use clap::Args;
@@ -64,10 +65,10 @@ pub(crate) struct SetupArgs {
     #[arg(long, value_name = "FOLDER")]
     data_dir: Option<PathBuf>,
     /// Port of the coordinator
-    #[arg(long, value_name = "PORT", default_value_t = 7400, value_parser = clap::value_parser!(u16).range(1..))]
+    #[arg(long, value_name = "PORT", default_value_t = 7400, value_parser = from_one_to(u16::MAX))]
     port: u16,
     /// Port of the storage node
-    #[arg(long, value_name = "PORT", default_value_t = 7500, value_parser = clap::value_parser!(u16).range(1..))]
+    #[arg(long, value_name = "PORT", default_value_t = 7500, value_parser = from_one_to(u16::MAX))]
     node_port: u16,
     /// Whether a joining machine runs a coordinator besides its node [default: if the cluster has fewer than three]
     #[arg(long, value_name = "true|false", hide_possible_values = true, conflicts_with = "first")]

@@ -1,5 +1,6 @@
 //! How far a standby is behind.
 
+use crate::transfer::replicate::status::counted;
 use microtome_proto::{
     standby::{MissingFile, StandbyState},
     wording::size,
@@ -59,15 +60,21 @@ impl StandbyStatus {
 impl fmt::Display for StandbyStatus {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let state = if self.is_up_to_date() { "up to date" } else { "behind" };
-        write!(f, "standby: {state}, {} files ({})", self.files, size(self.bytes))?;
+        let files = if self.files == 1 { "file" } else { "files" };
+        let missing = if self.missing == 1 { "file" } else { "files" };
+        write!(f, "standby: {state}, {} {files} ({})", self.files, size(self.bytes))?;
         let details = [
-            (self.records_behind, "records differ"),
-            (self.missing as u64, &format!("files missing ({})", size(self.missing_bytes))),
+            counted(self.records_behind, "record differs", "records differ"),
+            (self.missing as u64, &format!("{missing} missing ({})", size(self.missing_bytes))),
             (self.unverified, "not yet verified in their sources"),
-            (self.records, "records sent"),
-            (self.copied as u64, "files copied"),
-            (self.copied_back as u64, "files copied back"),
-            (self.conflicts, "conflicts, which 'microtome cluster conflicts' lists"),
+            counted(self.records, "record sent", "records sent"),
+            counted(self.copied as u64, "file copied", "files copied"),
+            counted(self.copied_back as u64, "file copied back", "files copied back"),
+            counted(
+                self.conflicts,
+                "conflict, which 'microtome cluster conflicts' lists",
+                "conflicts, which 'microtome cluster conflicts' lists",
+            ),
         ];
         for (count, what) in details {
             if count > 0 {
