@@ -46,6 +46,8 @@ def test_cases_are_assigned_ordered_closed_and_reopened(lab):
     lab.run("cases", "assign", "S26-2", "Senior", "--priority", "URGENT")
     assert lab.numbers("--sort", "priority") == ["S26-2", "S26-12", "S26-120"]
     assert lab.numbers("--assignee", "senior") == lab.numbers("--priority", "urgent") == ["S26-2"]
+    shown = " ".join(lab.run("cases", "show", "S26-2").split())
+    assert "team lab (t-1)" in shown and "state open assignee senior priority urgent" in shown
     assert "add them to its team" in lab.by("reader", "PATCH cases/case-1/assignment", assignee="outsider").text
     lab.run("cases", "assign", "S26-2", "--nobody")
     assert lab.numbers("--assignee", "senior") == []
@@ -58,6 +60,18 @@ def test_cases_are_assigned_ordered_closed_and_reopened(lab):
     lab.put("s.tif", "--case", "case-1")
     assert "S26-12" in lab.numbers("--state", "open", "--unread")
     assert sum(hour["uploads"] for hour in lab.request("/v1/cluster/trends").json()["activity"]) == 2
+
+
+def test_the_cases_of_a_removed_user_are_unassigned(lab):
+    """They showed no assignee, but the filter for unassigned cases missed them."""
+
+    def totals():
+        return [lab.request(f"/v1/search/cases?assigned={it}").json()["total"] for it in ["true", "false"]]
+
+    lab.run("cases", "assign", "S26-12", "senior")
+    assert totals() == [1, 0]
+    lab.run("users", "rm", "senior")
+    assert totals() == [0, 1]
 
 
 def test_a_number_is_used_once_in_a_team_and_copies_stay_apart(lab, tmp_path_factory):
@@ -84,7 +98,8 @@ def test_notes_are_signed_and_stay_within_the_team(lab):
     assert lab.notices("senior") == ["Invasive?"]
     lab.run("materials", "trash", slide)
     assert lab.notices("senior") == []
-    lab.run("materials", "untrash", slide)
+    assert "in the trash" in lab.run("materials", "show", slide)
+    assert "in S26-12 (case-1)" in lab.run("materials", "untrash", slide)
     for _ in range(2):
         requests.post(f"{lab.url}/v1/{notes}", json={"text": "No"}, headers={"Authorization": f"Bearer {lab.tokens['senior']}", "Idempotency-Key": "once"})
     question, answer = lab.by("reader", f"GET {notes}").json()

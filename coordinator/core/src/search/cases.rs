@@ -4,7 +4,7 @@ use super::{
     index::{IndexedCase, is_in_period},
     materials,
     ranking::Ranking,
-    visible::VisibleIndex,
+    visible::{VisibleIndex, cached},
     word_matching::{MissingWords, SearchWords, fold_parameter, leading_numbers, parameter},
 };
 use crate::{
@@ -25,13 +25,14 @@ use crate::{
     },
 };
 use microtome_proto::{
-    CaseId, Timestamp,
+    CaseId, Timestamp, UserId,
     account::CaseState,
     intake::SLIDES_MAX,
     limits::CASE_PREVIEW_SLIDES_MAX,
     search::{CaseSearch, FoundCase, SearchPage},
     worklist::{CaseOrder, CasePriority, FullWorklistCase, WorklistCase, WorklistCaseAdditions, WorklistQuery},
 };
+use std::collections::BTreeMap;
 
 pub struct MatchingCase<'a> {
     id: &'a CaseId,
@@ -53,13 +54,25 @@ pub fn find<'a>(
     search: &CaseSearch,
     work: &WorklistQuery,
     is_read: impl Fn(&CaseId) -> Result<bool, StateError>,
+    user_exists: impl Fn(&UserId) -> Result<bool, StateError>,
 ) -> Result<SearchPage<MatchingCase<'a>>, PresentError> {
     let mut ranking = Ranking::new(limit(search.limit)?, search.cursor.as_deref())?;
+    let mut existing = BTreeMap::new();
     for (position, candidate) in candidates(index, search)?.into_iter().enumerate().rev() {
         let Some(Candidate { missing: 0, has_person: true, is_in_period: true, active_at }) = candidate else {
             continue;
         };
         let Some((id, IndexedCase { folded: case, .. })) = index.cases[position] else { continue };
+        if let Some(wanted) = work.assigned {
+            // A case keeps the id of a removed user.
+            let is_assigned = match &case.assignee {
+                Some(user) => *cached(existing.entry(user).or_default(), || user_exists(user))?,
+                None => false,
+            };
+            if is_assigned != wanted {
+                continue;
+            }
+        }
         if is_in_worklist(case, work) && (search.read.is_none() || search.read == Some(is_read(id)?)) {
             let number: u128 = id.as_str().rsplit('-').next().and_then(|number| number.parse().ok()).unwrap_or(0);
             let key = match work.sort.unwrap_or_default() {
@@ -94,7 +107,6 @@ pub fn find<'a>(
 
 fn is_in_worklist(case: &CaseRecord, work: &WorklistQuery) -> bool {
     work.assignee.as_ref().is_none_or(|wanted| case.assignee.as_ref().is_some_and(|user| user.as_str() == wanted))
-        && work.assigned.is_none_or(|assigned| assigned == case.assignee.is_some())
         && work.priority.is_none_or(|priority| priority == case.priority)
         && work.closed.is_none_or(|closed| closed == (case.state == CaseState::Closed))
 }

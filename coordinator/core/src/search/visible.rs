@@ -128,7 +128,7 @@ impl<'a> VisibleIndex<'a> {
     }
 }
 
-fn cached<T>(slot: &mut Option<T>, load: impl FnOnce() -> Result<T, StateError>) -> Result<&T, StateError> {
+pub(super) fn cached<T>(slot: &mut Option<T>, load: impl FnOnce() -> Result<T, StateError>) -> Result<&T, StateError> {
     match slot {
         Some(value) => Ok(value),
         None => Ok(slot.insert(load()?)),

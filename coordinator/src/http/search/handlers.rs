@@ -8,7 +8,7 @@ use crate::{
         search::{cases, materials, visible::VisibleIndex},
         selection::Among,
         state::reader::TableReader as _,
-        worklist::views::{user_by_name_or_id, with_progress},
+        worklist::views::{person, user_by_name_or_id, with_progress},
     },
     http::{App, Shared, list_problem, response_url_rewriting::json_for, validate},
 };
@@ -76,8 +76,13 @@ pub(super) async fn cases(
         {
             *name = id.to_string();
         }
-        let found =
-            cases::find(index, &search, &work, |case| app.group.read(|view| cases::is_read(view, case, &reader)))?;
+        let found = cases::find(
+            index,
+            &search,
+            &work,
+            |case| app.group.read(|view| cases::is_read(view, case, &reader)),
+            |user| Ok(app.group.read(|view| person(view, Some(user.clone())))?.is_some()),
+        )?;
         let mut items = Vec::with_capacity(found.items.len());
         for case in &found.items {
             items.extend(app.control.with_snapshot(|snapshot| cases::present(&snapshot, subject, &reader, case))?);
