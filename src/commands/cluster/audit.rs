@@ -87,6 +87,11 @@ pub(crate) async fn audit(context: &Context, options: AuditArgs) -> anyhow::Resu
             break;
         }
     }
+    if entries.is_empty()
+        && let Some(action) = &search.filter.action
+    {
+        note(&format!("no entry matches: check the spelling of '{action}' against the list without --action"));
+    }
     if context.terminal.json {
         return context.terminal.document(&entries);
     }
