@@ -132,10 +132,38 @@ pub(crate) async fn user(context: &Context, text: &str) -> anyhow::Result<UserId
     find("user", text, async { Ok(users.await?.into_iter().map(|user| (user.id, user.name)).collect()) }).await
 }
 
+/// Only administrators may list users. Others see their teams' members, and a team's administrator may search.
+async fn visible_user(context: &Context, text: &str) -> anyhow::Result<UserId> {
+    if let Some(id) = id(text) {
+        return Ok(id);
+    }
+    let client = &context.client;
+    let me = client.me().await?;
+    if me.administrator {
+        return user(context, text).await;
+    }
+    let is_wanted = |name: &str| name.to_lowercase() == text.trim().to_lowercase();
+    if let Some(own) = me.user
+        && is_wanted(&own.name)
+    {
+        return Ok(own.id);
+    }
+    let teams = fetch_all_pages(async |query| client.teams(&query).await).await?;
+    if let Some(colleague) = teams.into_iter().flat_map(|team| team.members).find(|one| is_wanted(&one.name)) {
+        return Ok(colleague.user);
+    }
+    let people = attempt(async { Ok(client.find_people(text).await?.items) }).await;
+    if let Some(person) = people.into_iter().find(|one| is_wanted(&one.name)) {
+        return Ok(person.id);
+    }
+    let remedy = "ask them or an administrator for the ID, and write it like user:u-7";
+    Err(NotFound(format!("there is no user '{text}' among those that you may see: {remedy}")).into())
+}
+
 /// Finds `user:NAME` or `team:NAME`.
 pub(crate) async fn member(context: &Context, text: &str) -> anyhow::Result<Member> {
     match text.split_once(':') {
-        Some(("user", name)) => user(context, name).await.map(Member::User),
+        Some(("user", name)) => Box::pin(visible_user(context, name)).await.map(Member::User),
         Some(("team", name)) => team(context, name).await.map(Member::Team),
         _ => Err(WrongUsage(format!("'{text}' does not name a user or a team: write user:NAME or team:NAME")).into()),
     }

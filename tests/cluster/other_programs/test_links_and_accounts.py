@@ -112,3 +112,12 @@ def test_a_key_pair_keeps_its_account_in_use(tmp_path):
         pair = {"aws_access_key_id": key["id"], "aws_secret_access_key": key["secret_key"]}
         boto3.client("s3", endpoint_url=cluster.url, region_name="us-east-1", **pair).list_buckets()
         eventually(lambda: last_activity() > before)
+
+
+@pytest.mark.parametrize(("manager", "named"), [("senior", "Reader"), ("reader", "outsider")])
+def test_a_manager_names_a_user(lab, manager, named):
+    """Only administrators of the cluster could."""
+    space = f"of-{manager}"
+    add_space(lab, space, members={"team:t-1": "manager"})
+    lab.run("spaces", "set", space, "--member", f"user:{named}=writer", "--token", lab.tokens[manager])
+    assert named.lower() in lab.run("spaces", "show", space)
