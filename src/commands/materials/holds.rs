@@ -70,7 +70,15 @@ async fn change(
         ids.extend(materials_of(context, &names::case(context, &case).await?).await?);
     }
     change_each(context, &ids, done, async |id| {
+        let replaced = replaced_reason(context, id, patch).await?;
         let material = hold_when_copied(context, id, &without_shortening(context, id, patch).await?).await?;
+        if let Some(reason) = replaced {
+            note(&format!(
+                "{} ({id}) was held for '{reason}'. That reason is replaced, and one release ends the hold. If both \
+                 claims stand, repeat the command with both in --legal",
+                material.name
+            ));
+        }
         if let Some(fate) = overdue_deletion(&material, Timestamp::now()) {
             note(&format!("{} ({id}) {fate}", material.name));
         } else if patch.legal_hold == Some(None) && material.hold.keep_until.is_some() {
@@ -82,6 +90,14 @@ async fn change(
         Ok(material)
     })
     .await
+}
+
+async fn replaced_reason(context: &Context, id: &MaterialId, patch: &PatchHold) -> anyhow::Result<Option<String>> {
+    let Some(Some(wanted)) = &patch.legal_hold else { return Ok(None) };
+    match context.client.material(id).await?.hold.legal_hold {
+        Some(present) if present != *wanted => Ok(Some(present)),
+        _ => Ok(None),
+    }
 }
 
 /// Says what becomes of a file that only its hold has kept.
