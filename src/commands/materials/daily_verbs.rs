@@ -82,7 +82,7 @@ pub(crate) struct GetArgs {
 /// Deletes materials.
 #[derive(Debug, Args)]
 // A whole space is not deleted by a slip.
-#[command(mut_arg("space", |space| space.requires("filter")))]
+#[command(mut_arg("space", |space| space.requires("filter").help("Only the files of this space. Needs --filter, even with --prefix")))]
 pub(crate) struct RmArgs {
     #[command(flatten)]
     files: ChosenFiles,

@@ -70,7 +70,8 @@ fn delete_space(txn: &mut StateTransaction<'_>, name: &String) -> ApplyResult {
             1 => format!("1 material is still in the space '{name}': delete it first"),
             count => format!("{count} materials are still in the space '{name}': delete them first"),
         };
-        return reject(Code::Conflict, detail);
+        let trash = format!("Files in the trash count too: see 'microtome find --trashed --space {name}'");
+        return reject(Code::Conflict, format!("{detail}. {trash}"));
     }
     for address in &record.settings.former_addresses {
         txn.remove::<FormerAddresses>(address);
