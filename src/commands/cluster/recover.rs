@@ -76,6 +76,10 @@ pub(crate) async fn run(context: &Context, options: RecoverArgs) -> anyhow::Resu
     } else {
         report.show(context, &names)?;
     }
+    // Older coordinators have no review.
+    if let Ok(review) = context.client.review().await {
+        super::review::note_losses_in_sources(&review);
+    }
     report.check_complete(&names)
 }
 

@@ -44,6 +44,7 @@ pub(crate) async fn run(context: &Context, ReviewArgs { end, revoke, force }: Re
         None if revoke => anyhow::bail!("no review is waiting, so nothing was revoked: see 'microtome account grants'"),
         None => vec!["No review is waiting.".to_owned()],
         Some(_) if end => {
+            note_losses_in_sources(&review);
             review =
                 Review { state: context.client.end_review(&EndReview { force, revoke }).await?, sections: Vec::new() };
             let fate = if revoke {
@@ -56,6 +57,13 @@ pub(crate) async fn run(context: &Context, ReviewArgs { end, revoke, force }: Re
         Some(restored_at) => describe(&review, restored_at),
     };
     if context.terminal.json { context.terminal.document(&review) } else { context.terminal.lines(lines) }
+}
+
+/// No node describes a file without replicas, so no recovery finds its changes.
+pub(super) fn note_losses_in_sources(review: &Review) {
+    if let Some(section) = review.sections.iter().find(|section| section.topic == "sources") {
+        note(&format!("{}: {}", section.summary, section.items.join(", ")));
+    }
 }
 
 fn lacks_reports(review: &Review) -> bool {

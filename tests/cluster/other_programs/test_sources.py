@@ -401,6 +401,8 @@ def test_a_restored_cluster_catches_up(tmp_path):
         lab.run("materials", "hold", held, "--legal", "Claim 17")
         restore(lab, "nightly")
         eventually(lambda: lab.says("cluster", "recover") and source.keys().get("c.svs"))
+        for command in "recover", "review":
+            assert "only in a source have lost their changes" in lab.says("cluster", command)[1]
         assert not source.evidence("failed")
         assert "mistyped" not in str(lab.get("alerts")["evidence"])
         eventually(lambda: lab.says("cluster", "review", "--end")[0] == 0)

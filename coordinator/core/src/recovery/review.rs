@@ -125,6 +125,7 @@ impl ClusterSnapshot<'_> {
             view.scan_keys::<MaterialsByExpiry>(&[], None).take_while(|key| !key.as_ref().is_ok_and(|key| key.0 > at));
         let due =
             self.list(due.map(|key| Ok(key?.1)), |_, record| Ok(record.expiry().map(|at| format!("due since {at}"))))?;
+        let sources = self.sources()?.into_iter().map(|source| format!("the source of '{}'", source.space));
         let sections = [
             ("nodes", true, silent, "Nodes that have not reported all they know. Wait, start them, or remove them"),
             (
@@ -151,6 +152,12 @@ impl ClusterSnapshot<'_> {
                 false,
                 missing,
                 "Files that were deleted or archived since the backup, or whose nodes were removed. Run 'microtome cluster recover --archive NAME', and 'microtome rm' for the rest",
+            ),
+            (
+                "sources",
+                false,
+                sources.take(LISTED_MAX).collect(),
+                "Files that are only in a source have lost their changes since the backup. Repeat moves to cases, renamings, changes of attributes, trashing and deletions",
             ),
             (
                 "due",
