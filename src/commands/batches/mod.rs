@@ -88,6 +88,12 @@ pub(super) async fn report(context: &Context, mut batch: FullBatch, follow: bool
     batch.added.notes.iter().for_each(|text| note(text));
     if batch.runs.total == 0 {
         note("nothing to do: no file matches that the pipeline can take");
+    } else if batch.runs.earlier == batch.runs.total && batch.runs.done < batch.runs.total {
+        note(&format!(
+            "nothing was started: all files were tried before, {} without success. To try again, run 'microtome batches retry {}'",
+            batch.runs.total - batch.runs.done,
+            batch.id
+        ));
     } else if batch.runs.earlier == batch.runs.total {
         note("nothing to do: all files were analysed before");
     }
