@@ -194,7 +194,7 @@ def test_the_outputs_of_namesakes_do_not_replace_each_other(lab, source):
     source.verified()
     to = ["--to", source.space, "--key={name}/{output}"]
     assert "overwrite each other" in lab.says("run", "ihc", slides[0], "--class=a", "--each-annotation", *to)[1]
-    assert "replace each other" in lab.says("run", "tissue", "--each", *slides, *to)[1]
+    assert "would replace each other" in lab.says("run", "tissue", "--each", *slides, *to)[1]
 
 
 def test_a_preview_is_not_in_the_table(lab, source):
