@@ -31,7 +31,9 @@ def test_a_move_tells_the_deletion_date_that_the_file_keeps(room):
 
 
 def result_of(room, file):
-    return room.get(f"materials/{room.json('run', 'tissue', file)['outputs'][0]['material']}")
+    run = room.json("run", "tissue", file)["id"]
+    outputs = eventually(lambda: room.get(f"runs/{run}")["outputs"])
+    return room.get(f"materials/{outputs[0]['material']}")
 
 
 def test_a_result_expires_only_with_its_slide(room):
