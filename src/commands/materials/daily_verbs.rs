@@ -24,7 +24,7 @@ use microtome_client::{
     transfer::failure::{NotFound, WrongUsage},
 };
 use microtome_proto::{
-    Code, MaterialId,
+    Code, MaterialId, Timestamp,
     material::{Material, MaterialState},
     selection::SelectionRow,
     slide::SlideInfo,
@@ -427,6 +427,10 @@ pub(crate) async fn remove(context: &Context, options: RmArgs) -> anyhow::Result
 async fn delete(context: &Context, id: &MaterialId, is_dry_run: bool) -> anyhow::Result<()> {
     if is_dry_run {
         let results = context.client.result_counts(id).await.with_context(|| format!("cannot delete {id}"))?;
+        let material = context.client.material(id).await.with_context(|| format!("cannot delete {id}"))?;
+        if super::holds::is_held(&material, Timestamp::now()) {
+            bail!("cannot delete {} ({id}): it is on hold. See 'microtome materials show {id}'", material.name);
+        }
         return if context.terminal.json {
             context.terminal.record(&serde_json::json!({ "id": id, "deleted": false, "results": results }))
         } else {

@@ -100,9 +100,13 @@ async fn replaced_reason(context: &Context, id: &MaterialId, patch: &PatchHold) 
     }
 }
 
+pub(super) fn is_held(material: &Material, now: Timestamp) -> bool {
+    material.hold.legal_hold.is_some() || material.hold.keep_until > Some(now)
+}
+
 /// Says what becomes of a file that only its hold has kept.
 fn overdue_deletion(material: &Material, now: Timestamp) -> Option<&'static str> {
-    if material.hold.legal_hold.is_some() || material.hold.keep_until > Some(now) {
+    if is_held(material, now) {
         return None;
     }
     for end in [material.terms.expires_at, material.trashed_until].into_iter().flatten() {

@@ -65,3 +65,12 @@ def test_a_result_has_the_name_that_its_slide_has_just_got(room):
     file = room.put("before.svs")
     room.run("materials", "rename", file, "after.svs")
     assert result_of(room, file)["name"].startswith("after")
+
+
+def test_a_dry_run_does_not_promise_to_delete_a_held_file(room):
+    room.write("evidence.txt", b"evidence")
+    file = room.put("evidence.txt")
+    assert "would delete" in room.run("rm", file, "--dry-run")
+    room.run("materials", "hold", file, "--legal", "dispute")
+    with pytest.raises(AssertionError, match="on hold"):
+        room.run("rm", file, "--dry-run")
