@@ -108,6 +108,12 @@ async fn create(
     };
     note_if_shortened(&created.share, lifetime);
     note_unverified_files(context, &created.share).await;
+    if let ShareTarget::Material(id) = &created.share.target
+        && let Ok(material) = context.client.material(id).await
+        && material.trashed_until.is_some()
+    {
+        note(&format!("{} is in the trash, so the link gives it out only once it is restored", material.name));
+    }
     let url = context.client.page_url(created.path.as_ref().map_or("", |path| &path.0));
     if context.terminal.json {
         let mut document = serde_json::to_value(&created)?;

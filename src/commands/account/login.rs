@@ -155,11 +155,18 @@ pub(crate) async fn register(context: &Context, options: RegisterArgs) -> anyhow
 
 /// `logout`.
 pub(crate) async fn log_out(context: &Context) -> anyhow::Result<()> {
+    let me = context.client.me().await;
     let result = context.client.log_out().await;
     if let Some(credentials) = Credentials::of_user() {
         credentials.forget(&context.servers)?;
     }
     result.context("the saved login was removed, but the session may still be active on the cluster")?;
+    if let Ok(me) = me
+        && let Some(user) = me.user
+        && user.service
+    {
+        note(&format!("this token of {} is now revoked, for every computer that uses it", user.name));
+    }
     context.terminal.done("logged out")
 }
 

@@ -1,6 +1,6 @@
 //! `put`: uploads files and folders.
 
-use super::replication_wait::wait_for_replicas;
+use super::replication_wait::{note_missing_nodes, wait_for_replicas};
 use crate::{
     commands::{
         Context,
@@ -117,6 +117,7 @@ async fn store_and_print(
     if options.wait && !put::is_replicated(&material) {
         let (path, id) = (path.display(), &material.id);
         let message = || format!("interrupted: {path} is stored as {id}, and replication continues in the background");
+        note_missing_nodes(&context.client, &material).await;
         material = interrupt.during(wait_for_replicas(&context.client, &material, || Ok(())), message).await?;
     }
     context.terminal.record_or_line(&material, &format!("{}  {}", material.id, context.client.page_url(&material.view)))

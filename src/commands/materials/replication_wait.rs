@@ -1,11 +1,23 @@
 //! Waits for a material to be fully replicated and shows a progress bar.
 
-use crate::{commands::nodes::operations::format_repair_progress, progress::Progress};
-use microtome_client::{Client, transfer::put::is_replicated};
-use microtome_proto::{cluster::Healing, material::Material};
+use crate::{commands::nodes::operations::format_repair_progress, progress::Progress, terminal::note};
+use microtome_client::{Client, fetch_all_pages, transfer::put::is_replicated};
+use microtome_proto::{cluster::Healing, material::Material, node::Availability};
 use std::time::Duration;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
+
+/// Says why a wait will not end by itself.
+pub(crate) async fn note_missing_nodes(client: &Client, material: &Material) {
+    let Ok(nodes) = fetch_all_pages(async |query| client.nodes(&query).await).await else { return };
+    let up = nodes.iter().filter(|node| node.availability == Availability::Up).count();
+    if up < material.population as usize {
+        note(&format!(
+            "{} is stored, but its {} replicas need a node each (up now: {up}). Start more nodes, or press Ctrl-C",
+            material.name, material.population
+        ));
+    }
+}
 
 /// Waits until the material has as many verified replicas as its population requires.
 ///
