@@ -10,6 +10,8 @@ use crate::{
     access::Place,
     apply_error::{ApplyError, reject},
     audit::{events::AuditEvent, log::append_automatic},
+    cluster::id_allocation::meta,
+    compat::since,
     listing::scope_index,
     materials::{
         records::{MaterialRecord, Materials},
@@ -42,6 +44,7 @@ pub(crate) fn follow(
         remember_place(txn, id, before)?;
     }
     let Dependents { runs, mut files, .. } = Dependents::of(txn, id, before)?;
+    let mut deleted_results = Vec::new();
     for (run_id, run) in runs {
         let results: Vec<_> = run.outputs.iter().filter_map(|output| files.remove_entry(&output.material)).collect();
         if before.spec.terms.case != after.spec.terms.case {
@@ -61,6 +64,7 @@ pub(crate) fn follow(
                 (false, until) => (with_trash(old.trashed_until.or(until)), "trash_material"),
                 (true, _) => {
                     remember_place(txn, result, old)?;
+                    deleted_results.push(result.clone());
                     (MaterialRecord { deleted_at: Some(at), ..old.clone() }, "delete_material")
                 }
             };
@@ -73,7 +77,56 @@ pub(crate) fn follow(
             run.shards().iter().chain([&run_id]).try_for_each(|run| erase_results(txn, run))?;
         }
     }
+    if after.is_deleted() && meta(txn)?.protocol() >= since::LATE_ERASURE {
+        let mut affected = dependents::runs_on(txn, id)?;
+        for result in &deleted_results {
+            affected.extend(dependents::runs_on(txn, result)?);
+        }
+        affected.extend(dependents::runs_on_folder_of(txn, before)?.into_iter().map(|(run, _)| run));
+        affected.extend(maker_with_deleted_input(txn, id, before)?);
+        for run in &affected {
+            erase_if_outputs_are_gone(txn, run)?;
+        }
+    }
     Ok(())
+}
+
+/// Returns the run that has this output, if one of its inputs is deleted.
+fn maker_with_deleted_input(
+    txn: &StateTransaction<'_>,
+    id: &MaterialId,
+    file: &MaterialRecord,
+) -> Result<Option<RunId>, StateError> {
+    let Some(origin) = &file.origin else { return Ok(None) };
+    let Some(run) = txn.get_record::<Runs>(&origin.run)? else { return Ok(None) };
+    if !run.outputs.iter().any(|output| output.material == *id) {
+        return Ok(None);
+    }
+    for input in run.inputs.iter().chain(&run.moved_inputs) {
+        if is_gone(txn, input)? {
+            return Ok(Some(origin.run.clone()));
+        }
+    }
+    Ok(None)
+}
+
+/// Published and held outputs keep a run's figures beyond its input, but only while one of them exists.
+fn erase_if_outputs_are_gone(txn: &mut StateTransaction<'_>, id: &RunId) -> Result<(), ApplyError> {
+    let Some(run) = txn.get_record::<Runs>(id)? else { return Ok(()) };
+    if !run.state.is_final() || run.outputs.is_empty() || run.reason.as_deref() == Some(RESULTS_DELETED) {
+        return Ok(());
+    }
+    for output in &run.outputs {
+        if !is_gone(txn, &output.material)? {
+            return Ok(());
+        }
+    }
+    run.shards().iter().try_for_each(|shard| erase_results(txn, shard))?;
+    erase_results(txn, id)
+}
+
+fn is_gone(txn: &StateTransaction<'_>, id: &MaterialId) -> Result<bool, StateError> {
+    Ok(txn.get_record::<Materials>(id)?.is_none_or(|file| file.is_deleted()))
 }
 
 /// A run on a folder does not list its files, so it has to remember one that can no longer be found by its key.

@@ -134,6 +134,21 @@ fn deleting_any_input_takes_all_results_but_the_published_and_the_held() {
 }
 
 #[test]
+fn figures_go_once_the_input_and_the_published_result_are_deleted_in_either_order() {
+    for order in [[0, 1], [1, 0]] {
+        let mut lab = Lab::new();
+        let slide = lab.upload("study", "a");
+        let run = lab.submit(&[&slide], to_study());
+        let files = [slide, lab.complete(&run)];
+        for index in order {
+            assert!(lab.world.run(&run).result.is_some());
+            lab.world.accept(delete(&files[index]));
+        }
+        assert_eq!(lab.world.run(&run).result, None);
+    }
+}
+
+#[test]
 fn a_result_leaves_the_trash_with_the_last_of_its_inputs_and_expires_with_the_first() {
     let mut lab = Lab::new();
     let (first, second) = (lab.upload("study", "a"), lab.upload("study", "b"));
