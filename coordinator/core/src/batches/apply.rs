@@ -126,7 +126,7 @@ pub(super) fn add_run(
     if let Some((run, state)) = find_previous_run(txn, &key)?
         && reuse.takes(state)
         && !is_by_earlier_detectors(txn, &run)?
-        && !has_trashed_output(txn, &run)?
+        && !has_unusable_output(txn, &run)?
     {
         tally.earlier += 1;
         count_end(tally, state);
@@ -147,12 +147,14 @@ fn is_by_earlier_detectors(txn: &StateTransaction<'_>, run: &RunId) -> Result<bo
         && runs::write_record::require_run(txn, run)?.is_by_earlier_detectors())
 }
 
-fn has_trashed_output(txn: &StateTransaction<'_>, run: &RunId) -> Result<bool, ApplyError> {
+fn has_unusable_output(txn: &StateTransaction<'_>, run: &RunId) -> Result<bool, ApplyError> {
     if meta(txn)?.protocol() < since::TRASHED_OUTPUTS {
         return Ok(false);
     }
     for output in runs::write_record::require_run(txn, run)?.outputs {
-        if txn.get_record::<Materials>(&output.material)?.is_some_and(|file| file.trashed_until.is_some()) {
+        let Some(file) = txn.get_record::<Materials>(&output.material)? else { continue };
+        let is_lost = file.readable().next().is_none() && file.verified_archive().is_none();
+        if is_lost || file.trashed_until.is_some() {
             return Ok(true);
         }
     }

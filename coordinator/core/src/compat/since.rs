@@ -65,7 +65,7 @@ pub const APOSTROPHES: u32 = ARRIVALS;
 pub const SELECTIONS: u32 = ARRIVALS;
 /// Batches repeat the runs of earlier detectors.
 pub(crate) const CALIBRATION: u32 = ARRIVALS;
-/// Batches repeat a run that has an output in the trash.
+/// Batches repeat a run that has an output in the trash, or one without any copy.
 pub(crate) const TRASHED_OUTPUTS: u32 = ARRIVALS;
 /// A run with a deleted input loses its figures with its last output, even a published or held one.
 pub(crate) const LATE_ERASURE: u32 = ARRIVALS;
