@@ -83,8 +83,17 @@ pub(crate) async fn run(terminal: Terminal, args: ServeArgs) -> anyhow::Result<(
         settings.save()?;
         let (ready, listening) = oneshot::channel();
         let announcing = async {
-            let Ok(node) = listening.await else { return };
+            let Ok(node) = listening.await else { return Ok(()) };
             let _ = tokio::time::timeout(REGISTRATION_TIMEOUT, until_registered(node)).await;
+            if let Some(cluster) = cluster_without_state(address).await {
+                let folder = settings.data.join("coordinator");
+                let restore = format!("microtome cluster restore --config '{}'", settings.file().display());
+                anyhow::bail!(
+                    "the state of the cluster is missing from {}. Put the original folder back in its place, or move \
+                     this one aside and run: {restore} BACKUP. Without a backup, run: {restore} --cluster {cluster}",
+                    folder.display()
+                );
+            }
             let server = url.unwrap_or_else(|| format!("http://{address}"));
             if let Some(space) = &space
                 && let Some(root) = &root
@@ -96,10 +105,18 @@ pub(crate) async fn run(terminal: Terminal, args: ServeArgs) -> anyhow::Result<(
                 ));
             }
             announce(terminal, &settings, &server, space.as_deref(), !args.no_browser);
+            anyhow::Ok(())
         };
-        tokio::join!(microtome_node::run(node, stop.clone(), ready), stop.run_until_cancelled(announcing))
-            .0
-            .context("node")
+        let starting = async {
+            let outcome = stop.run_until_cancelled(Box::pin(announcing)).await.unwrap_or(Ok(()));
+            if outcome.is_err() {
+                stop.cancel();
+            }
+            outcome
+        };
+        let (served, started) = tokio::join!(microtome_node::run(node, stop.clone(), ready), starting);
+        started?;
+        served.context("node")
     };
     let (coordinated, stored) = tokio::join!(coordinating, storing);
     coordinated.and(stored)
@@ -129,6 +146,15 @@ async fn until_registered(node: SocketAddr) -> reqwest::Result<()> {
         tokio::time::sleep(POLL_INTERVAL).await;
     }
     Ok(())
+}
+
+/// Returns the node's cluster if the coordinator has lost its state. Only the reason for not being ready names it.
+async fn cluster_without_state(coordinator: SocketAddr) -> Option<String> {
+    let client = reqwest::Client::builder().no_proxy().timeout(ATTACH_TIMEOUT).build().ok()?;
+    let response = client.get(format!("http://{coordinator}/readyz")).send().await.ok()?;
+    let reason = response.text().await.ok()?;
+    let rest = reason.split_once("restore --cluster ")?.1;
+    Some(rest.split_once('\'')?.0.to_owned())
 }
 
 fn announce(terminal: Terminal, settings: &Settings, server: &str, space: Option<&str>, opens_browser: bool) {

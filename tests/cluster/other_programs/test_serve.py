@@ -77,6 +77,16 @@ def test_without_a_folder_it_takes_uploads():
         assert only_slide(url)
 
 
+def test_it_fails_without_the_coordinators_state(tmp_path):
+    with serving("serve", "my slides", "--data=data", listen()) as url:
+        only_slide(url)
+    (tmp_path / "data/coordinator").rename("aside")
+    failed = run("serve", "--data=data")
+    assert failed.returncode != 0
+    assert "is ready" not in failed.stdout
+    assert "data/cluster.toml' --cluster " in failed.stderr
+
+
 def test_mistakes_are_refused(tmp_path):
     assert "cannot read the folder" in run("serve", "mistyped", listen()).stderr
     assert "overlap" in run("serve", "my slides", "--data=my slides/data").stderr
