@@ -193,7 +193,9 @@ pub(crate) async fn run(context: &Context, command: CasesCommand) -> anyhow::Res
             if let Ok(before) = before {
                 warn_of_free_number(context, &before).await;
             }
-            context.terminal.done(&format!("deleted {case}; its materials are being removed"))
+            context.terminal.done(&format!(
+                "deleted {case}; its materials are being removed, but published or held results elsewhere stay"
+            ))
         }
     }
 }
