@@ -9,6 +9,7 @@ use clap::{Args, Subcommand};
 use comfy_table::Cell;
 use microtome_proto::{
     Code, ShareId,
+    material::Content,
     redaction::Redaction,
     share::{CreateShare, CreateShareAdditions, CreatedShare, S3Access, Share, ShareTarget, bucket_name},
 };
@@ -110,9 +111,14 @@ async fn create(
     note_unverified_files(context, &created.share).await;
     if let ShareTarget::Material(id) = &created.share.target
         && let Ok(material) = context.client.material(id).await
-        && material.trashed_until.is_some()
     {
-        note(&format!("{} is in the trash, so the link gives it out only once it is restored", material.name));
+        if material.trashed_until.is_some() {
+            note(&format!("{} is in the trash, so the link gives it out only once it is restored", material.name));
+        }
+        if !hide.is_nothing() && !matches!(material.content, Some(Content::Slide { .. })) {
+            let name = &material.name;
+            note(&format!("{name} is not known to be a slide, so the link is empty: --hide gives out only slides"));
+        }
     }
     let url = context.client.page_url(created.path.as_ref().map_or("", |path| &path.0));
     if context.terminal.json {
