@@ -439,8 +439,12 @@ async fn delete(context: &Context, id: &MaterialId, is_dry_run: bool) -> anyhow:
                 .line(&format!("would delete {id} and {} of its results, and keep {}", results.removed, results.kept))
         };
     }
-    announce_results(context, id, "deleted").await.with_context(|| format!("cannot delete {id}"))?;
-    let is_in_source = context.client.material_extended(id).await.is_ok_and(|material| material.added.source.is_some());
+    let found = context.client.material_extended(id).await;
+    // The server refuses a held file, and gives the reason.
+    if !found.as_ref().is_ok_and(|material| super::holds::is_held(material, Timestamp::now())) {
+        announce_results(context, id, "deleted").await.with_context(|| format!("cannot delete {id}"))?;
+    }
+    let is_in_source = found.is_ok_and(|material| material.added.source.is_some());
     context.client.delete_material(id).await.with_context(|| format!("cannot delete {id}"))?;
     if is_in_source {
         note(&format!("the file of {id} stays in its source, so nothing is freed there. Scans will leave it out"));
