@@ -182,7 +182,8 @@ fn identifiers(terminal: Terminal, file: &Path) -> anyhow::Result<()> {
     }
     note(&no_overlay.map_or_else(
         || {
-            "'microtome shares add --hide identifiers' gives this file out without its name and the values above"
+            "'microtome shares add --hide identifiers' gives this file out without its name and identifying values. \
+             The technical part of a header and a thumbnail of the tissue may stay"
                 .to_owned()
         },
         |why| format!("the file may reveal more. A share that hides anything gives out only its tiles, because {why}"),
