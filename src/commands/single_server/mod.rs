@@ -85,7 +85,8 @@ pub(crate) async fn run(terminal: Terminal, args: ServeArgs) -> anyhow::Result<(
         let announcing = async {
             let Ok(node) = listening.await else { return Ok(()) };
             let _ = tokio::time::timeout(REGISTRATION_TIMEOUT, until_registered(node)).await;
-            if let Some(cluster) = cluster_without_state(address).await {
+            if let Ok(Some(cluster)) = tokio::time::timeout(REGISTRATION_TIMEOUT, cluster_without_state(address)).await
+            {
                 let folder = settings.data.join("coordinator");
                 let restore = format!("microtome cluster restore --config '{}'", settings.file().display());
                 anyhow::bail!(
@@ -150,11 +151,18 @@ async fn until_registered(node: SocketAddr) -> reqwest::Result<()> {
 
 /// Returns the node's cluster if the coordinator has lost its state. Only the reason for not being ready names it.
 async fn cluster_without_state(coordinator: SocketAddr) -> Option<String> {
-    let client = reqwest::Client::builder().no_proxy().timeout(ATTACH_TIMEOUT).build().ok()?;
-    let response = client.get(format!("http://{coordinator}/readyz")).send().await.ok()?;
-    let reason = response.text().await.ok()?;
-    let rest = reason.split_once("restore --cluster ")?.1;
-    Some(rest.split_once('\'')?.0.to_owned())
+    let client = reqwest::Client::builder().no_proxy().build().ok()?;
+    loop {
+        let response = client.get(format!("http://{coordinator}/readyz")).send().await.ok()?;
+        if !response.status().is_server_error() {
+            return None;
+        }
+        let reason = response.text().await.ok()?;
+        if let Some((_, rest)) = reason.split_once("restore --cluster ") {
+            return Some(rest.split_once('\'')?.0.to_owned());
+        }
+        tokio::time::sleep(POLL_INTERVAL).await;
+    }
 }
 
 fn announce(terminal: Terminal, settings: &Settings, server: &str, space: Option<&str>, opens_browser: bool) {
