@@ -57,7 +57,7 @@ pub(crate) enum UsersCommand {
         /// User name or ID
         user: String,
     },
-    /// Revoke a session or a service account's token
+    /// End a person's session, or revoke a service account's token
     EndSession {
         /// User name or ID
         user: String,

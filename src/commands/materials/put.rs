@@ -39,7 +39,7 @@ pub(crate) struct PutArgs {
     /// the upload is complete
     #[arg(long, value_name = "KEY")]
     key: Option<String>,
-    /// Make the files visible only in your own space, not in 'public'
+    /// If your token names a space, make the files visible only there, not in 'public'
     #[arg(long)]
     private: bool,
     /// Hash the files first and skip those that are already stored; always enabled for folders

@@ -80,7 +80,7 @@ pub(crate) struct SetSpaceArgs {
     /// What to hide in links, and from those who may only read: nothing, label or identifiers
     #[arg(long, value_name = "WHAT")]
     hide: Option<Redaction>,
-    /// What to hide from one user or team, such as user:u-7=identifiers or team:Histology=nothing
+    /// What to hide from a member, such as user:u-7=identifiers. team:Histology=nothing lifts only that team's policy
     #[arg(long, value_name = "MEMBER=WHAT", value_parser = parse_hidden)]
     hide_from: Vec<(String, Redaction)>,
     /// Maximum total size, such as 500GiB, or 'none'
