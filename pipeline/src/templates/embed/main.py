@@ -1,5 +1,6 @@
 """Computes features for the patches of a slide or shard. "main.py merge" joins the shards."""
 
+import gc
 import json
 import os
 import sys
@@ -49,10 +50,14 @@ def compute(run: dict[str, Any], grid: PatchGrid, description: dict[str, Any]) -
     if not len(corners):
         return
     microtome.progress(0, "loading the model")
+    # Loading makes a great many lasting objects. The collector would search them again and again, and once more at the exit.
+    gc.disable()
     # PyTorch takes seconds to import, and a merge does not need it.
     from encoder import Encoder
 
     encoder = Encoder(Path("model"), run["parameters"]["normalisation"], run["parameters"]["pooling"])
+    gc.freeze()
+    gc.enable()
     done = 0
     for coords, patches in grid.batches(corners, max(1, encoder.batch_pixels // grid.size**2)):
         yield coords, encoder(patches)
