@@ -162,13 +162,35 @@ fn a_user_without_privileges_follows_the_tutorial() {
     let mut steps = Page::read("tutorial.md").blocks("sh");
     // This stands for the first terminal.
     steps[0] = format!(
-        "{} > printed 2>&1 &\ntrap \"kill $!\" EXIT\nuntil grep -qs Ctrl-C printed; do kill -0 $!; sleep 1; done\n",
+        "{} > printed 2>&1 &\ntrap \"kill $!\" EXIT\nuntil grep -qs Ctrl-C printed; do kill -0 $! || {{ cat printed; exit 1; }}; sleep 1; done\n",
         steps[0].trim()
     );
     fs::write(server.home.join("steps"), steps.concat()).unwrap();
     let printed = server.run(r#"useradd --create-home reader; su --login reader --command "set -e; $(cat steps)""#);
     assert!(printed.contains("the same file"), "{printed}");
     assert!(printed.lines().any(|line| line.contains("node-") && line.contains("down")), "{printed}");
+}
+
+#[test]
+#[ignore = "needs 'cargo xtask debian'"]
+fn a_user_without_privileges_serves_a_folder() {
+    const STEPS: &str = r#"
+        microtome serve /mnt/slides --no-browser > printed 2>&1 &
+        trap "kill $!" EXIT
+        timeout 60 sh -c 'until microtome ls --space slides | grep slide.svs; do sleep 1; done' > listed
+        slide=$(grep -om1 'm-[a-z0-9]*' listed)
+        curl -fsSL "http://127.0.0.1:7400/dzi/${slide}_files/12/0_0.jpg" -o tile.jpg
+        od -An -tx1 -N3 tile.jpg
+        curl -fsSL -H 'Accept: text/html' http://127.0.0.1:7400/
+    "#;
+    let site = TestServers::installed(1);
+    let server = &site.servers[0];
+    write_slide(server);
+    server.run("install -D --mode 644 slide.svs /mnt/slides/slide.svs");
+    fs::write(server.home.join("steps"), STEPS).unwrap();
+    let printed = server.run(r#"useradd --create-home reader; su --login reader --command "set -e; $(cat steps)""#);
+    assert!(printed.contains("ff d8 ff"), "the tile is no JPEG: {printed}");
+    assert!(printed.contains("<script"), "the package has no web page: {printed}");
 }
 
 #[test]
