@@ -131,7 +131,7 @@ async fn failures_have_distinct_exit_statuses_and_json_output() {
     eventually("the node is named", || async {
         let output = cluster.command(&["recover", "--dry-run"]);
         let err = String::from_utf8(output.stderr).unwrap();
-        (output.status.code() == Some(6) && err.contains("not examined: n-")).then_some(())
+        (output.status.code() == Some(6) && err.contains("not examined: node-1 (n-")).then_some(())
     })
     .await;
 }
