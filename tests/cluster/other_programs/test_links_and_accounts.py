@@ -34,6 +34,17 @@ def test_a_link_keeps_the_policy_with_which_it_was_made(lab):
     assert "Doe" in requests.get(lab.json("shares", "add", "study")["url"]).text
 
 
+def test_a_new_space_does_not_inherit_the_link_of_a_vanished_one(lab):
+    earlier = {name: lab.put("Doe.svs", "--space", name) for name in ["vanished", "kept"]}
+    links = {name: lab.json("shares", "add", name)["url"] for name in earlier}
+    lab.run("rm", earlier["vanished"])
+    for name in earlier:
+        lab.run("spaces", "set", name)
+        lab.put("Doe.svs", "--space", name)
+    assert not requests.get(links["vanished"]).ok
+    assert "Doe" in requests.get(links["kept"]).text
+
+
 def test_a_stopped_link_is_listed_with_the_policy_of_its_space(lab):
     """It seemed to hide nothing."""
     add_space(lab, "course", members={"team:t-1": "manager"})

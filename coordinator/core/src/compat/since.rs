@@ -69,6 +69,7 @@ pub(crate) const CALIBRATION: u32 = ARRIVALS;
 pub(crate) const TRASHED_OUTPUTS: u32 = ARRIVALS;
 /// A run with a deleted input loses its figures with its last output, even a published or held one.
 pub(crate) const LATE_ERASURE: u32 = ARRIVALS;
+pub(crate) const NEW_SPACES_WITHOUT_SHARES: u32 = ARRIVALS;
 pub const SOURCES: u32 = ARRIVALS;
 /// A result that is recovered without its run stays a result.
 pub(crate) const RECOVERED_RESULTS: u32 = ARRIVALS;

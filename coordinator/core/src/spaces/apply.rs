@@ -6,6 +6,8 @@ use super::{
 };
 use crate::{
     apply_error::{ApplyResult, reject},
+    cluster::id_allocation::meta,
+    compat::since,
     intake::apply::forget_space,
     listing::scope_index::index_space,
     materials::apply::delete,
@@ -14,7 +16,11 @@ use crate::{
     spaces::records::default_space,
     state::{reader::TableReader as _, transaction::StateTransaction},
 };
-use microtome_proto::{Code, MaterialId, Timestamp, limits::SPACE_MEMBERS_MAX, space::PatchSpace};
+use microtome_proto::{
+    Code, MaterialId, Timestamp,
+    limits::SPACE_MEMBERS_MAX,
+    space::{PUBLIC, PatchSpace},
+};
 
 pub(crate) fn apply(txn: &mut StateTransaction<'_>, at: Timestamp, command: &SpaceCommand) -> ApplyResult {
     match command {
@@ -53,6 +59,11 @@ fn configure(
     }
     for address in &after.former_addresses {
         txn.put::<FormerAddresses>(address, name)?;
+    }
+    // An unconfigured space of this name may have vanished with its last file, and left its shares behind.
+    let is_new = existing.is_none() && name != PUBLIC && txn.get_record::<SpaceTotals>(name)?.is_none();
+    if is_new && meta(txn)?.protocol() >= since::NEW_SPACES_WITHOUT_SHARES {
+        shares::apply::revoke_space(txn, name)?;
     }
     let record = SpaceRecord { settings: after, created_at };
     txn.put::<Spaces>(name, &record)?;
