@@ -404,6 +404,7 @@ def test_a_restored_cluster_catches_up(tmp_path):
         for command in "recover", "review":
             assert "only in a source have lost their changes" in lab.says("cluster", command)[1]
         assert not source.evidence("failed")
+        assert "under review" in lab.says("run", "tissue", "--space", "study")[1]
         assert "mistyped" not in str(lab.get("alerts")["evidence"])
         eventually(lambda: lab.says("cluster", "review", "--end")[0] == 0)
         source.scan()

@@ -3,6 +3,7 @@
 use crate::{
     core::{
         access::{Action, Subject},
+        cluster::records::awaits_review,
         selection::{Among, Selected, Selector},
     },
     http::{App, Shared, compute, list_problem, response_url_rewriting::json_for, spaces::unicode::has_space},
@@ -64,6 +65,13 @@ impl App {
         }
         let mut selector = Selector::new(&selection).map_err(list_problem)?;
         selector.among = among;
-        self.control.select(&subject, Action::Read, selector).await.map_err(list_problem)
+        let mut selected = self.control.select(&subject, Action::Read, selector).await.map_err(list_problem)?;
+        if self.read_state(|view| awaits_review(view))? {
+            selected.notes.push(String::from(
+                "a restore is under review, so files that are newer than its backup may be missing. Sources are not \
+                 scanned before 'microtome cluster review --end'",
+            ));
+        }
+        Ok(selected)
     }
 }
