@@ -434,9 +434,11 @@ async fn delete(context: &Context, id: &MaterialId, is_dry_run: bool) -> anyhow:
         return if context.terminal.json {
             context.terminal.record(&serde_json::json!({ "id": id, "deleted": false, "results": results }))
         } else {
-            context
-                .terminal
-                .line(&format!("would delete {id} and {} of its results, and keep {}", results.removed, results.kept))
+            let path = material.terms.key.as_ref().unwrap_or(&material.name);
+            context.terminal.line(&format!(
+                "would delete {id} ({path}) and {} of its results, and keep {}",
+                results.removed, results.kept
+            ))
         };
     }
     let found = context.client.material_extended(id).await;
