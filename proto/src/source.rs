@@ -161,6 +161,7 @@ impl ScannedFiles {
 /// What the last scan has found of a material's file.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
+#[non_exhaustive]
 pub enum SourceFileState {
     /// It is there.
     #[default]

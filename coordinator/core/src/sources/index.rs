@@ -78,7 +78,7 @@ fn contribution(record: Option<&MaterialRecord>) -> [u64; 6] {
     let unverified = u64::from(file.verified_at.is_none());
     match file.state {
         SourceFileState::Present => [1, *size, alone, unverified, unverified * size, 0],
-        SourceFileState::Missing | SourceFileState::Changed => [0, 0, 0, 0, 0, alone],
+        _ => [0, 0, 0, 0, 0, alone],
     }
 }
 
