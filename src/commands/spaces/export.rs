@@ -130,7 +130,8 @@ impl ExportArgs {
 /// Synchronises the folders with the spaces.
 pub(super) async fn run(context: &Context, args: ExportArgs) -> anyhow::Result<()> {
     let (follows, options, transfers) = (args.follow, args.into_options()?, context.transfers());
-    if !context.terminal.json {
+    // Later exports stay quiet, or cron would mail this every night.
+    if !context.terminal.json && !options.dir.exists() {
         note("only files are exported, without their annotations and notes");
     }
     if follows {
