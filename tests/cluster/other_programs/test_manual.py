@@ -34,7 +34,8 @@ def test_people(tmp_path):
     with Cluster(tmp_path) as cluster:
         run("".join(blocks("tasks/people.md")), tmp_path, cluster.environment)
         assert re.search("resident.*disabled", cluster.run("users", "ls"))
-        assert re.search(r"user:u-3 +reader", space := cluster.run("spaces", "show", "teaching")) and "team:t-1" in space
+        space = cluster.run("spaces", "show", "teaching")
+        assert re.search(r"user:student \(u-3\) +reader", space) and "team:Histology (t-1)" in space
 
 
 def test_commands_say_why_a_step_is_not_enough(tmp_path):
