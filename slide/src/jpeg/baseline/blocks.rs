@@ -4,7 +4,7 @@
 use super::{
     bits::BitReader,
     huffman::END,
-    idct::{self, Block, PLACES, Quanta},
+    idct::{self, Block, Quanta},
     lookup::{LOOKUPS_PER_REFILL, NOT_IN_TABLE},
     markers::{BaselineHeader, ComponentCodes, HuffmanCache},
     scan::{McuRowSink, SampleRows},
@@ -17,8 +17,8 @@ const UNITS_MAX: usize = 6;
 const BLOCKS_MAX: usize = 64;
 /// Index of the last coefficient.
 const LAST: usize = 63;
-/// Reading a block may also write behind it. With room for this many blocks, any `u8` is an index that needs no test.
-const WRITTEN_BLOCKS: usize = 4;
+/// Reading a block may also write to the blocks after it, up to this many in total. That saves testing each index.
+const WRITTEN_BLOCKS: usize = 5;
 
 /// One block position within an MCU, with its tables.
 pub(super) struct McuBlock<'a> {
@@ -166,7 +166,7 @@ fn start(bits: &mut BitReader<'_>, codes: &ComponentCodes<'_>, last_dc: &mut i32
     Some(start.flat)
 }
 
-/// Reads a block's AC coefficients.
+/// Reads a block's AC coefficients in zigzag order.
 #[inline(always)]
 fn read(bits: &mut BitReader<'_>, codes: &ComponentCodes<'_>, block: &mut [i16; 64 * WRITTEN_BLOCKS]) -> Option<()> {
     block[..64].fill(0);
@@ -178,8 +178,8 @@ fn read(bits: &mut BitReader<'_>, codes: &ComponentCodes<'_>, block: &mut [i16; 
             let pair = lookup.pair(next);
             let (first_at, end) = (at + usize::from(pair.first_steps), at + usize::from(pair.steps));
             // If there is no second value, the first overwrites this write.
-            block[usize::from(PLACES[end])] = pair.second;
-            block[usize::from(PLACES[first_at])] = pair.first(next);
+            block[end] = pair.second;
+            block[first_at] = pair.first(next);
             if end < LAST {
                 at = end;
                 bits.skip(pair.len.into());
@@ -197,7 +197,7 @@ fn read(bits: &mut BitReader<'_>, codes: &ComponentCodes<'_>, block: &mut [i16; 
             bits.refill();
             let (value, steps) = bits.value(codes.ac)?;
             at += steps;
-            block[usize::from(PLACES[at])] = value as i16;
+            block[at] = value as i16;
             break;
         }
     }
@@ -265,7 +265,7 @@ mod tests {
             let (value, steps) = bits.value(codes.ac)?;
             at += steps;
             if at <= LAST {
-                block[usize::from(PLACES[at])] = value as i16;
+                block[at] = value as i16;
             }
         }
         block[0] = *last_dc as i16;

@@ -9,7 +9,7 @@
 //! averaging only by rounding and clamping. The integers are those of libjpeg's jidctred.c (twice and four times the
 //! factors), so levels that OpenSlide downscales with libjpeg are bit-identical too.
 
-use fearless_simd::{Bytes, Simd, SimdBase, i16x16, i16x32, i32x8, u8x16, u8x32, u8x64};
+use fearless_simd::{Bytes, Simd, SimdBase, i16x16, i16x32, i32x4, i32x8, u8x32, u8x64};
 
 /// Fractional bits of the factors.
 const FACTOR_BITS: u32 = 13;
@@ -22,26 +22,31 @@ const fn fixed(factor: f64) -> i32 {
     (factor * (1 << FACTOR_BITS) as f64 + if factor < 0.0 { -0.5 } else { 0.5 }) as i32
 }
 
-/// The quantised coefficients of a block, as interleaved rows: 0 and 4, 1 and 5, 2 and 6, 3 and 7.
-pub(super) type Block = [i16; 64];
-
-/// Maps a row-major index to its place in a [`Block`].
-const fn place(natural: usize) -> usize {
-    natural % 32 * 2 + natural / 32
-}
-
-/// Maps a zigzag index to its place in a [`Block`]. The decoder may step up to 255 too far, which leads behind the block.
-pub(super) static PLACES: [u8; 64 + 256] = {
-    let mut places = [64; 64 + 256];
-    let mut rank = 0;
+/// Maps a row-major index to a zigzag index.
+const RANKS: [u8; 64] = {
+    let (mut ranks, mut rank) = ([0; 64], 0);
     while rank < 64 {
-        places[rank] = place(ZIGZAG[rank] as usize) as u8;
+        ranks[ZIGZAG[rank] as usize] = rank as u8;
         rank += 1;
     }
-    places
+    ranks
 };
 
-/// Quantisation factors in a [`Block`]'s order. They are unsigned, but the low 16 bits of a product are the same with `i16`.
+/// The bytes of a [`Block`] in the order of [`row_pairs`].
+const PAIRED_BYTES: [u8; 128] = {
+    let (mut bytes, mut at) = ([0; 128], 0);
+    while at < 128 {
+        let position = at / 2;
+        bytes[at] = RANKS[position / 2 + position % 2 * 32] * 2 + (at % 2) as u8;
+        at += 1;
+    }
+    bytes
+};
+
+/// The quantised coefficients of a block, in zigzag order.
+pub(super) type Block = [i16; 64];
+
+/// Quantisation factors in zigzag order. They are unsigned, but the low 16 bits of a product are the same with `i16`.
 #[derive(Debug, Clone)]
 #[repr(align(64))]
 pub(super) struct Quanta(pub(super) [i16; 64]);
@@ -49,17 +54,19 @@ pub(super) struct Quanta(pub(super) [i16; 64]);
 /// Returns the dequantised coefficient at a row-major index.
 #[inline(always)]
 fn coefficient(block: &Block, quanta: &Quanta, natural: usize) -> i32 {
-    let at = place(natural);
-    block[at].wrapping_mul(quanta.0[at]).into()
+    let rank = usize::from(RANKS[natural]);
+    block[rank].wrapping_mul(quanta.0[rank]).into()
 }
 
-/// Returns the dequantised coefficients, with a vector for each pair of rows.
+/// Returns the dequantised coefficients as interleaved rows: 0 and 4, 1 and 5, 2 and 6, 3 and 7.
 #[inline(always)]
 fn row_pairs<S: Simd>(simd: S, block: &Block, quanta: &Quanta) -> [i16x16<S>; 4] {
     let first = i16x32::from_slice(simd, &block[..32]) * i16x32::from_slice(simd, &quanta.0[..32]);
     let second = i16x32::from_slice(simd, &block[32..]) * i16x32::from_slice(simd, &quanta.0[32..]);
-    let upper = simd.split_i16x32(first);
-    let lower = simd.split_i16x32(second);
+    let (first, second): (u8x64<S>, u8x64<S>) = (first.bitcast(), second.bitcast());
+    let upper = simd.concat_swizzle_dyn_u8x64(first, second, u8x64::from_slice(simd, &PAIRED_BYTES[..64]));
+    let lower = simd.concat_swizzle_dyn_u8x64(first, second, u8x64::from_slice(simd, &PAIRED_BYTES[64..]));
+    let (upper, lower) = (simd.split_i16x32(upper.bitcast()), simd.split_i16x32(lower.bitcast()));
     [upper.0, upper.1, lower.0, lower.1]
 }
 
@@ -180,58 +187,50 @@ const HALF_ODD: [[i32; 4]; 2] = [
 /// Twice cos(π/8) and sin(π/8).
 const HALF_EVEN: [i32; 2] = [fixed(1.847_759_065), fixed(0.765_366_865)];
 
-/// The bytes of four rows as interleaved columns: 0 and 4, 1 and 5, 2 and 6, 3 and 7.
-const HALF_PAIRED_BYTES: [u8; 64] = {
-    let mut bytes = [0; 64];
-    let mut at = 0;
-    while at < 64 {
-        let row = at / 4 % 4;
-        let column = at / 16 + at / 2 % 2 * 4;
-        bytes[at] = ((row * 8 + column) * 2 + at % 2) as u8;
-        at += 1;
-    }
-    bytes
-};
+/// Transforms eight vectors to four in each lane. A macro, because the first pass has eight lanes and the second four.
+macro_rules! half_pass {
+    ($x:expr, $dropped:expr) => {{
+        let x = $x;
+        let dropped = $dropped + 1;
+        let dc = (x[0] << (FACTOR_BITS + 1)) + (1 << (dropped - 1));
+        let even = x[2] * HALF_EVEN[0] - x[6] * HALF_EVEN[1];
+        let [f, g] = HALF_ODD;
+        let outer_odd = x[1] * f[0] + x[3] * f[1] + x[5] * f[2] + x[7] * f[3];
+        let inner_odd = x[1] * g[0] + x[3] * g[1] + x[5] * g[2] + x[7] * g[3];
+        let (outer, inner) = (dc + even, dc - even);
+        [
+            (outer + outer_odd) >> dropped,
+            (inner + inner_odd) >> dropped,
+            (inner - inner_odd) >> dropped,
+            (outer - outer_odd) >> dropped,
+        ]
+    }};
+}
 
 /// Transforms a block to 4 × 4 samples.
 #[inline(always)]
 fn half<S: Simd>(simd: S, pairs: [i16x16<S>; 4], plane: &mut [u8], stride: usize) {
-    let rows = half_pass(simd, pairs, DROPPED[0]);
-    let upper = simd.saturating_narrow_i32x8(rows[0], rows[1]);
-    let lower = simd.saturating_narrow_i32x8(rows[2], rows[3]);
-    let transposed = simd.combine_i16x16(upper, lower).bitcast::<u8x64<S>>();
-    let transposed = simd.swizzle_dyn_u8x64(transposed, u8x64::from_slice(simd, &HALF_PAIRED_BYTES));
-    let halves = simd.split_i16x32(transposed.bitcast());
-    let left = simd.split_i16x16(halves.0);
-    let right = simd.split_i16x16(halves.1);
-    // Four rows fill only half of the lanes.
-    let pairs = [halves.0, simd.combine_i16x8(left.1, left.1), halves.1, simd.combine_i16x8(right.1, right.1)];
-    let columns = half_pass(simd, pairs, DROPPED[1]);
-    let narrow = |a: i32x8<S>, b: i32x8<S>| simd.saturating_narrow_i32x4(simd.split_i32x8(a).0, simd.split_i32x8(b).0);
-    let bytes = simd.saturating_narrow_i16x8(narrow(columns[0], columns[1]), narrow(columns[2], columns[3]));
-    let by_rows = u8x16::from_slice(simd, &[0, 4, 8, 12, 1, 5, 9, 13, 2, 6, 10, 14, 3, 7, 11, 15]);
-    let mut samples = [0; 16];
-    (simd.swizzle_dyn_u8x16(bytes.bitcast(), by_rows) ^ u8x16::splat(simd, 128)).store_slice(&mut samples);
-    for (row, samples) in samples.as_chunks::<4>().0.iter().enumerate() {
-        plane[row * stride..][..4].copy_from_slice(samples);
+    let mut rows = [i32x8::splat(simd, 0); 8];
+    for (index, pair) in pairs.into_iter().enumerate() {
+        let pair: i32x8<S> = pair.bitcast();
+        (rows[index], rows[index + 4]) = (pair << 16 >> 16, pair >> 16);
     }
-}
-
-/// Like [`pass`], but gives the means of neighbouring samples.
-#[inline(always)]
-fn half_pass<S: Simd>(simd: S, [x04, x15, x26, x37]: [i16x16<S>; 4], dropped: u32) -> [i32x8<S>; 4] {
-    let sum = |x: i16x16<S>, first: i32, second: i32| simd.pairwise_dot_product_i16x16(x, factors(simd, first, second));
-    let dropped = dropped + 1;
-    let dc = sum(x04, fixed(2.0), 0) + (1 << (dropped - 1));
-    let slope = sum(x26, HALF_EVEN[0], -HALF_EVEN[1]);
-    let even = [dc + slope, dc - slope];
-    let mut out = [dc; 4];
-    for (i, weights) in HALF_ODD.into_iter().enumerate() {
-        let odd = sum(x15, weights[0], weights[2]) + sum(x37, weights[1], weights[3]);
-        out[i] = (even[i] + odd) >> dropped;
-        out[3 - i] = (even[i] - odd) >> dropped;
+    let [a, b, c, d] = half_pass!(rows, DROPPED[0]);
+    let ((ac, ac_right), (bd, bd_right)) = (simd.interleave_i32x8(a, c), simd.interleave_i32x8(b, d));
+    let (left, right) = (simd.interleave_i32x8(ac, bd), simd.interleave_i32x8(ac_right, bd_right));
+    let ((x0, x1), (x2, x3)) = (simd.split_i32x8(left.0), simd.split_i32x8(left.1));
+    let ((x4, x5), (x6, x7)) = (simd.split_i32x8(right.0), simd.split_i32x8(right.1));
+    let columns = half_pass!([x0, x1, x2, x3, x4, x5, x6, x7], DROPPED[1]);
+    let (zero, white) = (i32x4::splat(simd, 0), i32x4::splat(simd, 255));
+    let mut joined = zero;
+    for (shift, column) in [0, 8, 16, 24].into_iter().zip(columns) {
+        joined |= (column + 128).max(zero).min(white) << shift;
     }
-    out
+    let mut lanes = [0; 4];
+    joined.store_slice(&mut lanes);
+    for (row, lane) in lanes.iter().enumerate() {
+        plane[row * stride..][..4].copy_from_slice(&lane.to_le_bytes());
+    }
 }
 
 /// √32 · cos(kπ/16) · cos(kπ/8) · cos(kπ/4) for k of 1, 3, 5 and 7.
@@ -311,10 +310,10 @@ mod tests {
             block[0] = next(600) as i16 - 300;
             for _ in 0..index % 40 {
                 let natural = next([2, 4, 8][index % 3]) * 8 + next([8, 4, 2][index % 3]);
-                let at = place(natural as usize);
-                let limit = 30 / quanta.0[at];
-                if at > 0 {
-                    block[at] = next(2 * limit as u32 + 1) as i16 - limit;
+                let rank = usize::from(RANKS[natural as usize]);
+                let limit = 30 / quanta.0[rank];
+                if rank > 0 {
+                    block[rank] = next(2 * limit as u32 + 1) as i16 - limit;
                 }
             }
             (block, quanta)

@@ -1,11 +1,7 @@
 //! Reads the tables and parameters needed to decode a scan. Assumes well-formed markers, because the header has already
 //! been parsed.
 
-use super::{
-    huffman::HuffmanTable,
-    idct::{PLACES, Quanta},
-    lookup::HuffmanLookup,
-};
+use super::{huffman::HuffmanTable, idct::Quanta, lookup::HuffmanLookup};
 
 /// DC and AC Huffman tables and their combined lookups. Cached between JPEGs, because the tiles of an image share them.
 #[derive(Default)]
@@ -199,8 +195,8 @@ impl BaselineHeader {
             let len = if wide == 0 { 64 } else { 128 };
             let (values, rest) = rest.split_at_checked(len)?;
             let mut quanta = Quanta([0; 64]);
-            for (index, &place) in PLACES[..64].iter().enumerate() {
-                quanta.0[usize::from(place)] = match wide {
+            for (index, quantum) in quanta.0.iter_mut().enumerate() {
+                *quantum = match wide {
                     0 => i16::from(values[index]),
                     1 => i16::from_be_bytes([values[2 * index], values[2 * index + 1]]),
                     _ => return None,
