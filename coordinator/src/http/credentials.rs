@@ -16,7 +16,7 @@ use microtome_proto::{
     material::Owner,
     token::{Grantor, Parent, Pass, Role},
 };
-use microtome_server::auth::Caller;
+use microtome_server::auth::{Caller, with_remedy_for_any_holder};
 
 impl App {
     /// Returns whom a request speaks for. Fails if its credential has ended.
@@ -56,7 +56,8 @@ impl App {
     }
 
     fn subject_of_grant(&self, owner: Option<&Owner>, parent: &Parent) -> Result<Subject, Problem> {
-        Ok(self.read_state(|view| Subject::of_grant(view, owner, parent, Timestamp::now()))??)
+        let subject = self.read_state(|view| Subject::of_grant(view, owner, parent, Timestamp::now()))?;
+        subject.map_err(|refusal| with_remedy_for_any_holder(refusal.into()))
     }
 
     /// Returns the parent of a grant that the caller makes. A person's grants outlast their login.

@@ -26,6 +26,7 @@ mod verifying_keys;
 pub use middleware::{Caller, administrators, server, user};
 pub use on_node::Confirmer;
 pub use revoked::{ISSUED_BEFORE, token_hash};
+pub use verifying_keys::with_remedy_for_any_holder;
 
 use axum::{
     http::{HeaderMap, HeaderValue, Method, Uri, header},

@@ -7,7 +7,7 @@ use super::{revoked::RevocationList, secret_rotation::SecretRotation};
 use crate::external_requests;
 use futures_util::future::{join, join_all};
 use microtome_proto::{
-    Problem,
+    Code, Problem,
     token::{
         Bearer, Checker, InvalidKey, JWKS_LEN_MAX, Jwks, Key, KeyRing, KeysAt, Link, Provider, Purpose, Role, Settings,
         TokenError, now_s,
@@ -197,13 +197,13 @@ impl VerifyingKeys {
     }
 
     pub(super) fn explain(&self, error: TokenError) -> Problem {
-        match error {
-            TokenError::Revoked if self.revoked.issued_before_s() > 0 => Problem::new(
-                error.code(),
-                "the token was revoked, or is from before the cluster was restored: log in again, or create a new one",
-            ),
+        let problem = match error {
+            TokenError::Revoked if self.revoked.issued_before_s() > 0 => {
+                Problem::new(error.code(), "the token was revoked, or is from before the cluster was restored")
+            }
             error => error.into(),
-        }
+        };
+        with_remedy_for_any_holder(problem)
     }
 
     pub(super) fn revoked_version(&self) -> u64 {
@@ -327,4 +327,13 @@ fn read_file(path: &Path) -> Result<Vec<u8>, String> {
         return Err(format!("{} is not a file of at most {JWKS_LEN_MAX} bytes", path.display()));
     }
     fs::read(path).map_err(failed)
+}
+
+/// Replaces the usual advice for an ended token, because guests and services cannot log in.
+pub fn with_remedy_for_any_holder(problem: Problem) -> Problem {
+    if !matches!(problem.code, Code::TokenExpired | Code::TokenRevoked) {
+        return problem;
+    }
+    let way_out = "If you had logged in, do so again. Otherwise ask whoever gave you the token or link for a new one.";
+    Problem { way_out: way_out.to_owned(), ..problem }
 }

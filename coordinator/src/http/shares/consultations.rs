@@ -1,7 +1,7 @@
 //! Consultations: shares of a case that open in the viewer. The link, with its passcode, is exchanged for the share's
 //! token. Both travel in bodies, which no proxy logs.
 
-use super::links::{local_share, token_hash};
+use super::links::{ended_link, local_share, token_hash};
 use crate::{
     core::{
         access::Action,
@@ -160,7 +160,7 @@ async fn create(
 }
 
 fn ended() -> Problem {
-    Problem::new(Code::TokenRevoked, "this link has expired, was ended or is incomplete: ask for a new one")
+    ended_link("this link has expired, was ended or is incomplete: ask for a new one")
 }
 
 async fn unlock(

@@ -133,11 +133,15 @@ async fn valid_share(app: &Arc<App>, link: &SharedPath) -> Result<ValidShare, Pr
     app.record_use(&share).await.map(|()| share)
 }
 
+/// The code's usual advice is to log in, which a guest cannot.
+pub(super) fn ended_link(detail: &str) -> Problem {
+    Problem { way_out: "Contact whoever sent you the link.".to_owned(), ..Problem::new(Code::TokenRevoked, detail) }
+}
+
 /// Checks the link's token against this coordinator's state.
 pub(super) fn local_share(app: &App, link: &SharedPath) -> Result<ValidShare, Problem> {
     // Not 404, which Zarr readers would take for an empty tile.
-    let invalid =
-        || Problem::new(Code::TokenRevoked, "this link has expired, was revoked or is mistyped: ask for a new one");
+    let invalid = || ended_link("this link has expired, was revoked or is mistyped: ask for a new one");
     let id = link.token.0.split_once('.').and_then(|(id, _)| id.parse().ok()).ok_or_else(invalid)?;
     let share =
         app.read_state(|view| ValidShare::find(view, &id, Some(&token_hash(&link.token.0)), Timestamp::now()))?;
