@@ -142,7 +142,7 @@ pub(super) fn counted<'a, N: PartialEq + From<u8>>(count: N, singular: &'a str, 
 impl fmt::Display for Status {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { space, files, missing, changes, .. } = self;
-        let noun = if *files == 1 { "file" } else { "files" };
+        let noun = counted(*files, "file", "files").1;
         match missing {
             0 if !self.is_up_to_date() => write!(f, "{space}: not up to date, {files} {noun}")?,
             0 => write!(f, "{space}: up to date, {files} {noun} ({})", size(self.bytes))?,

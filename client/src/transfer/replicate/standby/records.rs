@@ -63,7 +63,7 @@ impl<'a> Pipe<'a> {
                 return Ok(passed);
             }
             if shown_at.elapsed() > PROGRESS_INTERVAL {
-                self.from.note(&format!("{compared} records compared, of which {} differed", passed.changed));
+                self.from.note(&format!("records compared: {compared}, of which {} differed", passed.changed));
                 shown_at = Instant::now();
             }
         }

@@ -4,7 +4,7 @@ use super::records::Pipe;
 use crate::transfer::{
     Context,
     failure::{Refused, WrongUsage},
-    replicate::{AT_TARGET, ReplicateOptions},
+    replicate::{AT_TARGET, ReplicateOptions, status::counted},
 };
 use anyhow::Context as _;
 use microtome_proto::{
@@ -75,8 +75,9 @@ impl<'a> Pair<'a> {
             let merged =
                 Pipe::backwards(self, options).pass().await.context("cannot merge the target's last changes")?.changed;
             if merged > 0 {
+                let records = counted(merged, "record", "records").1;
                 self.source
-                    .note(&format!("merged {merged} records that the target had changed before it became a standby"));
+                    .note(&format!("merged {merged} {records} that the target had changed before it became a standby"));
             }
         }
         Ok(())

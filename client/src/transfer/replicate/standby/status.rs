@@ -60,8 +60,8 @@ impl StandbyStatus {
 impl fmt::Display for StandbyStatus {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let state = if self.is_up_to_date() { "up to date" } else { "behind" };
-        let files = if self.files == 1 { "file" } else { "files" };
-        let missing = if self.missing == 1 { "file" } else { "files" };
+        let files = counted(self.files, "file", "files").1;
+        let missing = counted(self.missing, "file", "files").1;
         write!(f, "standby: {state}, {} {files} ({})", self.files, size(self.bytes))?;
         let details = [
             counted(self.records_behind, "record differs", "records differ"),
