@@ -2,6 +2,7 @@
 
 use super::{backup::describe, backup_file::BackupFile};
 use crate::{
+    commands::single_server,
     config::{ConfigFlags, ConfigLayers},
     terminal::{Terminal, note},
 };
@@ -104,6 +105,14 @@ pub(crate) fn run(terminal: Terminal, options: RestoreArgs) -> anyhow::Result<()
         return terminal.record(&serde_json::json!({ "coordinator": id, "data_dir": path, "done": done }));
     }
     let RestoreTarget { path, id, .. } = &folder;
+    if single_server::owns_coordinator(path) {
+        note(&format!(
+            "{} {done}. Start 'microtome serve' as before. Then run 'microtome cluster recover' to recover files \
+             missing from the cluster state, and 'microtome cluster review' to see what is suspended",
+            path.display()
+        ));
+        return Ok(());
+    }
     note(&format!(
         "{} {done}. Start coordinator {id} with this folder and the cluster's secret. Nodes whose credentials it has will rejoin, \
          and the others need the secret or a key from 'microtome nodes keys add'. Then \

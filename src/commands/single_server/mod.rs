@@ -21,7 +21,7 @@ use std::{
     env,
     io::{self, IsTerminal as _},
     net::SocketAddr,
-    path::PathBuf,
+    path::{Path, PathBuf},
     process::Stdio,
     time::Duration,
 };
@@ -121,6 +121,11 @@ pub(crate) async fn run(terminal: Terminal, args: ServeArgs) -> anyhow::Result<(
     };
     let (coordinated, stored) = tokio::join!(coordinating, storing);
     coordinated.and(stored)
+}
+
+/// Whether a coordinator's folder is that of `serve`.
+pub(super) fn owns_coordinator(folder: &Path) -> bool {
+    folder.ends_with("coordinator") && folder.with_file_name(settings::LOCK).exists()
 }
 
 fn own_token(layers: &ConfigLayers) -> anyhow::Result<Option<String>> {

@@ -30,7 +30,7 @@ const DEFAULT_LISTEN: &str = "127.0.0.1:7400";
 /// As between the default ports.
 const NODE_PORT_DISTANCE: u16 = 100;
 /// It also marks a data folder as one of `serve`.
-const LOCK: &str = "serve.lock";
+pub(super) const LOCK: &str = "serve.lock";
 
 pub(super) struct Settings {
     pub(super) data: PathBuf,
