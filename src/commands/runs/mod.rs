@@ -352,14 +352,28 @@ async fn print(context: &Context, run: &RunInfo, details: Vec<(&'static str, Str
     pairs.extend(details);
     let warnings = results.get("warnings").and_then(Value::as_array).into_iter().flatten().filter_map(Value::as_str);
     pairs.extend(warnings.map(|warning| ("warning", warning.to_owned())));
-    pairs.extend(results.get("hot_spot").map(|spot| ("hot_spot", spot.to_string())));
+    pairs.extend(results.get("hot_spot").map(|spot| ("hot_spot", rounded(spot).to_string())));
     // Other arrays and objects are only printed with `--json`.
     let scalars = results.iter().filter(|(_, value)| !value.is_array() && !value.is_object());
-    pairs.extend(scalars.map(|(name, value)| (name.as_str(), value.to_string())));
+    pairs.extend(scalars.map(|(name, value)| (name.as_str(), rounded(value).to_string())));
     let outputs: Vec<_> =
         run.outputs.iter().map(|output| (output.name.as_str(), output.material.to_string())).collect();
     pairs.extend(outputs);
     context.terminal.pairs(&pairs)
+}
+
+/// Rounds to four decimals. Figures below 1 keep four significant digits, so that none becomes 0.
+fn rounded(value: &Value) -> Value {
+    if let Value::Object(fields) = value {
+        return Value::Object(fields.iter().map(|(name, field)| (name.clone(), rounded(field))).collect());
+    }
+    match value.as_f64() {
+        Some(figure) if value.is_f64() => {
+            let text = if figure.abs() < 1.0 { format!("{figure:.3e}") } else { format!("{figure:.4}") };
+            Value::from(text.parse::<f64>().unwrap_or(figure))
+        }
+        _ => value.clone(),
+    }
 }
 
 /// Lists the runs.
@@ -387,4 +401,17 @@ async fn list(context: &Context) -> anyhow::Result<()> {
     };
     let header = ["ID", "PIPELINE", "NAME", "STATE", "DONE", "NODE", "INPUTS", "CREATED"];
     context.terminal.table(&header, runs.iter().map(row).collect(), &[4])
+}
+
+#[cfg(test)]
+mod tests {
+    use super::rounded;
+    use serde_json::json;
+
+    #[test]
+    fn figures_are_rounded_but_never_to_zero() {
+        let exact = json!({ "part": 0.624_989_8, "tiny": -1.234_56e-9, "large": 3906.312_34, "count": 123_456 });
+        let shown = json!({ "part": 0.625, "tiny": -1.235e-9, "large": 3906.3123, "count": 123_456 });
+        assert_eq!(rounded(&exact), shown);
+    }
 }
