@@ -29,7 +29,7 @@ use microtome_proto::{
     selection::SelectionRow,
     slide::SlideInfo,
     source::{InSource, SourceFileState},
-    space::SpaceFile,
+    space::{PUBLIC, SpaceFile},
     wording::period,
 };
 use std::{
@@ -111,11 +111,31 @@ pub(crate) async fn list(context: &Context, options: LsArgs) -> anyhow::Result<(
         (Some(space), None) => fetch_all_pages(async |query| context.client.materials_in(space, &query).await).await?,
         (None, _) => fetch_all_pages(async |query| context.client.materials(&query).await).await?,
     };
+    if materials.is_empty()
+        && !context.terminal.json
+        && let Some(space) = &options.space
+        && note_unknown_space(context, space).await
+    {
+        return Ok(());
+    }
     if materials.is_empty() && !options.metadata.is_empty() && !context.terminal.json {
         note(NO_MATCH);
         return Ok(());
     }
     show_list(context, &materials)
+}
+
+/// Says so if the caller sees no such space, and returns whether it did. The server answers alike for a hidden one.
+async fn note_unknown_space(context: &Context, space: &str) -> bool {
+    // It has no record before its first file.
+    if space == PUBLIC {
+        return false;
+    }
+    let is_unknown = context.client.space(space).await.is_err_and(|error| error.code() == Some(Code::NotFound));
+    if is_unknown {
+        note(&format!("no space '{space}' is known to you: see 'microtome spaces ls'"));
+    }
+    is_unknown
 }
 
 async fn list_selection(context: &Context, selection: &SelectionArgs) -> anyhow::Result<()> {
@@ -177,6 +197,9 @@ async fn files(context: &Context, space: &str, prefix: &str) -> anyhow::Result<(
     let files = context.client.all_files(space, prefix).await?;
     if context.terminal.json {
         return context.terminal.document(&files);
+    }
+    if files.is_empty() {
+        note_unknown_space(context, space).await;
     }
     let row = |file: &SpaceFile| {
         let cells = [Cell::new(&file.key), Cell::new(size(file.size)), Cell::new(time(file.created_at))];
