@@ -133,6 +133,13 @@ pub(crate) async fn run(context: &Context, options: IntakeArgs) -> anyhow::Resul
     if may_have_more {
         note(&format!("--file takes {SLIDES_MAX} slides at a time, and there may be more: repeat it for the rest"));
     }
+    // The server tells nobody of files that they may not read, so there is no number to give.
+    if file && !client.me().await.is_ok_and(|me| me.administrator) {
+        note(
+            "any slides that you may not read were left out, such as other members' own files: their owners or an \
+             administrator of the cluster can file them with this command",
+        );
+    }
     outcome
 }
 

@@ -232,6 +232,20 @@ def test_file_takes_what_the_rule_would_also_after_a_restore(tmp_path):
         assert [room.intake(it["id"])["case"] for it in sent] == ["S26-00001", WAITING, WAITING]
 
 
+def test_file_says_that_it_leaves_out_the_own_files_of_other_members(tmp_path):
+    """It only said "done"."""
+    with Room(tmp_path) as room:
+        room.found().run("cases", "intake", "lab", "--clear")
+        room.request("/v1/teams/t-1/members/outsider", "PUT", json={"role": "member"}).raise_for_status()
+        private = room.scan("S26-00001_private.svs")["id"]
+        eventually(lambda: "_private" in room.run("cases", "intake", "lab", *RULE))
+        printed = room.scanner("cases", "intake", "lab", "--file")
+        assert room.intake(private)["case"] is None
+        room.run("cases", "intake", "lab", "--file", "--token", room.tokens["senior"])
+        assert room.intake(private)["case"] == "S26-00001"
+        assert "_private" not in printed and "were left out" in printed
+
+
 def test_a_restore_does_not_spread_an_outdated_announcement(tmp_path_factory):
     with Room(tmp_path_factory.mktemp("main")) as main, Room(tmp_path_factory.mktemp("annex")) as annex:
         replicate = ["cluster", "replicate", "--team", "lab", "--to-team", "lab", "--to", annex.found().url]
