@@ -47,7 +47,12 @@ use std::{
     os::unix::fs::PermissionsExt as _,
     path::{Path, PathBuf},
     sync::Arc,
+    time::Duration,
 };
+use tokio::time::timeout;
+
+/// Runs of every kind of package wait for the probe. The limit leaves room for a loaded or emulated machine.
+const PODMAN_PROBE_TIMEOUT: Duration = Duration::from_secs(300);
 
 /// The operator's sandbox settings.
 #[derive(Debug, Clone)]
@@ -173,7 +178,14 @@ impl Sandbox {
     /// Probes the backends and kills programs left over from a crashed node. Takes about a second if podman is
     /// installed.
     pub async fn probe(settings: &SandboxSettings) -> Self {
-        let (process, container) = tokio::join!(Launcher::probe(settings), Podman::probe(settings));
+        let (process, container) =
+            tokio::join!(Launcher::probe(settings), timeout(PODMAN_PROBE_TIMEOUT, Box::pin(Podman::probe(settings))));
+        let container = container.unwrap_or_else(|_| {
+            Err(format!(
+                "podman did not run a test container within {} seconds: check 'podman info' as the node's user",
+                PODMAN_PROBE_TIMEOUT.as_secs()
+            ))
+        });
         let (process, warnings) = match process {
             Ok((launcher, warnings)) => (Ok(launcher), warnings),
             Err(reason) => (Err(reason), Vec::new()),
