@@ -178,7 +178,8 @@ def test_a_waiting_run_times_out_and_is_cancelled(client):
 
 
 def test_errors_have_the_code_cause_and_remedy(client, note):
-    with pytest.raises(microtome.ApiError, match=r"m-0000000000.*Check the name") as raised:
+    # This also runs against the oldest release, whose advice has other words.
+    with pytest.raises(microtome.ApiError, match=r"m-0000000000.*Check the (name|address)") as raised:
         client.material("m-0000000000")
     # Workers send their errors to the parent as pickles.
     error = pickle.loads(pickle.dumps(raised.value))
