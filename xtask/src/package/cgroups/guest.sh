@@ -123,7 +123,7 @@ export MICROTOME_TOKEN
 install_pipeline none $MEMORY_MB
 install_pipeline memory $MEMORY_MB
 install_pipeline processes 1024
-check_service microtome
+check_service microtome-node
 
 # In the sandbox's user namespace, even root cannot enter another user's private folders.
 chown -R root: /var/lib/microtome/node
