@@ -114,7 +114,7 @@ pub(super) fn merge<T: Mirrored>(
         theirs: parse(theirs)?,
         remarks: Vec::new(),
     };
-    if versions.theirs == versions.ours || versions.theirs == versions.common {
+    if versions.theirs == versions.common || (versions.theirs == versions.ours && !T::MERGES_EQUAL_CHANGES) {
         return Ok(());
     }
     let Some(record) = versions.ours.as_ref().or(versions.theirs.as_ref()) else { return Ok(()) };

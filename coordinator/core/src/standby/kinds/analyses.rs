@@ -138,6 +138,8 @@ impl Mirrored for Runs {
 
 impl Mirrored for Batches {
     type Portable = BatchRecord;
+    // Sites that have come equally far have still made different runs.
+    const MERGES_EQUAL_CHANGES: bool = true;
 
     fn export(_: &dyn StateReader, _: &BatchId, batch: BatchRecord) -> Result<Option<BatchRecord>, StateError> {
         Ok(Some(BatchRecord { request: None, ..batch }))

@@ -40,6 +40,8 @@ pub(super) trait Mirrored: Table {
     type Portable: Serialize + DeserializeOwned + Clone + PartialEq;
     /// Whether each site adds records of its own, and removes the expired ones by itself.
     const ONLY_GROWS: bool = false;
+    /// Whether [`merge`](Self::merge) is needed even if both sites have made the same change.
+    const MERGES_EQUAL_CHANGES: bool = false;
 
     /// `None` for a record that does not travel.
     fn export(

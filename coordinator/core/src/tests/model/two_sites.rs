@@ -4,10 +4,12 @@ use super::{Model, Step};
 use crate::{
     accounts::records::{Cases, DeletedCases, Teams, Users},
     apply::apply,
+    batches::{backlog::NewBacklog, records::RunsByBatch, steps},
     cluster::records::{Meta, MetaRecord},
     command::{Command, Proposal},
     materials::records::{Materials, PendingConcatenations},
     outcome::Outcome,
+    pipelines::commands::{NewBatch, PipelineCommand},
     runs::records::Runs,
     standby::{
         commands::{CopyTerms, StandbyCommand},
@@ -22,11 +24,12 @@ use crate::{
     },
     tests::{
         invariants,
-        support::{histories, verified},
+        runs_batches_and_schedules::batch_over,
+        support::{create, histories, verified},
     },
 };
 use microtome_proto::{
-    ClusterId, MaterialId,
+    BatchId, ClusterId, MaterialId,
     standby::{OwnContents, StandBy},
 };
 use proptest::prelude::*;
@@ -77,7 +80,11 @@ impl Site {
             Command::CreateMaterial(new) => new.id = Some(MaterialId::from_random(self.model.at(), self.number.into())),
             _ => {}
         }
-        // Only complete files travel.
+        self.apply_and_upload(command);
+    }
+
+    /// Only complete files travel.
+    fn apply_and_upload(&mut self, command: Command) {
         if let Outcome::Material { material, generation, .. } = self.apply(command)
             && let Some(file) = self.model.record(&material)
             && let Some(replica) = file.receiving()
@@ -152,6 +159,31 @@ impl Site {
             |id: &MaterialId| self.model.record(id).is_some_and(|file| file.is_mirrored() && file.origin.is_none());
         self.keys::<Materials>().into_iter().filter(is_upload).collect()
     }
+}
+
+#[test]
+fn a_batch_that_came_equally_far_at_both_sites_lists_each_file_once() {
+    let mut first = Site::new(1);
+    let mut second = Site::new(2);
+    first.apply_and_upload(create(10, 1, &first.model.nodes[0]));
+    let file = first.keys::<Materials>().remove(0);
+    let backlog = NewBacklog { sequences: vec![first.model.record(&file).unwrap().sequence], ..NewBacklog::default() };
+    let batch = Box::new(NewBatch { backlog: Some(backlog), ..batch_over(&[]) });
+    first.apply(Command::Pipeline(PipelineCommand::Batch { request: None, batch }));
+    second.stand_by(&first, OwnContents::Replaced);
+    second.catch_up_with(&first);
+    second.command(StandbyCommand::TakeOver { force: false });
+
+    let planned = steps::plan(&first.model.view, &BatchId::from_counter(1), first.model.at()).unwrap().unwrap();
+    for site in [&mut first, &mut second] {
+        site.apply(Command::Pipeline(PipelineCommand::ContinueBatch(planned.step.clone())));
+    }
+    let own_runs = second.keys::<RunsByBatch>();
+    first.stand_by(&second, OwnContents::Merged);
+    while !second.take_page(&first) {}
+    assert_eq!(second.keys::<Runs>().len(), 2);
+    assert_eq!(second.keys::<RunsByBatch>(), own_runs);
+    first.catch_up_with(&second);
 }
 
 proptest! {
