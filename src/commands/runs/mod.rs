@@ -410,7 +410,7 @@ mod tests {
 
     #[test]
     fn figures_are_rounded_but_never_to_zero() {
-        let exact = json!({ "part": 0.624_989_8, "tiny": -1.234_56e-9, "large": 3906.312_34, "count": 123_456 });
+        let exact = json!({ "part": 0.624_989_8, "tiny": -1.234_56e-9, "large": 3_906.312_34, "count": 123_456 });
         let shown = json!({ "part": 0.625, "tiny": -1.235e-9, "large": 3906.3123, "count": 123_456 });
         assert_eq!(rounded(&exact), shown);
     }
