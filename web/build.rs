@@ -1,7 +1,7 @@
 //! Builds the console with npm and generates the list of files to embed.
 //!
 //! The sources are copied to Cargo's output folder and built there, so nothing is written elsewhere. If npm is missing
-//! or fails, a fallback page is embedded and Cargo prints a warning.
+//! or fails, a fallback page is embedded, Cargo prints a warning, and the program keeps the reason.
 
 use std::{
     env,
@@ -18,6 +18,8 @@ const SOURCES: &[&str] =
 const WITHOUT_NPM: &str = "without_npm";
 /// Copy of the lock file that the packages were installed from.
 const INSTALLED: &str = "node_modules/.microtome-installed";
+/// For a failure whose cause only its own message tells.
+const REMEDY: &str = "Correct that, then build again";
 
 fn main() -> io::Result<()> {
     let sources = PathBuf::from(env::var_os("CARGO_MANIFEST_DIR").unwrap_or_default());
@@ -29,6 +31,7 @@ fn main() -> io::Result<()> {
         Ok(files) => files,
         Err(reason) => {
             println!("cargo:warning=the program is built without its web console: {reason}");
+            println!("cargo:rustc-env=MISSING_PAGE=this program was built without its web page, because {reason}");
             // Retry on the next build, because the cause may be outside the sources.
             println!("cargo:rerun-if-changed=always-missing");
             sources.join(WITHOUT_NPM)
@@ -40,15 +43,19 @@ fn main() -> io::Result<()> {
 /// Builds the page in `work` and returns the output folder.
 fn build(sources: &Path, work: &Path) -> Result<PathBuf, String> {
     let copy = |name: &&str| copy_fresh(&sources.join(name), &work.join(name));
-    SOURCES.iter().try_for_each(copy).map_err(|error| format!("its sources cannot be copied: {error}"))?;
+    SOURCES.iter().try_for_each(copy).map_err(|error| format!("its sources cannot be copied: {error}. {REMEDY}"))?;
     install(work)?;
     let output = npm(work, &["run", "build"])?;
     if !output.status.success() {
-        return Err(format!("'npm run build' in {} failed: {}", sources.display(), error_summary(&output)));
+        return Err(format!("'npm run build' in {} failed: {}. {REMEDY}", sources.display(), error_summary(&output)));
     }
     let files = work.join("dist");
     if !files.join("index.html").exists() {
-        return Err(format!("'npm run build' in {} produced no page: {}", sources.display(), error_summary(&output)));
+        return Err(format!(
+            "'npm run build' in {} produced no page: {}. {REMEDY}",
+            sources.display(),
+            error_summary(&output)
+        ));
     }
     Ok(files)
 }
@@ -65,7 +72,7 @@ fn install(work: &Path) -> Result<(), String> {
                 format!("npm cannot reach its registry ({code}): check the network or npm's proxy, then build again")
             }
             Some("EBADENGINE") => "Node.js is too old: install 20.19, 22.12 or newer, then build again".to_owned(),
-            _ => format!("'npm ci' failed: {}", error_summary(&output)),
+            _ => format!("'npm ci' failed: {}. {REMEDY}", error_summary(&output)),
         });
     }
     fs::write(work.join(INSTALLED), lock_file).map_err(|error| error.to_string())
@@ -75,7 +82,7 @@ fn npm(folder: &Path, arguments: &[&str]) -> Result<Output, String> {
     let program = if cfg!(windows) { "npm.cmd" } else { "npm" };
     Command::new(program).args(arguments).current_dir(folder).output().map_err(|error| match error.kind() {
         io::ErrorKind::NotFound => "npm is not installed: install Node.js 20.19 or newer, then build again".to_owned(),
-        _ => format!("npm cannot be started: {error}"),
+        _ => format!("npm cannot be started: {error}. {REMEDY}"),
     })
 }
 

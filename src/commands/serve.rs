@@ -126,6 +126,9 @@ pub(crate) async fn coordinator(terminal: Terminal, options: CoordinatorArgs) ->
     ignore_hangups()?;
     let (name, url) = (format!("coordinator {}", config.id), config.url.clone());
     log_warnings(&layers);
+    if let Some(missing) = microtome_web::MISSING_PAGE {
+        tracing::warn!("{missing}");
+    }
     let (ready, listening) = oneshot::channel();
     let served = microtome_coordinator::run(config, microtome_web::console(), stop_on_signal()?, ready);
     let (served, ()) = tokio::join!(served, announce(terminal, &name, url, listening));

@@ -29,6 +29,9 @@ struct Asset {
 
 static ASSETS: &[Asset] = include!(concat!(env!("OUT_DIR"), "/assets.rs"));
 
+/// If the build could not make the page: a message that says so, with the reason and the remedy.
+pub const MISSING_PAGE: Option<&str> = option_env!("MISSING_PAGE");
+
 /// The file served for every console route.
 const INDEX: &str = "index.html";
 
@@ -161,6 +164,12 @@ mod tests {
 
     fn request(pairs: &[(header::HeaderName, &'static str)]) -> HeaderMap {
         pairs.iter().map(|(name, value)| (name.clone(), HeaderValue::from_static(value))).collect()
+    }
+
+    #[test]
+    fn the_page_was_built() {
+        assert_eq!(MISSING_PAGE, None);
+        assert!(ASSETS.iter().any(|asset| asset.path.ends_with(".js")));
     }
 
     #[test]

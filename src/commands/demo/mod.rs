@@ -69,6 +69,12 @@ pub(crate) async fn run(terminal: Terminal, options: DemoArgs) -> anyhow::Result
     let (mut terminate, mut interrupt) = (signal(SignalKind::terminate())?, signal(SignalKind::interrupt())?);
     // Sent when the terminal is closed.
     let mut hangup = signal(SignalKind::hangup())?;
+    if let Some(missing) = microtome_web::MISSING_PAGE {
+        if options.check {
+            bail!("the check has failed: {missing}");
+        }
+        note(missing);
+    }
     // A mistyped name must not wait for six servers.
     if let Some(slide) = &options.slide {
         FileSource::open(slide)?;

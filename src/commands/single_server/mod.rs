@@ -54,6 +54,9 @@ pub(crate) struct ServeArgs {
 
 pub(crate) async fn run(terminal: Terminal, args: ServeArgs) -> anyhow::Result<()> {
     prepare_quietly()?;
+    if let Some(missing) = microtome_web::MISSING_PAGE {
+        note(missing);
+    }
     let mut settings = Settings::open(args.data, args.folder.as_deref())?;
     settings.listen_on(args.listen.as_deref())?;
     let space = settings.add_folder(args.moved_from.as_deref())?;
