@@ -17,6 +17,7 @@ use std::{
     sync::{Arc, Mutex},
     time::{Duration, Instant},
 };
+use test_servers::Seen as _;
 use tokio::task::JoinHandle;
 
 /// Pause between two submissions.
@@ -49,7 +50,7 @@ impl Runs {
         let slide = client.create_material(&request).await.unwrap();
         client.upload(&slide, Arc::new(Bytes(bytes)), &|_| ()).await.unwrap();
         eventually("the slide on three nodes", || async {
-            (client.material(&slide.id).await.ok()?.state == MaterialState::Ready).then_some(())
+            (client.material(&slide.id).await.seen()?.state == MaterialState::Ready).then_some(())
         })
         .await;
         let run = client.create_run(&tissue(&slide.id)).await.unwrap();
@@ -74,7 +75,7 @@ impl Runs {
         self.submitting.abort();
         let submitted = self.submitted.lock().unwrap().clone();
         // Includes runs whose submission got no response.
-        let all = eventually("all runs", || async { invariants::runs(&self.client).await.ok() }).await;
+        let all = eventually("all runs", || async { invariants::runs(&self.client).await.seen() }).await;
         assert!(submitted.iter().all(|id| all.contains(id)), "seed {seed}: submitted {submitted:?}, found {all:?}");
         let start = Instant::now();
         for id in &all {
@@ -90,9 +91,10 @@ impl Runs {
             assert_eq!(mask(&self.client, &run).await, self.mask, "seed {seed}: {id} has a different mask");
         }
         // Outputs of unfinished attempts must be deleted.
-        for material in eventually("all materials", || async { invariants::materials(&self.client).await.ok() }).await {
+        for material in eventually("all materials", || async { invariants::materials(&self.client).await.seen() }).await
+        {
             let Some(origin) = material.origin.filter(|_| material.state != MaterialState::Deleting) else { continue };
-            let run = eventually("a run", || async { self.client.run(&origin.run).await.ok() }).await;
+            let run = eventually("a run", || async { self.client.run(&origin.run).await.seen() }).await;
             let is_published = run.outputs.iter().any(|output| output.material == material.id);
             assert!(
                 is_published,
@@ -115,5 +117,5 @@ async fn ended(client: &Client, id: &RunId) -> Option<Run> {
 /// Returns the hash of a run's mask.
 async fn mask(client: &Client, run: &Run) -> Option<String> {
     let output = run.outputs.iter().find(|output| output.name == MASK).expect("a mask");
-    eventually("the mask", || async { client.material(&output.material).await.ok() }).await.blake3
+    eventually("the mask", || async { client.material(&output.material).await.seen() }).await.blake3
 }

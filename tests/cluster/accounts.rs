@@ -21,6 +21,7 @@ use microtome_proto::{Code, MaterialId, page::PageQuery};
 use reqwest::Response;
 use serde_json::{Value, json};
 use std::{fs, process::Command};
+use test_servers::{Seen as _, saw};
 
 const SECRET: &str = "a secret for tests of accounts";
 const PASSWORD: &str = "correct horse battery";
@@ -47,7 +48,7 @@ async fn start_with_auth_at(coordinators: &[ServerSpec], nodes: &[ServerSpec], m
 /// Waits for the first user. Earlier logins would count as failed attempts.
 async fn wait_for_first_user(cluster: &Cluster) {
     eventually("the first user", || async {
-        let users = cluster.client.users(&PageQuery::default()).await.ok()?;
+        let users = cluster.client.users(&PageQuery::default()).await.seen()?;
         (!users.items.is_empty()).then_some(())
     })
     .await;
@@ -140,7 +141,7 @@ async fn team_members_can_read_its_cases_until_removed() {
     for server in &servers {
         // Nodes cache access decisions briefly.
         eventually("the next tile is refused", || async {
-            (browser_tile(server, &member).await == rejection(403, "forbidden")).then_some(())
+            (saw(browser_tile(server, &member).await) == rejection(403, "forbidden")).then_some(())
         })
         .await;
         assert_eq!(tile(server, &member).await, forbidden, "{}", server.name);
@@ -150,7 +151,7 @@ async fn team_members_can_read_its_cases_until_removed() {
     let again = cluster.send(&cluster.http.post(again).bearer_auth(&member)).await;
     assert_eq!(status_and_code(again).await, rejection(403, "forbidden"));
     eventually("the end of the tile's token", || async {
-        let result = url_token_tile().await;
+        let result = saw(url_token_tile().await);
         assert!(result.0 == 200 || ["forbidden", "material_token_expired"].contains(&result.1.as_str()), "{result:?}");
         (result.0 == 403).then_some(())
     })
@@ -194,7 +195,7 @@ async fn coordinators_and_nodes_reject_a_revoked_token() {
     let (stolen, other) = (create_token().await, create_token().await);
     // Tokens created in the same second are identical.
     let other = if other == stolen {
-        eventually("another", || async { Some(create_token().await).filter(|new| *new != stolen) }).await
+        eventually("another", || async { Some(saw(create_token().await)).filter(|new| *new != stolen) }).await
     } else {
         other
     };
@@ -210,7 +211,7 @@ async fn coordinators_and_nodes_reject_a_revoked_token() {
     assert!(revoked.status.success(), "{}", String::from_utf8_lossy(&revoked.stderr));
     assert_eq!(get(&cluster, &control, &stolen).await, rejection(403, "token_revoked"));
     eventually("the node rejects the token", || async {
-        let result = get(&cluster, &tile, &stolen).await;
+        let result = saw(get(&cluster, &tile, &stolen).await);
         (result == rejection(403, "token_revoked")).then_some(())
     })
     .await;
@@ -220,7 +221,7 @@ async fn coordinators_and_nodes_reject_a_revoked_token() {
     cluster.nodes[0].start();
     cluster.wait_for_nodes(1).await;
     eventually("the restarted node rejects the token", || async {
-        (get(&cluster, &tile, &stolen).await == rejection(403, "token_revoked")).then_some(())
+        (saw(get(&cluster, &tile, &stolen).await) == rejection(403, "token_revoked")).then_some(())
     })
     .await;
     assert_eq!(get(&cluster, &tile, &other).await.0, 200);
@@ -308,7 +309,7 @@ async fn first_user_is_created_once_despite_leader_kills() {
     wait_for_first_user(&cluster).await;
     // Unused password files are deleted.
     let password = eventually("one password is left", || async {
-        let kept: Vec<_> = paths.iter().filter_map(|path| fs::read_to_string(path).ok()).collect();
+        let kept: Vec<_> = paths.iter().filter_map(|path| fs::read_to_string(path).seen()).collect();
         kept.first().filter(|_| kept.len() == 1).cloned()
     })
     .await;

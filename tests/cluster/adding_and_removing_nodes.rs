@@ -24,6 +24,7 @@ use std::{
         atomic::{AtomicBool, AtomicU32, Ordering},
     },
 };
+use test_servers::Seen as _;
 
 /// Runs a command that must succeed and returns its standard output and standard error.
 pub(super) fn run_ok(cluster: &Cluster, arguments: &[&str]) -> String {
@@ -41,7 +42,7 @@ pub(super) fn run_failing(cluster: &Cluster, arguments: &[&str]) -> String {
 }
 
 async fn nodes(cluster: &Cluster) -> Vec<Node> {
-    eventually("the nodes", || async { Some(cluster.client.nodes(&PageQuery::default()).await.ok()?.items) }).await
+    eventually("the nodes", || async { Some(cluster.client.nodes(&PageQuery::default()).await.seen()?.items) }).await
 }
 
 /// Returns the id of the member with this name.
@@ -146,7 +147,7 @@ async fn a_wiped_node_is_another_node() {
     cluster.nodes[1].start();
     cluster.wait_for_nodes(2).await;
     let healed = eventually("a replica on the new node", || async {
-        let material = cluster.client.material(&material).await.ok()?;
+        let material = cluster.client.material(&material).await.seen()?;
         let is_new = |node: &NodeId| *node != old && *node != other;
         (material.population_live == 2).then_some(material.replicas.into_iter().find(|it| is_new(&it.node))?)
     })
@@ -155,7 +156,7 @@ async fn a_wiped_node_is_another_node() {
     let message = run_failing(&cluster, &["cordon", "node-2"]);
     assert!(message.contains(&format!("{old} or {}", healed.node)), "{message}");
     eventually("the old one is down", || async {
-        (cluster.client.node(&old).await.ok()?.availability == Availability::Down).then_some(())
+        (cluster.client.node(&old).await.seen()?.availability == Availability::Down).then_some(())
     })
     .await;
     run_ok(&cluster, &["remove", old.as_str()]);
@@ -233,7 +234,7 @@ async fn rebalancing_evens_out_real_disks() {
 
 async fn nodes_replicas(cluster: &Cluster, name: &str) -> u64 {
     let id = id_of(cluster, name).await;
-    eventually("the node", || async { Some(cluster.client.node(&id).await.ok()?.replicas) }).await
+    eventually("the node", || async { Some(cluster.client.node(&id).await.seen()?.replicas) }).await
 }
 
 /// The fraction of the disk that is used, by `df`.
@@ -249,7 +250,7 @@ fn utilisation(folder: &Path) -> f64 {
 async fn check_interrupted_drain_wait(cluster: &Cluster, node: &NodeId) {
     let mut program = cluster.program(&["drain", node.as_str(), "--wait"]);
     let waiting = program.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
-    eventually("it is being drained", || async { cluster.client.node(node).await.ok()?.drain }).await;
+    eventually("it is being drained", || async { cluster.client.node(node).await.seen()?.drain }).await;
     signal(waiting.id(), "INT");
     let output = waiting.wait_with_output().unwrap();
     let message = String::from_utf8_lossy(&output.stderr);

@@ -10,10 +10,12 @@ use crate::{
 use microtome_proto::{alert::AlertKind, material::CreateMaterial};
 use serde_json::Value;
 use std::{collections::BTreeSet, fs};
+use test_servers::{Seen as _, saw};
 
 /// Waits for the webhook's message about the beginning or end of an alert.
 async fn wait_for(webhook: &Sink, kind: &str, is_end: bool) {
-    eventually(&format!("a message about {kind}"), || async { (count(webhook, kind, is_end) > 0).then_some(()) }).await;
+    eventually(&format!("a message about {kind}"), || async { (saw(count(webhook, kind, is_end)) > 0).then_some(()) })
+        .await;
 }
 
 fn count(webhook: &Sink, kind: &str, is_end: bool) -> usize {
@@ -115,7 +117,8 @@ async fn certificates_clocks_backups_disks_scanners_and_providers_are_watched() 
     assert_eq!(cluster.patch(&format!("{upload}?token={}", token(SECRET)), 0, vec![1]).await.status(), 503);
     let wait_until = async |condition: &dyn Fn(&BTreeSet<AlertKind>) -> bool| {
         eventually("the expected alerts", || async {
-            condition(&cluster.client.alerts().await.ok()?.items.iter().map(|alert| alert.kind).collect()).then_some(())
+            condition(&cluster.client.alerts().await.seen()?.items.iter().map(|alert| alert.kind).collect())
+                .then_some(())
         })
         .await;
     };

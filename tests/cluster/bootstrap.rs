@@ -5,6 +5,7 @@ use crate::support::{
     preload,
 };
 use std::{fs, os::unix::fs::PermissionsExt as _};
+use test_servers::Seen as _;
 
 /// Happens with an unmounted disk or a wrong working directory. Version 0.6.0 created a second cluster, and the nodes
 /// exited.
@@ -23,8 +24,8 @@ async fn an_empty_coordinator_does_not_bootstrap_while_nodes_belong_to_a_cluster
     cluster.coordinators[0].start();
     let ready = format!("{}/readyz", cluster.coordinators[0].url);
     eventually("the coordinator names the cluster of its nodes", || async {
-        let response = cluster.http.get(&ready).send().await.ok()?;
-        (response.status() == 503 && response.text().await.ok()?.contains(&format!("restore --cluster {id}")))
+        let response = cluster.http.get(&ready).send().await.seen()?;
+        (response.status() == 503 && response.text().await.seen()?.contains(&format!("restore --cluster {id}")))
             .then_some(())
     })
     .await;
@@ -46,9 +47,9 @@ async fn a_coordinator_without_a_majority_is_not_ready() {
     let (left, other) = ((leader_index + 1) % 3, (leader_index + 2) % 3);
     [leader_index, other].into_iter().for_each(|dead| cluster.coordinators[dead].kill());
     let ready = format!("{}/readyz", cluster.coordinators[left].url);
-    eventually("503", || async { (cluster.http.get(&ready).send().await.ok()?.status() == 503).then_some(()) }).await;
+    eventually("503", || async { (cluster.http.get(&ready).send().await.seen()?.status() == 503).then_some(()) }).await;
     cluster.coordinators[other].start();
-    eventually("200", || async { (cluster.http.get(&ready).send().await.ok()?.status() == 200).then_some(()) }).await;
+    eventually("200", || async { (cluster.http.get(&ready).send().await.seen()?.status() == 200).then_some(()) }).await;
     let change = format!("leads now; coordinator {} led before", leader_index + 1);
     eventually("the log names both leaders", || async {
         cluster.coordinators[left].log().contains(&change).then_some(())
@@ -89,7 +90,7 @@ async fn coordinators_with_slow_disks_elect_a_leader() {
     cluster.coordinators[0].kill();
     let renamed = microtome_proto::material::PatchMaterial { population: Some(1), ..Default::default() };
     eventually("a write without the first coordinator", || async {
-        cluster.client.patch_material(&material.id, &renamed).await.ok()
+        cluster.client.patch_material(&material.id, &renamed).await.seen()
     })
     .await;
 }

@@ -7,6 +7,7 @@ use microtome_proto::{
     page::PageQuery,
 };
 use std::fs;
+use test_servers::saw;
 
 /// Creates a part through the given coordinator.
 async fn create_part(cluster: &Cluster, coordinator: usize, len: usize) -> String {
@@ -86,7 +87,7 @@ async fn acknowledged_concatenation_survives_crashes() {
     let joined = folder.join("incoming").join(id(&whole).as_str()).join("file");
     let published = folder.join("materials").join(id(&whole).as_str());
     eventually("concatenation has started", || async {
-        (fs::metadata(&joined).is_ok_and(|file| file.len() > 1 << 20) || published.exists()).then_some(())
+        (saw(fs::metadata(&joined)).is_ok_and(|file| file.len() > 1 << 20) || published.exists()).then_some(())
     })
     .await;
     cluster.node_at(&base).kill();

@@ -10,6 +10,7 @@ use microtome_proto::{
     internal::HealthReport,
 };
 use std::{fs, path::Path, process::Command, time::Duration};
+use test_servers::Seen as _;
 
 #[derive(Debug, Clone, Copy)]
 enum Target {
@@ -94,7 +95,7 @@ impl Fault {
 async fn wait_for(cluster: &Cluster, what: &str, condition: impl Fn(&AlertsWithEvidence) -> bool) {
     eventually(what, || async {
         tokio::time::sleep(Duration::from_millis(150)).await;
-        let status = cluster.client.alerts_with_evidence().await.ok()?;
+        let status = cluster.client.alerts_with_evidence().await.seen()?;
         eprintln!("{what}: {:?}", status.evidence[0]);
         condition(&status).then_some(())
     })
@@ -124,7 +125,7 @@ async fn each_fault_raises_its_alert_which_ends_with_it() {
     let archived = cluster.put("archived", &noise(1_000, 1), 1).await.id;
     cluster.command_json(&["archive", archived.as_str()]);
     eventually("it is archived", || async {
-        cluster.client.material(&archived).await.ok().filter(|it| it.replicas.is_empty())
+        cluster.client.material(&archived).await.seen().filter(|it| it.replicas.is_empty())
     })
     .await;
     let material = cluster.put("only", &noise(1_100_000, 2), 1).await.id;
@@ -213,7 +214,7 @@ async fn a_node_gets_no_uploads_or_clones_while_its_disk_is_faulty() {
     }
     cluster.command_json(&["population", "2", "--all", "--force"]);
     eventually("the wait names the disk", || async {
-        let waits = cluster.client.placement().await.ok()??.waits;
+        let waits = cluster.client.placement().await.seen()??.waits;
         waits.into_iter().find(|wait| wait.text.contains("faulty disk"))
     })
     .await;

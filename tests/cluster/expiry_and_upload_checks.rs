@@ -12,6 +12,7 @@ use std::{
     path::Path,
     time::{Duration, Instant},
 };
+use test_servers::{Seen as _, saw};
 
 fn expire_in(seconds: u64) -> PatchMaterial {
     PatchMaterial { expires_in_s: Some(Some(seconds)), ..PatchMaterial::default() }
@@ -30,15 +31,17 @@ async fn an_expired_material_is_also_deleted_on_a_node_that_returns_later() {
     eventually("the reachable replicas are deleted", || async {
         let here = cluster.nodes.iter().filter(|node| node.url != away);
         let is_gone = !here.into_iter().any(|node| Cluster::holds(node, &material.id));
-        let state = cluster.client.material(&material.id).await.ok()?.state;
+        let state = cluster.client.material(&material.id).await.seen()?.state;
         (is_gone && state == MaterialState::Deleting).then_some(())
     })
     .await;
     assert!(Cluster::holds(cluster.node_at(&away), &material.id), "the stopped node still has its replica");
     // A node serves a replica until the removal of its folder is durable.
     let file = format!("{other}/v1/materials/{}/file", material.id);
-    eventually("the file is not found", || async { (cluster.get_response(&file).await.status() == 404).then_some(()) })
-        .await;
+    eventually("the file is not found", || async {
+        (saw(cluster.get_response(&file).await.status()) == 404).then_some(())
+    })
+    .await;
     cluster.node_at(&away).start();
     cluster.wait_until_gone(&material.id).await;
 }
@@ -63,7 +66,7 @@ async fn reads_prevent_idle_expiry_across_leader_changes() {
     let read_until = async |cluster: &Cluster, ms: u64| {
         eventually("the read is recorded", || async {
             assert_eq!(cluster.get(&file).await, bytes, "it is in use");
-            let used_at = cluster.client.material(&material.id).await.ok()?.used_at?;
+            let used_at = cluster.client.material(&material.id).await.seen()?.used_at?;
             (used_at.millis_since(first_use) >= ms).then_some(())
         })
         .await;
@@ -78,7 +81,7 @@ async fn reads_prevent_idle_expiry_across_leader_changes() {
     let last = Instant::now();
     eventually("the material expires", || async {
         match cluster.client.material(&material.id).await {
-            Ok(material) => (material.state == MaterialState::Deleting).then_some(()),
+            Ok(material) => (saw(material.state) == MaterialState::Deleting).then_some(()),
             Err(error) => (error.code() == Some(Code::NotFound)).then_some(()),
         }
     })
@@ -137,8 +140,8 @@ async fn an_abandoned_upload_releases_its_reservation() {
         let nodes = cluster.client.nodes(&PageQuery::default()).await.ok()?.items;
         nodes[0].report.as_ref().map(|report| report.disk_promised)
     };
-    eventually("space is reserved", || async { reserved().await.filter(|bytes| *bytes > size / 2) }).await;
-    eventually("the reservation is released", || async { reserved().await.filter(|bytes| *bytes == 0) }).await;
+    eventually("space is reserved", || async { saw(reserved().await).filter(|bytes| *bytes > size / 2) }).await;
+    eventually("the reservation is released", || async { saw(reserved().await).filter(|bytes| *bytes == 0) }).await;
     cluster.wait_until_gone(&material.id).await;
     let late = cluster.patch(&url, 1000, noise(1000, 1)).await.status();
     assert!([404, 410].contains(&late.as_u16()), "{late}");
@@ -201,7 +204,7 @@ async fn an_upload_rejected_by_the_check_is_not_published_and_reports_why() {
     assert!(!output.status.success() && stderr.contains("bad.svs: VIRUS found"), "{stderr}");
     // The node responds to the client before it reports the rejection.
     eventually("only the accepted file is listed", || async {
-        let all = cluster.client.materials(&PageQuery::default()).await.unwrap().items;
+        let all = saw(cluster.client.materials(&PageQuery::default()).await.unwrap().items);
         all.iter().map(|material| &material.id).eq([&good.id]).then_some(())
     })
     .await;
@@ -225,7 +228,7 @@ async fn an_upload_waits_for_an_unavailable_check_across_a_restart() {
     };
     let wait_for_report = async |cluster: &Cluster| {
         eventually("the pending check is reported", || async {
-            cluster.client.material(&material.id).await.ok().filter(is_reported)
+            cluster.client.material(&material.id).await.seen().filter(is_reported)
         })
         .await
     };

@@ -8,10 +8,11 @@ use microtome_proto::{
 };
 use serde_json::Value;
 use std::{collections::BTreeSet, fs, path::Path, process::Command};
+use test_servers::Seen as _;
 
 async fn wait_for_recovery_protocol(cluster: &Cluster) {
     eventually("the protocol that supports recovery", || async {
-        (cluster.client.cluster().await.ok()?.protocol >= RECOVERY).then_some(())
+        (cluster.client.cluster().await.seen()?.protocol >= RECOVERY).then_some(())
     })
     .await;
 }
@@ -87,7 +88,7 @@ async fn files_that_are_newer_than_a_restored_coordinator_are_kept_and_recovered
         .map(|node| node.data_dir.join("materials").join(new[0].0.id.as_str()).join("manifest.json"));
     for manifest in manifests {
         eventually("the new name in each manifest", || async {
-            fs::read_to_string(&manifest).ok()?.contains("renamed.bin").then_some(())
+            fs::read_to_string(&manifest).seen()?.contains("renamed.bin").then_some(())
         })
         .await;
     }

@@ -13,6 +13,7 @@ use std::{
     path::Path,
     process::Stdio,
 };
+use test_servers::saw;
 
 /// The keys of a space and the lengths of their files.
 async fn keys(cluster: &Cluster, space: &str) -> BTreeMap<String, u64> {
@@ -100,7 +101,7 @@ async fn an_interrupted_folder_upload_resumes_without_duplicates() {
     fs::write(folder.join("large.svs"), noise(40_000_000, 1)).unwrap();
     let args = ["put", "many", "--space", "lab"];
     let put = cluster.program(&args).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
-    eventually("some are stored", || async { (keys(&cluster, "lab").await.len() > 20).then_some(()) }).await;
+    eventually("some are stored", || async { (saw(keys(&cluster, "lab").await.len()) > 20).then_some(()) }).await;
     signal(put.id(), "INT");
     let output = tokio::task::spawn_blocking(|| put.wait_with_output()).await.unwrap().unwrap();
     let err = String::from_utf8(output.stderr).unwrap();

@@ -12,6 +12,7 @@ use std::{
     sync::Arc,
 };
 use test_requirements::has_program;
+use test_servers::saw;
 
 const SECRET: &str = "a secret for tests of metrics";
 
@@ -47,7 +48,7 @@ async fn scrape(cluster: &Cluster, server: &str, token: &str) -> String {
 
 async fn wait_for_samples(cluster: &Cluster, server: &str, token: &str, samples: &[&str]) {
     eventually(&format!("{samples:?}"), || async {
-        let text = scrape(cluster, server, token).await;
+        let text = saw(scrape(cluster, server, token).await);
         samples.iter().all(|sample| text.contains(&format!("\nmicrotome_{sample}\n"))).then_some(())
     })
     .await;
@@ -118,7 +119,7 @@ async fn a_metrics_token_reads_nothing_else_and_can_be_revoked() {
     assert!(cluster.command(&["token", "revoke", &metrics_token, "--token", &token(SECRET)]).status.success());
     for server in servers {
         let request = || cluster.http.get(format!("{server}/metrics")).bearer_auth(&metrics_token);
-        eventually("the token is rejected", || async { (status(request()).await == 403).then_some(()) }).await;
+        eventually("the token is rejected", || async { (saw(status(request()).await) == 403).then_some(()) }).await;
     }
 }
 
@@ -179,7 +180,7 @@ async fn prometheus_scrapes_with_the_example_and_has_data_for_every_panel() {
     };
     let wait_for_data = async |query: &str| {
         eventually(query, || async {
-            let response = api("query", query).await?;
+            let response = saw(api("query", query).await?);
             assert_eq!(response["status"], "success", "{query}: {response}");
             response["data"]["result"].get(0).map(drop)
         })
@@ -195,7 +196,7 @@ async fn prometheus_scrapes_with_the_example_and_has_data_for_every_panel() {
         }
     }
     eventually("all rules are evaluated without an error", || async {
-        let response = api("rules", "").await?;
+        let response = saw(api("rules", "").await?);
         let groups = response["data"]["groups"].as_array()?;
         let mut rules = groups.iter().flat_map(|group| group["rules"].as_array().unwrap());
         (!groups.is_empty() && rules.all(|rule| rule["health"] == "ok")).then_some(())

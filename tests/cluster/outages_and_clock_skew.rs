@@ -11,6 +11,7 @@ use microtome_proto::{
     page::PageQuery,
 };
 use std::collections::BTreeSet;
+use test_servers::Seen as _;
 
 fn holders(material: &Material) -> BTreeSet<NodeId> {
     material.replicas.iter().map(|replica| replica.node.clone()).collect()
@@ -18,7 +19,7 @@ fn holders(material: &Material) -> BTreeSet<NodeId> {
 
 async fn wait_for_availability(cluster: &Cluster, node: &NodeId, wanted: Availability) {
     eventually(&format!("{node} is {wanted:?}"), || async {
-        (cluster.client.node(node).await.ok()?.availability == wanted).then_some(())
+        (cluster.client.node(node).await.seen()?.availability == wanted).then_some(())
     })
     .await;
 }
@@ -40,7 +41,7 @@ async fn a_briefly_frozen_node_keeps_its_replicas() {
     server.signal("STOP");
     wait_for_availability(&cluster, &offline, Availability::Down).await;
     eventually("the sole replica is cloned", || async {
-        let verified = cluster.client.material(&twice).await.ok()?.population_live;
+        let verified = cluster.client.material(&twice).await.seen()?.population_live;
         (verified == 2).then_some(())
     })
     .await;
@@ -115,7 +116,7 @@ async fn no_repair_starts_for_a_node_in_maintenance() {
 
     cluster.command_json(&["maintenance", offline.as_str(), "--end"]);
     eventually("the sole replica is cloned", || async {
-        (cluster.client.material(&id).await.ok()?.population_live == 2).then_some(())
+        (cluster.client.material(&id).await.seen()?.population_live == 2).then_some(())
     })
     .await;
     server.signal("CONT");
@@ -131,7 +132,7 @@ async fn a_coordinator_whose_clock_is_an_hour_ahead_takes_part_in_a_new_cluster(
     let cluster = Cluster::start_at(&specs, &[], Some("a secret of some length")).await;
     let skewed = &cluster.coordinators[2];
     eventually("it follows a leader", || async {
-        let response = cluster.http.get(format!("{}/readyz", skewed.url)).send().await.ok()?;
+        let response = cluster.http.get(format!("{}/readyz", skewed.url)).send().await.seen()?;
         response.status().is_success().then_some(())
     })
     .await;
@@ -158,7 +159,7 @@ async fn a_node_whose_clock_is_two_minutes_behind_takes_part() {
     assert_eq!(cluster.send(&read).await.status(), 200, "{}", skewed.log());
     assert!(skewed.log().contains("this machine's clock is 1"), "{}", skewed.log());
     eventually("the offset is reported", || async {
-        let nodes = cluster.client.nodes(&PageQuery::default()).await.ok()?.items;
+        let nodes = cluster.client.nodes(&PageQuery::default()).await.seen()?.items;
         let worst = nodes.iter().filter_map(|node| node.clock_offset_ms).min()?;
         (-130_000..-110_000).contains(&worst).then_some(())
     })

@@ -4,6 +4,7 @@ use super::adding_and_removing_nodes::{run_failing, run_ok};
 use crate::support::harness::{Cluster, eventually, loopback, noise};
 use microtome_proto::{material::Material, page::PageQuery};
 use std::fs;
+use test_servers::Seen as _;
 
 /// More than a node clones at once.
 const FILES: u64 = 24;
@@ -27,7 +28,7 @@ async fn materials(cluster: &Cluster) -> Vec<Material> {
 async fn wait_until_quiet(cluster: &Cluster) {
     eventually("no work is left", || async {
         let is_trimmed = materials(cluster).await.iter().all(|it| it.population_live == it.population);
-        cluster.client.placement().await.ok()?.filter(|placement| is_trimmed && placement.waits.is_empty())
+        cluster.client.placement().await.seen()?.filter(|placement| is_trimmed && placement.waits.is_empty())
     })
     .await;
 }
@@ -75,7 +76,7 @@ async fn each_zone_can_be_lost_after_a_maintenance_a_drain_a_repair_and_a_folder
     for zone in [&[0, 1][..], &[4]] {
         zone.iter().for_each(|nth| cluster.nodes[*nth].kill());
         eventually("the loss is noticed", || async {
-            cluster.client.placement().await.ok()?.filter(|it| !it.losses[0].is_survived)
+            cluster.client.placement().await.seen()?.filter(|it| !it.losses[0].is_survived)
         })
         .await;
         for material in &all {

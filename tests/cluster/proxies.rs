@@ -17,6 +17,7 @@ use std::{
     time::{Duration, Instant},
 };
 use test_requirements::has_program;
+use test_servers::{Seen as _, saw};
 
 const SECRET: &str = "a secret for tests of proxies";
 const PASSWORD: &str = "correct horse battery";
@@ -39,7 +40,7 @@ async fn behind_a_proxy(public: [&str; 2]) -> Cluster {
     // Nothing listens on the public URLs, so the harness client is only used for lists.
     let cluster = Cluster::start_with(&specs[..1], &specs[1..], &auth, Some(token(SECRET))).await;
     eventually("the first user", || async {
-        let users = cluster.client.users(&PageQuery::default()).await.ok()?;
+        let users = cluster.client.users(&PageQuery::default()).await.seen()?;
         (!users.items.is_empty()).then_some(())
     })
     .await;
@@ -217,7 +218,7 @@ async fn check_proxy(start_proxy: impl FnOnce(&Path, &[(&str, String)]) -> Proxy
     let client = client_from("127.0.0.2").tls_certs_only([authority]).build().unwrap();
     eventually("the proxy responds", || async {
         let response = client.get(format!("{front}/healthz")).send().await;
-        response.ok().filter(|response| response.status() == 200)
+        response.seen().filter(|response| response.status() == 200)
     })
     .await;
 
@@ -253,7 +254,7 @@ async fn check_proxy(start_proxy: impl FnOnce(&Path, &[(&str, String)]) -> Proxy
     assert_eq!(sent.status(), 204, "{}", sent.text().await.unwrap());
     let id = upload.rsplit('/').next().unwrap();
     let tile = eventually("a tile", || async {
-        let tile = client.get(format!("{front}/tiles/{id}/0/0_0.jpg")).bearer_auth(user).send().await.unwrap();
+        let tile = saw(client.get(format!("{front}/tiles/{id}/0/0_0.jpg")).bearer_auth(user).send().await.unwrap());
         (tile.status() == 200).then_some(tile)
     });
     assert_eq!(tile.await.headers()["content-type"], "image/jpeg");
@@ -263,7 +264,7 @@ async fn check_proxy(start_proxy: impl FnOnce(&Path, &[(&str, String)]) -> Proxy
     let run: Value = run.json().await.unwrap();
     let run = format!("{front}/v1/runs/{}", run["id"].as_str().unwrap());
     let found = eventually("the tissue", || async {
-        let run: Value = client.get(&run).bearer_auth(user).send().await.unwrap().json().await.unwrap();
+        let run: Value = saw(client.get(&run).bearer_auth(user).send().await.unwrap().json().await.unwrap());
         assert_ne!(run["state"], "error", "{run}");
         (run["state"] == "done").then_some(run)
     });

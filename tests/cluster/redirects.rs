@@ -11,6 +11,7 @@ use microtome_proto::{
 use reqwest::{Client, Method, redirect::Policy};
 use serde_json::{Value, json};
 use std::fs;
+use test_servers::Seen as _;
 
 const SECRET: &str = "a secret for tests of redirects";
 const PASSWORD: &str = "correct horse battery";
@@ -25,7 +26,7 @@ async fn every_token_that_reads_a_file_reads_it_behind_a_redirect() {
     let auth = format!("secret = \"{SECRET}\"\nfirst_password_file = \"{}\"\n", password.display());
     let cluster = Cluster::start_with(&specs[..1], &specs[1..], &auth, Some(token(SECRET))).await;
     eventually("the first user", || async {
-        let users = cluster.client.users(&PageQuery::default()).await.ok()?;
+        let users = cluster.client.users(&PageQuery::default()).await.seen()?;
         (!users.items.is_empty()).then_some(())
     })
     .await;

@@ -23,6 +23,7 @@ use std::{
     sync::Arc,
 };
 use test_requirements::skip;
+use test_servers::{Seen as _, saw};
 
 const SECRET: &str = "a secret for tests of encryption";
 
@@ -240,7 +241,7 @@ async fn an_operator_certificate_is_used_and_reloaded_without_a_restart() {
     foreign_certificates(folder.path(), "127.0.0.1");
     let request = |server: &str| https(&ca).get(format!("{}/healthz", encrypted(server))).send();
     for server in cluster.coordinators.iter().chain(&cluster.nodes) {
-        eventually("the new certificate", || async { request(&server.url).await.ok() }).await;
+        eventually("the new certificate", || async { request(&server.url).await.seen() }).await;
     }
     put(2, &ca).await;
 }
@@ -261,7 +262,7 @@ async fn a_server_with_another_secret_is_not_trusted() {
         .spawn()
         .unwrap();
     eventually("the foreign node logs the error", || async {
-        fs::read_to_string(&log).unwrap().contains("certificate is not trusted").then_some(())
+        saw(fs::read_to_string(&log)).unwrap().contains("certificate is not trusted").then_some(())
     })
     .await;
     stranger.kill().unwrap();

@@ -19,6 +19,7 @@ use microtome_proto::{
 use reqwest::{Method, Response, header};
 use serde_json::{Value, json};
 use std::{collections::BTreeMap, fs, time::Duration};
+use test_servers::saw;
 
 const SECRET: &str = "a secret for tests of tokens";
 const ISSUER: &str = "https://login.lab.example";
@@ -287,7 +288,7 @@ async fn a_material_token_reads_only_its_material_and_expires() {
     let tile = format!("{holder}/tiles/{id}/0/0_0.jpg?token={ending}");
     assert_eq!(cluster.get_response(&tile).await.status(), 200);
     let ended = eventually("the token has expired", || async {
-        let response = cluster.get_response(&tile).await;
+        let response = saw(cluster.get_response(&tile).await);
         (response.status() != 200).then_some(response)
     })
     .await;

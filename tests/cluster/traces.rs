@@ -12,6 +12,7 @@ use microtome_proto::{material::PatchMaterial, run::CreateRun};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use std::{collections::BTreeSet, process::Stdio};
+use test_servers::saw;
 use tokio::{
     io::{AsyncBufReadExt as _, BufReader, Lines},
     process::{Child, ChildStdout, Command},
@@ -159,7 +160,7 @@ async fn one_trace_spans_follower_leader_and_node_without_patient_data() {
     receiver.process.kill().await.unwrap();
     eventually("dropped spans", || async {
         assert_eq!(cluster.send(&tile(follower)).await.status(), 200);
-        let metrics = String::from_utf8(cluster.get(&format!("{follower}/metrics?token={token}")).await).unwrap();
+        let metrics = saw(String::from_utf8(cluster.get(&format!("{follower}/metrics?token={token}")).await).unwrap());
         (!metrics.contains("microtome_spans_dropped_total 0\n")).then_some(())
     })
     .await;

@@ -49,7 +49,8 @@ const MAY_USE: &[(&str, &[&str])] = &[
             "microtome-web",
         ],
     ),
-    ("xtask", &[]),
+    ("xtask", &["test-servers"]),
+    ("test-servers", &[]),
     ("test-requirements", &[]),
 ];
 

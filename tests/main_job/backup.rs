@@ -9,6 +9,7 @@ use std::{
     path::Path,
     process::{Command, Output, Stdio},
 };
+use test_servers::{Seen as _, saw};
 
 const SECRET: &str = "a secret for tests of backups";
 const PASSWORD: &str = "correct horse battery";
@@ -72,7 +73,7 @@ async fn upload(cluster: &Cluster, bytes: &[u8]) -> MaterialId {
 async fn renew_token(cluster: &mut Cluster) {
     cluster.client = eventually("a new token works", || async {
         let client = client(vec![cluster.coordinators[0].url.clone()], Some(SECRET));
-        client.review().await.ok()?.state.awaits_review.then_some(client)
+        client.review().await.seen()?.state.awaits_review.then_some(client)
     })
     .await;
 }
@@ -139,7 +140,8 @@ async fn a_cluster_is_restored_from_a_backup_and_its_nodes_join_with_their_files
 
     // Files newer than the backup are recovered from the nodes.
     eventually("the newer file is found", || async {
-        let output = cluster.program(&["recover", "--dry-run"]).env("MICROTOME_TOKEN", token(SECRET)).output().unwrap();
+        let output =
+            saw(cluster.program(&["recover", "--dry-run"]).env("MICROTOME_TOKEN", token(SECRET)).output().unwrap());
         (output.status.success() && String::from_utf8_lossy(&output.stdout).contains(newer.as_str())).then_some(())
     })
     .await;
@@ -178,7 +180,7 @@ async fn the_survivor_of_a_lost_majority_becomes_the_only_coordinator_and_loses_
     let before = cluster.client.cluster().await.unwrap();
     // A follower without lag has all writes.
     eventually("all followers have caught up", || async {
-        let cluster = cluster.client.cluster().await.ok()?;
+        let cluster = cluster.client.cluster().await.seen()?;
         cluster.coordinators.iter().all(|one| one.lag == Some(0)).then_some(())
     })
     .await;
@@ -253,7 +255,7 @@ async fn earlier_credentials_wait_for_the_review_which_can_revoke_them() {
     let expect = async |cluster: &Cluster, expected| {
         let link = share["url"].as_str().unwrap();
         eventually(&format!("{expected:?}"), || async {
-            (readers(cluster, link, &old_token, &id).await == expected).then_some(())
+            (saw(readers(cluster, link, &old_token, &id).await) == expected).then_some(())
         })
         .await;
     };
@@ -271,7 +273,7 @@ async fn earlier_credentials_wait_for_the_review_which_can_revoke_them() {
         let review = String::from_utf8(run(&cluster, &["review"]).stdout).unwrap();
         assert!(review.contains(share["id"].as_str().unwrap()) && review.contains("the space 'open'"), "{review}");
         eventually("the review ends", || async {
-            cluster.client.end_review(&EndReview { revoke, force: false }).await.ok()
+            cluster.client.end_review(&EndReview { revoke, force: false }).await.seen()
         })
         .await;
         expect(&cluster, [!revoke, !revoke, true]).await;
@@ -289,7 +291,7 @@ async fn the_only_copy_of_an_unknown_file_blocks_removal_and_keeps_its_hold() {
     restore(&cluster, &["cluster.backup"]);
     cluster.coordinators[0].start();
     eventually("the nodes have reported", || async {
-        (cluster.client.review().await.ok()?.sections.first()?.topic == "unknown").then_some(())
+        (cluster.client.review().await.seen()?.sections.first()?.topic == "unknown").then_some(())
     })
     .await;
 
@@ -309,7 +311,7 @@ async fn wait_for_stored_hold(cluster: &Cluster, id: &MaterialId) {
     let holder = cluster.nodes.iter().find(|node| Cluster::holds(node, id)).unwrap();
     eventually("the hold is beside the replica", || async {
         let manifest = holder.data_dir.join(format!("materials/{id}/manifest.json"));
-        fs::read_to_string(manifest).ok().filter(|text| text.contains("Claim 17"))
+        fs::read_to_string(manifest).seen().filter(|text| text.contains("Claim 17"))
     })
     .await;
 }
@@ -331,7 +333,7 @@ async fn a_file_is_not_deleted_before_its_node_has_reported_a_newer_hold() {
     let by_key = cluster.http.delete(format!("{}/v1/spaces/lab/files/a.txt", cluster.coordinators[0].url));
     assert!(by_key.send().await.unwrap().text().await.unwrap().contains("may know of a hold"));
     cluster.nodes[0].start();
-    eventually("the hold is in force again", || async { cluster.client.material(&id).await.ok()?.hold.legal_hold })
+    eventually("the hold is in force again", || async { cluster.client.material(&id).await.seen()?.hold.legal_hold })
         .await;
 
     let has_alert = || String::from_utf8_lossy(&cluster.command(&["status"]).stdout).contains("as old as the backup");

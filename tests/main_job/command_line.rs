@@ -11,6 +11,7 @@ use std::{
     io::Write as _,
     process::Stdio,
 };
+use test_servers::Seen as _;
 
 /// A typical first session: put, ls, show, get, run, runs, nodes, cluster, rm.
 #[tokio::test(flavor = "multi_thread")]
@@ -66,7 +67,7 @@ async fn put_refuses_a_file_that_grows_while_it_is_sent() {
         File::create(&path).unwrap().set_len(len).unwrap();
         let put = cluster.program(&["put", "scan.svs"]).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
         let material = eventually("the upload has started", || async {
-            cluster.client.materials(&PageQuery::default()).await.ok()?.items.pop()
+            cluster.client.materials(&PageQuery::default()).await.seen()?.items.pop()
         })
         .await;
         signal(put.id(), "STOP");

@@ -7,6 +7,7 @@ use microtome_proto::{
     material::{Material, PatchMaterial, ReplicaState},
 };
 use std::{fs, os::unix::fs::FileExt as _};
+use test_servers::Seen as _;
 
 fn flip(node: &Server, id: &MaterialId, name: &str, offset: u64) {
     let path = node.data_dir.join("materials").join(id.as_str()).join(name);
@@ -82,7 +83,7 @@ async fn the_replica_that_stays_is_verified_before_the_other_goes() {
     }
     for (id, bytes) in files {
         let left = eventually("one replica is left", async || {
-            let replicas = cluster.client.material(&id).await.ok()?.replicas;
+            let replicas = cluster.client.material(&id).await.seen()?.replicas;
             (replicas.len() == 1).then(|| replicas[0].url.clone())
         })
         .await;
@@ -105,10 +106,10 @@ async fn damage_is_reported_until_it_can_be_repaired() {
     let url = file(&cluster.nodes[0].url, &id);
     let part = |range: &str| cluster.http.get(&url).header("Range", range.to_owned()).send();
     // The reader is redirected to the other node until that is marked as down.
-    let response = eventually("an error response", || async { part("bytes=999000-").await.ok() }).await;
+    let response = eventually("an error response", || async { part("bytes=999000-").await.seen() }).await;
     assert_eq!(response.status(), 503, "no wrong byte");
     let replica = eventually("the replica is marked as damaged", || async {
-        let material = cluster.client.material(&id).await.ok()?;
+        let material = cluster.client.material(&id).await.seen()?;
         material.replicas.into_iter().find(|replica| replica.state == ReplicaState::Damaged)
     })
     .await;
@@ -127,7 +128,7 @@ async fn damage_is_reported_until_it_can_be_repaired() {
 
 async fn wait_for_replica_alerts(cluster: &Cluster, are_active: bool) {
     eventually("the alerts about replicas", || async {
-        let alerts = cluster.client.alerts().await.ok()?.items;
+        let alerts = cluster.client.alerts().await.seen()?.items;
         let is_active = |kind| alerts.iter().any(|alert| alert.kind == kind);
         ([AlertKind::DamagedReplicas, AlertKind::MissingReplicas].map(is_active) == [are_active; 2]).then_some(())
     })
@@ -145,7 +146,7 @@ async fn a_replica_with_a_damaged_manifest_is_set_aside_and_cloned_again() {
     flip(&cluster.nodes[0], &id, "manifest.json", 0);
     cluster.nodes[0].start();
     eventually("a new replica", || async {
-        let now = cluster.client.material(&id).await.ok()?;
+        let now = cluster.client.material(&id).await.seen()?;
         let of_node = |material: &Material| {
             let replica = material.replicas.iter().find(|replica| replica.url == cluster.nodes[0].url);
             replica.map(|replica| (replica.state, replica.generation))

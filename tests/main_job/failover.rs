@@ -4,6 +4,7 @@ use crate::support::harness::{Cluster, client, eventually, leader, noise};
 use microtome_client::{Client, ClientError};
 use microtome_proto::{MaterialId, page::PageQuery};
 use std::collections::BTreeSet;
+use test_servers::Seen as _;
 
 async fn names(client: &Client) -> Result<BTreeSet<String>, ClientError> {
     let page = client.materials(&PageQuery { limit: Some(1000), cursor: None }).await?;
@@ -13,7 +14,7 @@ async fn names(client: &Client) -> Result<BTreeSet<String>, ClientError> {
 /// Waits until every coordinator is live and has the whole log.
 async fn wait_until_caught_up(cluster: &Cluster) {
     eventually("every coordinator has the whole log", || async {
-        let info = cluster.client.cluster().await.ok()?;
+        let info = cluster.client.cluster().await.seen()?;
         let whole = info.coordinators.iter().filter(|one| one.live && (one.leader || one.lag == Some(0)));
         (whole.count() == cluster.coordinators.len()).then_some(())
     })
@@ -49,7 +50,7 @@ async fn no_acknowledged_write_is_lost_when_leaders_die() {
         let others = client(others.collect(), None);
         // Wait until it is marked as down, so that the next iteration does not see its stale status.
         eventually(&format!("coordinator {} is marked as down", missing + 1), || async {
-            let info = others.cluster().await.ok()?;
+            let info = others.cluster().await.seen()?;
             info.coordinators.iter().any(|one| one.id == missing as u64 + 1 && !one.live).then_some(())
         })
         .await;

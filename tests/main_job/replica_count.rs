@@ -6,6 +6,7 @@ use microtome_proto::{
     node::Availability,
     page::PageQuery,
 };
+use test_servers::{Seen as _, saw};
 
 /// A node dies during reads. No wrong byte is served, the third node clones the material, and the surplus replica is
 /// deleted when the dead node returns.
@@ -28,7 +29,7 @@ async fn a_lost_replica_is_replaced_and_a_surplus_one_is_trimmed() {
         {
             assert_eq!(response.bytes().await.unwrap(), bytes);
         }
-        let now = cluster.client.material(&material.id).await.ok()?;
+        let now = cluster.client.material(&material.id).await.seen()?;
         // The dead node counts as live until its failure is detected.
         let is_lost = now.replicas.iter().any(|replica| replica.live && replica.url == lost.url);
         (!is_lost && now.population_live == 2 && now.state == MaterialState::Ready).then_some(now)
@@ -39,12 +40,12 @@ async fn a_lost_replica_is_replaced_and_a_surplus_one_is_trimmed() {
     cluster.node_at(&lost.url).start();
     cluster.wait_for_nodes(3).await;
     let trimmed = eventually("two replicas of three", || async {
-        let now = cluster.client.material(&material.id).await.ok()?;
+        let now = cluster.client.material(&material.id).await.seen()?;
         (now.replicas.len() == 2 && now.population_live == 2).then_some(now)
     })
     .await;
     let holders = || cluster.nodes.iter().filter(|node| Cluster::holds(node, &material.id)).count();
-    eventually("the third replica is deleted from disk", || async { (holders() == 2).then_some(()) }).await;
+    eventually("the third replica is deleted from disk", || async { (saw(holders()) == 2).then_some(()) }).await;
     for replica in &trimmed.replicas {
         let url = format!("{}/v1/materials/{}/file", replica.url, material.id);
         assert_eq!(cluster.get(&url).await, bytes);
@@ -59,10 +60,10 @@ async fn a_silent_node_is_unreachable_then_down_then_back() {
     let availability = || async { Some(cluster.client.node(&silent).await.ok()?.availability) };
     cluster.nodes[0].signal("STOP");
     for expected in [Availability::Unreachable, Availability::Down] {
-        eventually(&format!("{expected:?}"), || async { (availability().await? == expected).then_some(()) }).await;
+        eventually(&format!("{expected:?}"), || async { (saw(availability().await?) == expected).then_some(()) }).await;
     }
     cluster.nodes[0].signal("CONT");
-    eventually("up", || async { (availability().await? == Availability::Up).then_some(()) }).await;
+    eventually("up", || async { (saw(availability().await?) == Availability::Up).then_some(()) }).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -73,7 +74,7 @@ async fn replicas_follow_population_changes_and_deletion() {
         let patch = PatchMaterial { population: Some(expected), ..PatchMaterial::default() };
         cluster.client.patch_material(&material.id, &patch).await.unwrap();
         eventually(&format!("{expected} replicas"), || async {
-            let now = cluster.client.material(&material.id).await.ok()?;
+            let now = cluster.client.material(&material.id).await.seen()?;
             (now.replicas.len() == expected as usize && now.population_live == expected).then_some(())
         })
         .await;
@@ -109,7 +110,7 @@ async fn a_deleted_material_does_not_return_with_its_node() {
 async fn a_node_registers_itself_and_reports_its_disk() {
     let cluster = Cluster::start(3, 1).await;
     let (node, report) = eventually("the leader has its report", || async {
-        let mut node = cluster.client.nodes(&PageQuery::default()).await.ok()?.items.remove(0);
+        let mut node = cluster.client.nodes(&PageQuery::default()).await.seen()?.items.remove(0);
         let report = node.report.take()?;
         Some((node, report))
     })

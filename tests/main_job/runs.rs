@@ -8,10 +8,11 @@ use microtome_proto::{
     material::{CreateMaterial, Material, MaterialState},
     run::{CreateRun, Run, RunState},
 };
+use test_servers::Seen as _;
 
 async fn wait_for_end(cluster: &Cluster, run: &Run) -> Run {
     eventually("the run ends", || async {
-        let now = cluster.client.run(&run.id).await.ok()?;
+        let now = cluster.client.run(&run.id).await.seen()?;
         now.state.is_final().then_some(now)
     })
     .await
@@ -74,7 +75,8 @@ async fn a_run_outlives_its_node() {
     cluster.wait_until_replicated(&material.id).await;
     let (run, first) = loop {
         let run = cluster.client.create_run(&tissue(&material.id)).await.unwrap();
-        let first = eventually("the run is assigned", || async { cluster.client.run(&run.id).await.ok()?.node }).await;
+        let first =
+            eventually("the run is assigned", || async { cluster.client.run(&run.id).await.seen()?.node }).await;
         let url = cluster.client.node(&first).await.unwrap().url;
         cluster.node_at(&url).kill();
         if cluster.client.run(&run.id).await.unwrap().state != RunState::Done {

@@ -15,6 +15,7 @@ use std::{
     path::{Path, PathBuf},
     process::Command,
 };
+use test_servers::saw;
 
 const STORED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/main_job/stored/0.7.0.tar.gz");
 const SECRET: &str = "stored by version 0.7.0";
@@ -134,7 +135,7 @@ impl Stored {
         let slide = self.path("S26-01234_A2_HE.png");
         cluster.command_json(&["put", slide.to_str().unwrap(), "--space=scans", "--population=1", "--token", &senior]);
         eventually("the stored rule files the slide that the case expects", || async {
-            let found = get(cluster, "/v1/search/cases?id=case-1", &senior).await;
+            let found = saw(get(cluster, "/v1/search/cases?id=case-1", &senior).await);
             (found["items"][0]["complete"] == true).then_some(())
         })
         .await;

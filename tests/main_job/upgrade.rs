@@ -18,6 +18,7 @@ use microtome_proto::{
 use serde_json::{Value, json};
 use std::{collections::BTreeMap, env, process::Command};
 use test_requirements::skip;
+use test_servers::Seen as _;
 
 /// Data of one coordinator and two nodes from version 0.1.0: 5,100 log entries and a snapshot, an image with two
 /// replicas, a text file with one, a run's outputs, and an upload stopped at 65,536 bytes. The coordinator was killed;
@@ -69,7 +70,7 @@ async fn data_from_0_1_is_readable() {
 
     // The cluster works with the new protocol, also after a restart.
     eventually("the new protocol", || async {
-        (cluster.client.cluster().await.ok()?.protocol == PROTOCOL).then_some(())
+        (cluster.client.cluster().await.seen()?.protocol == PROTOCOL).then_some(())
     })
     .await;
     let new = cluster.put("new.bin", &noise(300_000, 5), 2).await;
@@ -101,7 +102,7 @@ async fn a_cluster_of_0_6_opens_with_its_files_users_and_runs() {
     let cluster = Cluster::start_at(&specs[..1], &specs[1..], Some(SECRET_OF_0_6)).await;
     let server = &cluster.coordinators[0].url;
     eventually("the new protocol", || async {
-        (cluster.client.cluster().await.ok()?.protocol == PROTOCOL).then_some(())
+        (cluster.client.cluster().await.seen()?.protocol == PROTOCOL).then_some(())
     })
     .await;
 
@@ -218,7 +219,7 @@ async fn grants_and_results_of_protocol_7_work_within_the_new_rules() {
     let cluster = Cluster::start_at(&specs[..1], &specs[1..], Some(secret)).await;
     let (server, second) = (&cluster.coordinators[0].url, made("/second").parse().unwrap());
     eventually("the index of further inputs", || async {
-        (cluster.client.result_counts(&second).await.ok()?.removed == 1).then_some(())
+        (cluster.client.result_counts(&second).await.seen()?.removed == 1).then_some(())
     })
     .await;
 

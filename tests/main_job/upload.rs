@@ -5,6 +5,7 @@ mod checks;
 use crate::support::harness::{Cluster, Server, blake3, eventually, noise, signal};
 use microtome_proto::material::{CreateMaterial, MaterialState};
 use std::{fs, process::Command};
+use test_servers::Seen as _;
 
 /// Standard tus: creation at the coordinator, then several PATCH requests to the node.
 #[tokio::test(flavor = "multi_thread")]
@@ -150,7 +151,7 @@ async fn an_upload_outlives_its_node() {
     cluster.nodes[0].kill();
     cluster.nodes[0].start();
     let offset = eventually("the node knows its upload", || async {
-        let response = cluster.http.head(&url).header("Tus-Resumable", "1.0.0").send().await.ok()?;
+        let response = cluster.http.head(&url).header("Tus-Resumable", "1.0.0").send().await.seen()?;
         (response.status() == 200)
             .then(|| response.headers()["upload-offset"].to_str().unwrap().parse::<usize>().unwrap())
     })
@@ -190,7 +191,7 @@ async fn put_resumes_after_it_was_killed() {
     signal(put.id(), "STOP");
     let offset = eventually("the node reports its offset", || async {
         let head = cluster.http.head(format!("{node}/v1/uploads/{id}")).header("Tus-Resumable", "1.0.0").send().await;
-        let offset: usize = head.ok()?.headers().get("upload-offset")?.to_str().ok()?.parse().ok()?;
+        let offset: usize = head.seen()?.headers().get("upload-offset")?.to_str().seen()?.parse().seen()?;
         (offset > 0).then_some(offset)
     })
     .await;

@@ -15,10 +15,11 @@ use std::{
         mpsc::{Receiver, channel},
     },
     thread,
-    time::{Duration, Instant},
+    time::Duration,
 };
 use tempfile::TempDir;
 use test_requirements::{has_program, skip};
+use test_servers::{eventually, saw};
 
 const TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -157,7 +158,7 @@ impl SandboxHarness {
             let variables = fs::read(format!("/proc/{pid}/environ")).unwrap_or_default();
             variables.split(|byte| *byte == 0).any(|variable| variable == self.mark.as_bytes())
         };
-        processes.filter(ours).collect()
+        saw(processes.filter(ours).collect())
     }
 
     /// Whether every process is stopped, or waits in `vfork` for a stopped child.
@@ -212,11 +213,7 @@ pub(crate) fn all(log: &Log) -> Vec<u8> {
 
 /// Polls until `condition` holds.
 pub(crate) async fn until(what: &str, mut condition: impl FnMut() -> bool) {
-    let start = Instant::now();
-    while !condition() {
-        assert!(start.elapsed() < TIMEOUT, "timed out waiting until {what}");
-        tokio::time::sleep(Duration::from_millis(20)).await;
-    }
+    eventually(what, || std::future::ready(condition().then_some(()))).await;
 }
 
 pub(crate) fn mount(from: &Path, name: &str) -> io::Result<Mount> {

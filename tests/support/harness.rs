@@ -12,19 +12,18 @@ use serde_json::Value;
 use std::{
     fmt::Write as _,
     fs::{self, File},
-    future::Future,
     io,
     net::TcpListener,
     os::fd::OwnedFd,
     path::{Path, PathBuf},
     process::{Child, Command, Output, Stdio},
     sync::Mutex,
-    time::{Duration, Instant},
+    time::Duration,
 };
 use test_requirements::skip;
+use test_servers::{Seen as _, listen_on_free_port, saw};
 
-/// Timeout for expected events. Generous, because test machines are busy.
-pub const TEST_TIMEOUT: Duration = Duration::from_secs(240);
+pub use test_servers::{TIMEOUT as TEST_TIMEOUT, eventually};
 
 /// The binary under test.
 const PROGRAM: &str = env!("CARGO_BIN_EXE_microtome");
@@ -144,7 +143,7 @@ impl Server {
     }
 
     pub fn log(&self) -> String {
-        fs::read_to_string(&self.log).unwrap_or_default()
+        saw(fs::read_to_string(&self.log).unwrap_or_default())
     }
 }
 
@@ -246,7 +245,7 @@ impl Cluster {
             eventually(&format!("{} responds", node.name), || async {
                 node.assert_running();
                 // A request on a pooled connection to the killed process may never get a response.
-                Self::fresh_http().get(&health).timeout(Duration::from_secs(5)).send().await.ok()
+                Self::fresh_http().get(&health).timeout(Duration::from_secs(5)).send().await.seen()
             })
             .await;
         }
@@ -254,8 +253,8 @@ impl Cluster {
             nodes.iter().filter(|node| node.availability == microtome_proto::node::Availability::Up).count()
         };
         eventually(&format!("{count} nodes up"), || async {
-            let nodes = self.client.nodes(&PageQuery::default()).await.ok()?;
-            let ready = self.client.candidates(1).await.ok()?.items.len();
+            let nodes = self.client.nodes(&PageQuery::default()).await.seen()?;
+            let ready = self.client.candidates(1).await.seen()?.items.len();
             (up(&nodes.items) == count && ready == count).then_some(())
         })
         .await;
@@ -284,7 +283,7 @@ impl Cluster {
     /// Waits until the coordinators know about the first replica.
     pub async fn wait_until_arrived(&self, id: &MaterialId) -> Material {
         eventually(&format!("{id} arrived"), || async {
-            let material = self.client.material(id).await.ok()?;
+            let material = self.client.material(id).await.seen()?;
             material.blake3.is_some().then_some(material)
         })
         .await
@@ -306,7 +305,7 @@ impl Cluster {
     /// Waits until the material is `ready` with exactly `population` replicas, all verified.
     pub async fn wait_until_replicated(&self, id: &MaterialId) -> Material {
         eventually(&format!("{id} is fully replicated"), || async {
-            let material = self.client.material(id).await.ok()?;
+            let material = self.client.material(id).await.seen()?;
             let settled = material.replicas.len() == material.population as usize
                 && material.replicas.iter().all(|replica| replica.state == ReplicaState::Verified);
             (material.state == MaterialState::Ready && settled).then_some(material)
@@ -317,7 +316,7 @@ impl Cluster {
     /// Waits until a deleted material's record is removed, which happens after all nodes confirm the deletion.
     pub async fn wait_until_gone(&self, id: &MaterialId) {
         eventually(&format!("{id} gone"), || async {
-            self.client.material(id).await.is_err_and(|error| error.code() == Some(Code::NotFound)).then_some(())
+            saw(self.client.material(id).await).is_err_and(|error| error.code() == Some(Code::NotFound)).then_some(())
         })
         .await;
         assert!(!self.nodes.iter().any(|node| Self::holds(node, id)));
@@ -331,7 +330,7 @@ impl Cluster {
     /// Sends a request, retrying on 503.
     pub async fn send(&self, request: &reqwest::RequestBuilder) -> reqwest::Response {
         eventually("a response other than 503", || async {
-            let response = request.try_clone().unwrap().send().await.unwrap();
+            let response = saw(request.try_clone().unwrap().send().await.unwrap());
             (response.status() != 503).then_some(response)
         })
         .await
@@ -363,7 +362,7 @@ impl Cluster {
 
     /// Runs the program's command line against this cluster.
     pub fn command(&self, arguments: &[&str]) -> Output {
-        self.program(arguments).output().unwrap()
+        saw(self.program(arguments).output().unwrap())
     }
 
     /// Builds the command without running it.
@@ -423,8 +422,8 @@ impl Drop for Cluster {
 /// Waits for a running leader, and returns its index.
 pub async fn leader(cluster: &Cluster) -> usize {
     eventually("a leader", || async {
-        let info = cluster.client.cluster().await.ok()?;
-        let index = usize::try_from(info.leader).ok()? - 1;
+        let info = cluster.client.cluster().await.seen()?;
+        let index = usize::try_from(info.leader).seen()? - 1;
         cluster.coordinators[index].runs().then_some(index)
     })
     .await
@@ -464,29 +463,10 @@ pub fn loopback(count: usize) -> Vec<ServerSpec> {
     (0..count).map(|_| spec(listen_on_free_port())).collect()
 }
 
-/// Binds a port below the ephemeral range, so that it is still free when a server restarts.
-fn listen_on_free_port() -> TcpListener {
-    const PORTS: std::ops::Range<u16> = 10_240..32_768;
-    let free = (0..1000).find_map(|_| TcpListener::bind(("127.0.0.1", rand::random_range(PORTS))).ok());
-    free.expect("a free port")
-}
-
 /// Sends a signal such as `STOP` or `CONT`.
 pub fn signal(process: u32, name: &str) {
     // The shell has `kill` built in. A minimal system has no such program.
     assert!(Command::new("sh").args(["-c", &format!("kill -{name} {process}")]).status().unwrap().success());
-}
-
-/// Polls until it gets a value. Panics on timeout.
-pub async fn eventually<T, F: Future<Output = Option<T>>>(what: &str, mut poll: impl FnMut() -> F) -> T {
-    let start = Instant::now();
-    loop {
-        if let Some(value) = poll().await {
-            return value;
-        }
-        assert!(start.elapsed() < TEST_TIMEOUT, "timed out after {} s: {what}", TEST_TIMEOUT.as_secs());
-        tokio::time::sleep(Duration::from_millis(50)).await;
-    }
 }
 
 /// BLAKE3 in hexadecimal.

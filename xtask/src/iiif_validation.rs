@@ -3,16 +3,11 @@
 
 use crate::{
     Outcome,
-    local_cluster::{READY_TIMEOUT, Server, TempFolder, field, microtome, succeed},
+    local_cluster::{Server, TempFolder, put, succeed},
     python, root,
     skips::skip,
 };
-use std::{
-    path::Path,
-    process::Command,
-    thread,
-    time::{Duration, Instant},
-};
+use std::process::Command;
 
 /// The validator behind iiif.io. Pillow also generates the test image.
 const VALIDATOR: &[&str] = &["iiif-validator==1.0.5", "Pillow==11.3.0"];
@@ -38,7 +33,7 @@ pub fn check() -> Outcome {
     succeed(Command::new(&validator).arg(script("iiif_test_slide.py")).arg(&image), "generating the image")?;
     let coordinator = Server::start(folder.path(), "coordinator", &["coordinator"])?;
     let node = Server::start(folder.path(), "node", &["node", "--coordinator", &coordinator.url])?;
-    let id = put(&coordinator.url, folder.path(), &image)?;
+    let id = put(&coordinator.url, folder.path(), &image, None)?;
     let host = node.url.trim_start_matches("http://");
     for (version, checks) in CHECKS {
         let prefix = format!("iiif/{}", &version[..1]);
@@ -59,19 +54,4 @@ pub fn check() -> Outcome {
         eprintln!("version {version}: iiif-validator {checks} of {checks}; iiif-validator-ng {}", output_ng.trim());
     }
     Ok(())
-}
-
-/// Uploads the image with `microtome put` and returns the material id.
-fn put(coordinator: &str, folder: &Path, image: &Path) -> Result<String, String> {
-    let started = Instant::now();
-    loop {
-        let mut command = microtome(folder);
-        command.args(["put", "--json", "--population", "1", "--server", coordinator]).arg(image);
-        match succeed(&mut command, "uploading the image") {
-            Ok(output) => return field(&output, "id").ok_or_else(|| format!("'put' printed no id: {output}")),
-            // The node may not have reported its free space yet.
-            Err(_) if started.elapsed() < READY_TIMEOUT => thread::sleep(Duration::from_millis(300)),
-            Err(error) => return Err(error),
-        }
-    }
 }

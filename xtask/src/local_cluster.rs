@@ -8,11 +8,8 @@ use std::{
     process::{Child, Command, Stdio},
     sync::mpsc,
     thread,
-    time::Duration,
 };
-
-/// Time allowed for a server to start or for a change to become visible.
-pub const READY_TIMEOUT: Duration = Duration::from_secs(120);
+use test_servers::{Seen as _, TIMEOUT, eventually_blocking, free_port};
 
 /// Returns a `microtome` command isolated from the caller's environment.
 pub fn microtome(folder: &Path) -> Command {
@@ -33,12 +30,12 @@ pub struct Server {
 }
 
 impl Server {
-    /// Starts a server on an ephemeral port, with its data and log in `folder`.
+    /// Starts a server on a free port, with its data and log in `folder`.
     ///
     /// # Errors
     /// Returns the server's output if it does not become ready.
     pub fn start(folder: &Path, name: &str, arguments: &[&str]) -> Result<Self, String> {
-        Self::start_at("127.0.0.1:0", folder, name, arguments)
+        Self::start_at(&format!("127.0.0.1:{}", free_port()), folder, name, arguments)
     }
 
     /// Kills the server and restarts it at the same address, on the same data.
@@ -71,7 +68,7 @@ impl Server {
             let _ = output.map(|output| BufReader::new(output).read_line(&mut line));
             let _ = sender.send(line);
         });
-        let line = receiver.recv_timeout(READY_TIMEOUT).unwrap_or_default();
+        let line = receiver.recv_timeout(TIMEOUT).unwrap_or_default();
         let log = || fs::read_to_string(&log).unwrap_or_default();
         server.url =
             field(&line, "url").ok_or_else(|| format!("the {name} did not become ready: {line}\n{}", log()))?;
@@ -84,6 +81,17 @@ impl Drop for Server {
         let _ = self.child.kill();
         let _ = self.child.wait();
     }
+}
+
+/// Uploads a file as soon as the node has reported its free space, and returns the material's id.
+pub fn put(coordinator: &str, folder: &Path, file: &Path, token: Option<&str>) -> Result<String, String> {
+    let mut command = microtome(folder);
+    command.args(["put", "--json", "--population", "1", "--server", coordinator]).arg(file);
+    if let Some(token) = token {
+        command.args(["--token", token]);
+    }
+    let output = eventually_blocking("the first upload", || succeed(&mut command, "put").seen());
+    field(&output, "id").ok_or_else(|| format!("'put' printed no id: {output}"))
 }
 
 /// A task's temporary folder, deleted on drop.

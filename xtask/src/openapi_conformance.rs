@@ -7,7 +7,7 @@
 
 use crate::{
     Outcome,
-    local_cluster::{READY_TIMEOUT, Server, TempFolder, field, microtome, succeed},
+    local_cluster::{Server, TempFolder, field, microtome, put, succeed},
     python, root,
     skips::skip,
 };
@@ -17,8 +17,7 @@ use std::{
     net::TcpStream,
     path::Path,
     process::Command,
-    thread,
-    time::{Duration, Instant},
+    time::Instant,
 };
 
 const TOOLS: &[&str] = &["schemathesis==4.32.5", "openapi-spec-validator==0.9.0"];
@@ -204,22 +203,6 @@ fn schemathesis(
         .args(["--suppress-health-check", "all", "--warnings", "off", "--request-timeout", "120"])
         .args(&suite.only);
     Ok(command)
-}
-
-/// Uploads the image with `microtome put` and returns the material id.
-fn put(coordinator: &str, folder: &Path, image: &Path, token: Option<&str>) -> Result<String, String> {
-    let started = Instant::now();
-    loop {
-        let mut command = microtome(folder);
-        command.args(["put", "--json", "--population", "1", "--server", coordinator]).arg(image);
-        command.args(token.into_iter().flat_map(|token| ["--token", token]));
-        match succeed(&mut command, "storing the slide") {
-            Ok(output) => return field(&output, "id").ok_or_else(|| format!("'put' printed no id: {output}")),
-            // The node may not have reported its free space yet.
-            Err(_) if started.elapsed() < READY_TIMEOUT => thread::sleep(Duration::from_millis(300)),
-            Err(error) => return Err(error),
-        }
-    }
 }
 
 /// Logs in as the initial administrator and returns the access token.

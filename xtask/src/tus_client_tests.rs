@@ -4,7 +4,7 @@
 
 use crate::{
     Outcome, PACKAGES_NEED, has_packages,
-    local_cluster::{READY_TIMEOUT, Server, TempFolder, microtome, succeed},
+    local_cluster::{Server, TempFolder, put, succeed},
     python, root,
     skips::skip,
 };
@@ -15,6 +15,7 @@ use std::{
     thread,
     time::{Duration, Instant},
 };
+use test_servers::{Seen as _, TIMEOUT, eventually_blocking};
 
 /// The reference implementation's client in Python.
 const TUSPY: &[&str] = &["tuspy==1.1.0"];
@@ -102,7 +103,7 @@ pub fn check() -> Outcome {
             continue;
         }
         let check_final = |upload: &str, mode: &str| {
-            wait_for_concatenation(folder.path(), upload)?;
+            wait_for_concatenation(folder.path(), upload);
             check_stored(folder.path(), upload, &bytes).map_err(|error| format!("{}, {mode}: {error}", client.name))
         };
         check_final(&send("parallel")?, "in parts")?;
@@ -112,7 +113,7 @@ pub fn check() -> Outcome {
         check_final(&send("resume-parallel")?, "in parts, resumed")?;
         let mut sender = sending("parallel");
         let sender = thread::spawn(move || succeed(&mut sender, "sending in parts"));
-        wait_for_concatenation_start(folder.path())?;
+        catch_concatenation(folder.path())?;
         node = node.kill_and_restart(folder.path(), NODE, &arguments)?;
         let output = sender.join().map_err(|_| "the sender's thread panicked".to_owned())??;
         check_final(output.lines().last().unwrap_or_default(), "in parts, node killed during concatenation")?;
@@ -131,46 +132,31 @@ fn check_stored(folder: &Path, upload: &str, expected: &[u8]) -> Outcome {
 }
 
 /// Waits for concatenation, which finishes after the acknowledgement.
-fn wait_for_concatenation(folder: &Path, upload: &str) -> Outcome {
+fn wait_for_concatenation(folder: &Path, upload: &str) {
     let id = upload.rsplit('/').next().unwrap_or_default();
     let file = folder.join(NODE).join("materials").join(id).join("file");
-    wait_until(&format!("{upload} is concatenated"), || file.exists())
+    eventually_blocking(&format!("{upload} is concatenated"), || fs::metadata(&file).seen());
 }
 
-/// Waits until the node has reserved space for a concatenation.
-fn wait_for_concatenation_start(folder: &Path) -> Outcome {
-    wait_until("concatenation starts", || {
+/// Returns while the node has space reserved for a concatenation. That is too brief for the pauses of `eventually`.
+fn catch_concatenation(folder: &Path) -> Outcome {
+    let started = Instant::now();
+    while started.elapsed() < TIMEOUT {
         let incoming = fs::read_dir(folder.join(NODE).join("incoming")).into_iter().flatten().flatten();
         let mut notes = incoming.filter_map(|folder| fs::read_to_string(folder.path().join("incoming.json")).ok());
-        notes.any(|note| note.contains("\"final;"))
-    })
-}
-
-fn wait_until(what: &str, holds: impl Fn() -> bool) -> Outcome {
-    let started = Instant::now();
-    while !holds() {
-        if started.elapsed() > READY_TIMEOUT {
-            return Err(format!("timed out waiting until {what}"));
+        if notes.any(|note| note.contains("\"final;")) {
+            return Ok(());
         }
         thread::sleep(Duration::from_millis(2));
     }
-    Ok(())
+    Err("the node began no concatenation".to_owned())
 }
 
 /// Waits until the node has reported its free space.
 fn wait_for_node(folder: &Path, coordinator: &str) -> Outcome {
-    let started = Instant::now();
-    let empty = folder.join("empty.bin");
-    fs::write(&empty, "x").map_err(|error| error.to_string())?;
-    loop {
-        let mut put = microtome(folder);
-        put.args(["put", "--population", "1", "--server", coordinator]).arg(&empty);
-        match succeed(&mut put, "waiting for the node") {
-            Ok(_) => return Ok(()),
-            Err(_) if started.elapsed() < READY_TIMEOUT => thread::sleep(Duration::from_millis(200)),
-            Err(error) => return Err(error),
-        }
-    }
+    let file = folder.join("first.bin");
+    fs::write(&file, "x").map_err(|error| error.to_string())?;
+    put(coordinator, folder, &file, None).map(drop)
 }
 
 /// Pseudorandom bytes.

@@ -12,6 +12,7 @@ use microtome_proto::{
 use reqwest::{Method, RequestBuilder, Response, StatusCode};
 use serde_json::{Value, json};
 use std::{fs, os::unix::fs::PermissionsExt as _, time::Duration};
+use test_servers::{Seen as _, saw};
 
 const SECRET: &str = "a secret for tests of accounts";
 const PASSWORD: &str = "correct horse battery";
@@ -30,7 +31,7 @@ async fn start_with_auth() -> (Server, tempfile::TempDir) {
 async fn first_user(server: &Server) {
     let administrator = sign_token("operator", Role::Administrator, None);
     eventually("the first user", || async {
-        let users: Page<User> = call(server, &administrator, "GET /v1/users", Value::Null).await.json().await.ok()?;
+        let users: Page<User> = call(server, &administrator, "GET /v1/users", Value::Null).await.json().await.seen()?;
         (!users.items.is_empty()).then_some(())
     })
     .await;
@@ -399,7 +400,7 @@ async fn materials_and_runs_of_a_case_belong_to_its_team() {
     let administrator = sign_token("operator", Role::Administrator, None);
     eventually("the material is deleted", || async {
         let fetched: Material =
-            read(call(&server, &administrator, &format!("GET {path}"), Value::Null).await, StatusCode::OK).await;
+            saw(read(call(&server, &administrator, &format!("GET {path}"), Value::Null).await, StatusCode::OK).await);
         (serde_json::to_value(fetched.state).unwrap() == "deleting").then_some(())
     })
     .await;

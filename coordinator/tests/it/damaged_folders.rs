@@ -4,6 +4,7 @@ use crate::common::{Cluster, FakeNode, Server, created_on, eventually, http};
 use microtome_coordinator::{CoordinatorError, RaftSettings};
 use microtome_proto::material::Material;
 use std::{fs, path::Path, process::Command, time::Duration};
+use test_servers::saw;
 
 /// Longer than an election takes.
 const ELECTION_TIME: Duration = Duration::from_secs(3);
@@ -67,7 +68,7 @@ async fn each_coordinator_in_turn_is_damaged_and_refilled() {
     ];
     let identity = cluster.servers[0].config.data_dir.join("coordinator.json");
     eventually("it has stored its peers", || async {
-        fs::read_to_string(&identity).unwrap().contains(&cluster.servers[1].url).then_some(())
+        saw(fs::read_to_string(&identity)).unwrap().contains(&cluster.servers[1].url).then_some(())
     })
     .await;
     for (server, damage) in cluster.servers.iter_mut().zip(damages) {
@@ -77,7 +78,7 @@ async fn each_coordinator_in_turn_is_damaged_and_refilled() {
         let folder = &server.config.data_dir;
         assert!(fs::read_dir(folder).unwrap().any(|kept| kept.unwrap().path().join("log").exists()));
         eventually("the end of the refill", || async {
-            fs::read_to_string(folder.join("coordinator.json"))
+            saw(fs::read_to_string(folder.join("coordinator.json")))
                 .unwrap()
                 .contains(r#""is_refilling": false"#)
                 .then_some(())

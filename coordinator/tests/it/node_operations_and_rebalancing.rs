@@ -12,6 +12,7 @@ use microtome_proto::{
 };
 use reqwest::{Response, StatusCode};
 use serde_json::{Value, json};
+use test_servers::saw;
 
 async fn post(server: &Server, path: &str) -> Response {
     send(http().post(format!("{}{path}", server.url))).await
@@ -170,7 +171,7 @@ async fn rebalancing_survives_a_restart() {
         material,
         "only after the new replica is complete"
     );
-    eventually("its end", || async { cluster(&server).await.rebalance.is_none().then_some(()) }).await;
+    eventually("its end", || async { saw(cluster(&server).await.rebalance).is_none().then_some(()) }).await;
     let fetched: Material = server.get(&format!("/v1/materials/{material}")).await;
     assert_eq!((fetched.replicas.len(), &fetched.replicas[0].node), (1, &second.id));
     server.stop().await;

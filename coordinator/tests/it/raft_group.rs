@@ -16,6 +16,7 @@ use microtome_proto::{
 use reqwest::StatusCode;
 use serde_json::json;
 use std::time::{Duration, Instant};
+use test_servers::saw;
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _},
     net::TcpStream,
@@ -26,7 +27,7 @@ async fn a_write_through_any_coordinator_is_visible_on_all() {
     let mut cluster = Cluster::start(3, RaftSettings::default(), |_| ()).await;
     // A follower can be ready shortly before the leader sees it as live.
     let info = eventually("all are live", || async {
-        let info: Info = cluster.servers[0].get("/v1/cluster").await;
+        let info: Info = saw(cluster.servers[0].get("/v1/cluster").await);
         info.coordinators.iter().all(|one| one.live).then_some(info)
     })
     .await;
@@ -57,7 +58,7 @@ async fn a_follower_gets_entries_without_a_request_for_each() {
     let material = created_on(&node, follower, "a", "key").await;
     let requests = || follower.metric(r#"http_requests_total{route="/internal/v1/raft/append",status="200"}"#);
     eventually("the stream is open", || async {
-        let before = requests().await?;
+        let before = saw(requests().await?);
         rename(&cluster, &material, 10).await;
         (requests().await? == before).then_some(())
     })
@@ -75,7 +76,7 @@ async fn a_lost_leader_is_replaced_and_catches_up_when_it_returns() {
     let other = &cluster.servers[(lost + 1) % 3];
     let started = Instant::now();
     let nodes: Page<Node> = eventually("a new leader", || async {
-        let response = http().get(format!("{}/v1/nodes", other.url)).send().await.unwrap();
+        let response = saw(http().get(format!("{}/v1/nodes", other.url)).send().await.unwrap());
         if response.status() == StatusCode::SERVICE_UNAVAILABLE {
             assert_eq!(response.headers()["retry-after"], "1");
             assert_eq!(code(response).await, "no_leader");
@@ -153,7 +154,7 @@ async fn every_coordinator_redirects_upload_data() {
             stream.write_all(head.as_bytes()).await.unwrap();
             // The response arrives before any of the body is sent.
             let mut response = vec![0; 4096];
-            let len = stream.read(&mut response).await.unwrap();
+            let len = saw(stream.read(&mut response).await.unwrap());
             let response = String::from_utf8_lossy(&response[..len]).into_owned();
             (!response.starts_with("HTTP/1.1 503 ")).then_some(response)
         })
@@ -216,7 +217,7 @@ async fn a_stuck_learner_can_be_removed() {
         info.coordinators.iter().map(|one| one.id).collect::<Vec<_>>()
     };
     request.send().await.unwrap_err();
-    eventually("it learns", || async { (ids().await == [1, 4]).then_some(()) }).await;
+    eventually("it learns", || async { (saw(ids().await) == [1, 4]).then_some(()) }).await;
     stuck.abort();
     for _ in 0..2 {
         let left = send(http().delete(format!("{}/v1/coordinators/4", server.url))).await;
@@ -263,7 +264,7 @@ async fn coordinators_are_added_and_removed_online() {
     let old_leader = cluster.leader().await;
     let left: Vec<Coordinator> = eventually("the leader is removed", || async {
         let response =
-            http().delete(format!("{}/v1/coordinators/{}", fourth.url, old_leader + 1)).send().await.unwrap();
+            saw(http().delete(format!("{}/v1/coordinators/{}", fourth.url, old_leader + 1)).send().await.unwrap());
         if response.status() == StatusCode::SERVICE_UNAVAILABLE {
             None
         } else {
@@ -279,7 +280,7 @@ async fn coordinators_are_added_and_removed_online() {
     let after: Material = eventually("a write", || async {
         let patch =
             http().patch(format!("{}/v1/materials/{}", fourth.url, before.id)).json(&json!({ "name": "after" }));
-        let response = patch.send().await.unwrap();
+        let response = saw(patch.send().await.unwrap());
         if response.status() == StatusCode::SERVICE_UNAVAILABLE {
             None
         } else {

@@ -10,6 +10,7 @@ use microtome_proto::{
     recovery::{MaterialDescription, Recover, RecoveryPage, UnknownCopy},
 };
 use std::sync::atomic::Ordering;
+use test_servers::saw;
 
 fn id(nth: usize) -> MaterialId {
     format!("m-{nth:04}").parse().unwrap()
@@ -40,7 +41,7 @@ fn unknown(nth: usize) -> UnknownCopy {
 async fn coordinator() -> Server {
     let server = Server::alone().await;
     eventually("its protocol", || async {
-        let info: Info = server.get("/v1/cluster").await;
+        let info: Info = saw(server.get("/v1/cluster").await);
         (info.protocol == PROTOCOL).then_some(())
     })
     .await;

@@ -16,6 +16,7 @@ use microtome_proto::{
 };
 use reqwest::StatusCode;
 use serde_json::json;
+use test_servers::saw;
 
 async fn report(server: &Server, node: &FakeNode, run: &RunId, report: serde_json::Value) {
     let url = format!("{}/internal/v1/nodes/{}/runs/{run}", server.url, node.id);
@@ -37,7 +38,7 @@ async fn a_run_is_assigned_started_and_finished() {
         read(submit(json!({ "pipeline": "tissue", "inputs": [material.id] })).await.unwrap(), StatusCode::CREATED)
             .await;
     let attempt = eventually("an order to run", || async {
-        node.beat(&server).await.orders.iter().find_map(|order| match order {
+        saw(node.beat(&server).await.orders).iter().find_map(|order| match order {
             Order::Run { run: ordered, attempt, .. } if *ordered == run.id => Some(*attempt),
             _ => None,
         })

@@ -13,6 +13,7 @@ use microtome_proto::{
 };
 use reqwest::StatusCode;
 use serde_json::{Value, json};
+use test_servers::saw;
 
 /// Simulates a version with this protocol.
 fn with_protocol(protocol: u32) -> RaftSettings {
@@ -33,7 +34,7 @@ async fn new_features_wait_until_all_coordinators_are_upgraded() {
     for upgraded in 0..3 {
         let rejected = eventually("a refusal", || async {
             node.beat(&cluster.servers[0]).await;
-            let response = schedule.try_clone().unwrap().send().await.unwrap();
+            let response = saw(schedule.try_clone().unwrap().send().await.unwrap());
             assert!(!response.status().is_success());
             let problem: Value = response.json().await.unwrap();
             (problem["code"] == "upgrading").then_some(problem)
@@ -50,7 +51,7 @@ async fn new_features_wait_until_all_coordinators_are_upgraded() {
         assert_eq!(material.name, format!("slide {upgraded}"));
     }
     eventually("all use the new protocol", || async {
-        let info: Info = cluster.servers[1].get("/v1/cluster").await;
+        let info: Info = saw(cluster.servers[1].get("/v1/cluster").await);
         (info.protocol == RECOVERY).then_some(())
     })
     .await;
@@ -73,7 +74,7 @@ async fn new_features_wait_until_all_coordinators_are_upgraded() {
 async fn nodes_report_once_more_when_all_coordinators_are_upgraded() {
     let mut cluster = Cluster::start(1, with_protocol(CLUSTERED_IDS), |_| ()).await;
     eventually("the protocol of the version before", || async {
-        let info: Info = cluster.servers[0].get("/v1/cluster").await;
+        let info: Info = saw(cluster.servers[0].get("/v1/cluster").await);
         (info.protocol == CLUSTERED_IDS).then_some(())
     })
     .await;
@@ -92,7 +93,7 @@ async fn nodes_report_once_more_when_all_coordinators_are_upgraded() {
         if !node.beat(&cluster.servers[0]).await.inventory_wanted {
             return None;
         }
-        let settled: InventoryResponse = post_as_server(&cluster.servers[0], &inventory, &page).await;
+        let settled: InventoryResponse = saw(post_as_server(&cluster.servers[0], &inventory, &page).await);
         settled.unknown.into_iter().next()
     })
     .await;
@@ -122,7 +123,7 @@ async fn incompatible_protocol_versions_are_rejected() {
     assert_eq!(code(append(PROTOCOL + 1).await).await, "bad_request", "it was read");
     // A coordinator older than the cluster's protocol cannot join.
     eventually("its protocol", || async {
-        let info: Info = server.get("/v1/cluster").await;
+        let info: Info = saw(server.get("/v1/cluster").await);
         (info.protocol == PROTOCOL).then_some(())
     })
     .await;

@@ -15,6 +15,7 @@ use std::{
     sync::{Arc, Mutex},
     time::Duration,
 };
+use test_servers::{Seen as _, eventually};
 use tokio::sync::Notify;
 
 const SIZE: u64 = 3_000_000;
@@ -137,28 +138,16 @@ async fn an_inconclusive_check_is_retried() {
 
 /// Waits until the check has written its process id to `mark`, and returns the id.
 async fn wait_for_start(mark: &Path) -> String {
-    let waiting = async {
-        loop {
-            match fs::read_to_string(mark) {
-                Ok(text) if text.ends_with('\n') => return text.trim().to_owned(),
-                _ => tokio::time::sleep(Duration::from_millis(5)).await,
-            }
-        }
-    };
-    tokio::time::timeout(crate::support::TEST_TIMEOUT, waiting).await.unwrap()
+    let read = || async { fs::read_to_string(mark).seen().filter(|text| text.ends_with('\n')) };
+    eventually("the check starts", read).await.trim().to_owned()
 }
 
 async fn wait_for_exit(process: &str) {
-    let is_gone = || {
-        let status = fs::read_to_string(format!("/proc/{process}/stat")).unwrap_or_default();
-        status.is_empty() || status.contains(") Z ")
-    };
-    let waiting = async {
-        while !is_gone() {
-            tokio::time::sleep(Duration::from_millis(5)).await;
-        }
-    };
-    tokio::time::timeout(crate::support::TEST_TIMEOUT, waiting).await.unwrap();
+    eventually("the check ends", || async {
+        let status = fs::read_to_string(format!("/proc/{process}/stat")).seen().unwrap_or_default();
+        (status.is_empty() || status.contains(") Z ")).then_some(())
+    })
+    .await;
 }
 
 #[tokio::test]

@@ -1,12 +1,11 @@
 //! Uploads: the tus 1.0.0 protocol and durability.
 
-use crate::support::{
-    FakeCoordinatorState, TEST_TIMEOUT, TestNode, bytes, code, config, hash, material, number, reserve,
-};
+use crate::support::{FakeCoordinatorState, TestNode, bytes, code, config, hash, material, number, reserve};
 use futures_util::StreamExt as _;
 use microtome_proto::{Code, Generation, MaterialId, internal::ReplicaReport, internal::Reserve};
 use reqwest::{Body, StatusCode};
-use std::{convert::Infallible, os::unix::fs::MetadataExt as _, time::Duration};
+use std::{convert::Infallible, os::unix::fs::MetadataExt as _};
+use test_servers::{eventually, saw};
 use tokio::{io::AsyncWriteExt as _, net::TcpStream, sync::mpsc};
 
 const MIB: usize = 1 << 20;
@@ -21,21 +20,13 @@ fn slow_body() -> (mpsc::Sender<Vec<u8>>, Body) {
     (sender, Body::wrap_stream(pieces.boxed()))
 }
 
-async fn eventually(what: &str, mut holds: impl AsyncFnMut() -> bool) {
-    let waiting = async {
-        while !holds().await {
-            tokio::time::sleep(Duration::from_millis(10)).await;
-        }
-    };
-    tokio::time::timeout(TEST_TIMEOUT, waiting).await.unwrap_or_else(|_| panic!("timed out waiting until {what}"));
-}
-
 /// Waits until the file has the given length. Polling with HEAD could stop a writer that stalls for a second and lose
 /// its in-flight data.
 async fn wait_until_written(node: &TestNode, id: &MaterialId, data: &[u8]) {
     // The length says nothing, because the file is preallocated.
     let file = node.folder.path().join("incoming").join(id.as_str()).join("file");
-    eventually("the bytes are written", async || std::fs::read(&file).is_ok_and(|file| file.starts_with(data))).await;
+    eventually("the bytes are written", || async { std::fs::read(&file).ok().filter(|file| file.starts_with(data)) })
+        .await;
 }
 
 #[tokio::test]
@@ -190,7 +181,8 @@ async fn the_newer_writer_takes_over_and_the_older_gets_an_error() {
     sender.send(data[..piece].to_vec()).await.unwrap();
     wait_until_written(&node, &id, &data[..piece]).await;
     // HEAD stops a stalled writer and returns the durable offset.
-    eventually("the older writer is stopped", async || node.offset(&id).await == piece as u64).await;
+    eventually("the older writer is stopped", || async { (saw(node.offset(&id).await) == piece as u64).then_some(()) })
+        .await;
     let older = older.await.unwrap().unwrap();
     assert_eq!(older.status(), StatusCode::LOCKED);
 

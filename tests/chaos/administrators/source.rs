@@ -4,6 +4,7 @@ use super::History;
 use crate::support::harness::eventually;
 use microtome_proto::MaterialId;
 use std::fs;
+use test_servers::Seen as _;
 
 const BYTES: &[u8] = b"These bytes are only in the source.";
 
@@ -40,12 +41,12 @@ impl History {
         let files = format!("{}/v1/spaces/shelf/files", self.cluster.coordinators[0].url);
         let name = self.shelf.moves.to_string();
         let found = eventually("the source's file is verified and served under its path", || async {
-            let listed: serde_json::Value = self.cluster.http.get(&files).send().await.ok()?.json().await.ok()?;
+            let listed: serde_json::Value = self.cluster.http.get(&files).send().await.seen()?.json().await.seen()?;
             let id: MaterialId = listed["items"][0]["material"].as_str()?.parse().unwrap();
             assert!(listed["items"][1].is_null(), "{listed}");
-            self.cluster.client.material(&id).await.ok()?.blake3?;
-            let response = self.cluster.http.get(format!("{files}/{name}")).send().await.ok()?;
-            assert_eq!(response.error_for_status().ok()?.bytes().await.ok()?, BYTES);
+            self.cluster.client.material(&id).await.seen()?.blake3?;
+            let response = self.cluster.http.get(format!("{files}/{name}")).send().await.seen()?;
+            assert_eq!(response.error_for_status().seen()?.bytes().await.seen()?, BYTES);
             Some(id)
         })
         .await;

@@ -6,6 +6,7 @@ use microtome_proto::page::PageQuery;
 use rand::{Rng as _, seq::IteratorRandom as _};
 use serde_json::json;
 use std::{fs, future::ready, path::Path, process::Command};
+use test_servers::Seen as _;
 
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Step {
@@ -184,7 +185,7 @@ impl History {
             None => self.insist(&["watch", "scanner", "--once", "--settled", "1s"]).await,
         }
         let material = eventually("the upload is listed", || async {
-            let all = self.cluster.client.materials(&PageQuery { limit: Some(1_000), cursor: None }).await.ok()?;
+            let all = self.cluster.client.materials(&PageQuery { limit: Some(1_000), cursor: None }).await.seen()?;
             all.items.into_iter().find(|material| material.blake3 == Some(blake3(&bytes)))
         })
         .await;
@@ -231,7 +232,7 @@ impl History {
         self.insist(&["cordon", "node-1"]).await;
         self.insist(&["uncordon", "node-1"]).await;
         eventually("all coordinators follow", || async {
-            let coordinators = self.cluster.client.cluster().await.ok()?.coordinators;
+            let coordinators = self.cluster.client.cluster().await.seen()?.coordinators;
             coordinators.iter().all(|one| one.live && one.lag == Some(0)).then_some(())
         })
         .await;

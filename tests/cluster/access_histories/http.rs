@@ -9,6 +9,7 @@ use base64::{Engine, engine::general_purpose::STANDARD};
 use reqwest::{Method, Request, RequestBuilder, header::HeaderMap, redirect::Policy};
 use serde_json::Value;
 use std::time::Instant;
+use test_servers::{Seen as _, saw};
 
 #[derive(Clone)]
 pub enum Secret {
@@ -34,6 +35,7 @@ impl Secret {
     }
 }
 
+#[derive(Debug)]
 pub struct Answer {
     /// The method and the URL.
     pub request: String,
@@ -126,7 +128,7 @@ impl Http {
         assert!(server == self.coordinator || server == self.node, "{line} leaves the cluster");
         // A pooled connection may have been closed.
         let response =
-            eventually(&line, || async { self.client.execute(request.try_clone().unwrap()).await.ok() }).await;
+            eventually(&line, || async { self.client.execute(request.try_clone().unwrap()).await.seen() }).await;
         let (status, headers) = (response.status().as_u16(), response.headers().clone());
         let body = String::from_utf8_lossy(&response.bytes().await.unwrap()).into_owned();
         let mut everything = body.clone();
@@ -146,7 +148,7 @@ impl Http {
 pub async fn until_available<F: Future<Output = Answer>>(send: impl Fn() -> F) -> Answer {
     let start = Instant::now();
     eventually("an answer", || async {
-        Some(send().await).filter(|it| it.status != 503 || start.elapsed().as_secs() >= 30)
+        Some(saw(send().await)).filter(|it| it.status != 503 || start.elapsed().as_secs() >= 30)
     })
     .await
 }

@@ -1,6 +1,7 @@
 //! Viewings and downloads in the audit log, its exports, and holds.
 
 use super::*;
+use test_servers::saw;
 
 pub(super) fn as_admin(cluster: &Cluster, arguments: &[&str]) -> String {
     let output = cluster.program(arguments).env("MICROTOME_TOKEN", token(SECRET)).output().unwrap();
@@ -39,7 +40,7 @@ async fn a_viewing_is_one_audit_entry_and_a_held_slide_cannot_be_deleted() {
         assert_eq!(get(&cluster, &format!("{}/v1/materials/{id}/file", node.url), bearer).await.0, 200);
     }
     eventually("both downloads", || async {
-        (audit(&cluster, &["--action", "download_material"]).len() == 2).then_some(())
+        (saw(audit(&cluster, &["--action", "download_material"]).len()) == 2).then_some(())
     })
     .await;
     assert_eq!(audit(&cluster, &["--action", "view_material"]).len(), 2);

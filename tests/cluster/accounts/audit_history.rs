@@ -4,6 +4,7 @@ use super::{
     audit_and_holds::{as_admin, audit},
     *,
 };
+use test_servers::{Seen as _, saw};
 
 async fn wait_for_entry(cluster: &Cluster, filter: &[&str]) -> Value {
     eventually(&format!("an entry for {filter:?}"), || async { audit(cluster, filter).pop() }).await
@@ -69,7 +70,7 @@ async fn every_way_to_see_a_slide_is_in_its_history_with_names() {
     cluster.coordinators[0].kill();
     assert_eq!(get(&cluster, &format!("{}/v1/materials/{id}/file", cluster.nodes[0].url), &token(SECRET)).await.0, 200);
     eventually("the download on the node's disk", || async {
-        let mut files = fs::read_dir(cluster.nodes[0].data_dir.join("accesses")).ok()?;
+        let mut files = fs::read_dir(cluster.nodes[0].data_dir.join("accesses")).seen()?;
         files
             .find(|file| file.as_ref().unwrap().path().extension().is_some_and(|extension| extension == "json"))
             .map(drop)
@@ -102,7 +103,7 @@ async fn old_entries_move_to_held_files_where_they_are_still_found_and_verified(
 
     cluster.nodes[0].start();
     let files = eventually("two files", || async {
-        Some(audit(&cluster, &["--action", "store_audit_file"])).filter(|files| files.len() >= 2)
+        Some(saw(audit(&cluster, &["--action", "store_audit_file"]))).filter(|files| files.len() >= 2)
     })
     .await;
     assert!(!has_alert(&cluster).await);

@@ -12,9 +12,10 @@ use crate::support::{
 use microtome_proto::Timestamp;
 use serde_json::{Value, json};
 use std::time::Instant;
+use test_servers::saw;
 
 async fn until_refused(url: &str) {
-    eventually(url, || async { (status(url).await == 403).then_some(()) }).await;
+    eventually(url, || async { (saw(status(url).await) == 403).then_some(()) }).await;
 }
 
 /// Returns the address of a file on the node, with a new token from `route`.
@@ -98,7 +99,7 @@ async fn grants_are_listed_and_end_with_their_parents() {
 
 async fn until_refused_upload(cluster: &Cluster, url: &str, uploader: &str) {
     let request = cluster.http.head(url).bearer_auth(uploader);
-    eventually("the end of the upload", || async { (cluster.send(&request).await.status() == 403).then_some(()) })
+    eventually("the end of the upload", || async { (saw(cluster.send(&request).await.status()) == 403).then_some(()) })
         .await;
 }
 
@@ -138,7 +139,7 @@ async fn a_link_asks_the_leader_once_a_second_and_notices_a_new_file() {
     assert!(expected.contains(&by_node) && expected.contains(&by_followers), "{by_node} {by_followers}");
     put(&cluster, "a", b"second", &in_lab);
     eventually("the new file", || async {
-        (fetch(&format!("{link}a"), &[]).await.text().await.unwrap() == "second").then_some(())
+        (saw(fetch(&format!("{link}a"), &[]).await.text().await.unwrap()) == "second").then_some(())
     })
     .await;
 }

@@ -10,6 +10,7 @@ use crate::cluster::{
 };
 use microtome_proto::token::now_s;
 use std::collections::BTreeSet;
+use test_servers::saw;
 
 const ISSUER: &str = "https://login.lab.example";
 
@@ -60,7 +61,7 @@ async fn provider_members_get_an_account_and_uploaders_do_not() {
     call_api(&cluster, &ada, &member, json!({ "role": "member" })).await;
     for server in [&cluster.coordinators[0], &cluster.nodes[0]] {
         eventually("a member of the team reads", || async {
-            (get(&cluster, &file(server, &in_case), &bob).await.0 == 200).then_some(())
+            (saw(get(&cluster, &file(server, &in_case), &bob).await.0) == 200).then_some(())
         })
         .await;
     }

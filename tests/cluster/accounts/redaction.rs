@@ -15,6 +15,7 @@ use crate::{
 use microtome_slide::Slide;
 use serde_json::{Value, json};
 use std::sync::Arc;
+use test_servers::saw;
 
 const NAME: &str = "S26-1202 Doe.svs";
 
@@ -138,7 +139,7 @@ async fn those_from_whom_a_space_hides_something_read_only_through_links() {
     assert_eq!(status(&label).await, 200);
 
     run(&cluster, &["spaces", "set", "lab", "--hide", "label"]);
-    eventually("the policy in an older link", || async { (status(&label).await == 404).then_some(()) }).await;
+    eventually("the policy in an older link", || async { (saw(status(&label).await) == 404).then_some(()) }).await;
     assert_eq!(run(&cluster, &["shares"])[0]["hide"], "label");
     let (coordinator, node) = (&cluster.coordinators[0].url, &cluster.nodes[0].url);
     for url in [

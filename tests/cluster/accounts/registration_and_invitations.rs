@@ -17,6 +17,7 @@ use microtome_coordinator::{
     },
 };
 use microtome_proto::{ClusterId, Timestamp, protocol::PROTOCOL};
+use test_servers::{Seen as _, saw};
 
 /// Starts a cluster that sends e-mail, with extra `[accounts]` settings.
 async fn start_with_mail(mail: &Sink, accounts: &str) -> Cluster {
@@ -36,7 +37,7 @@ async fn post_anonymous(cluster: &Cluster, path: &str, body: Value) -> (u16, Str
 
 /// Returns the `nth` e-mail, with soft line breaks and `=` decoded (quoted-printable, RFC 2045).
 async fn email(mail: &Sink, nth: usize) -> String {
-    let email = eventually("an e-mail", || async { mail.received().get(nth).cloned() }).await;
+    let email = eventually("an e-mail", || async { saw(mail.received()).get(nth).cloned() }).await;
     email.replace("=\n", "").replace("=3D", "=")
 }
 
@@ -270,7 +271,7 @@ async fn unused_accounts_are_listed_and_removed_with_their_files() {
     assert!(run(&["users", "list"]).unwrap().contains("LAST LOGIN"));
     assert!(!run(&["users", "list", "--unused-for", "90d"]).unwrap().contains("ada"));
     eventually("a second without activity", || async {
-        run(&["users", "list", "--unused-for", "1s"]).unwrap().contains("ada").then_some(())
+        saw(run(&["users", "list", "--unused-for", "1s"])).unwrap().contains("ada").then_some(())
     })
     .await;
     // The team would have no administrator.
@@ -280,8 +281,10 @@ async fn unused_accounts_are_listed_and_removed_with_their_files() {
     call_api(&cluster, &ada, &member, json!({ "role": "administrator" })).await;
     run(&["users", "rm", "ada", "--with-materials"]).unwrap();
     cluster.wait_until_gone(&own).await;
-    eventually("the account is gone", || async { (!run(&["users", "list"]).unwrap().contains("ada")).then_some(()) })
-        .await;
+    eventually("the account is gone", || async {
+        (!saw(run(&["users", "list"])).unwrap().contains("ada")).then_some(())
+    })
+    .await;
     call_api(&cluster, &token(SECRET), &format!("GET /v1/materials/{of_team}"), Value::Null).await;
 }
 
@@ -356,7 +359,7 @@ async fn unused_accounts_are_reported_and_optionally_removed() {
     assert!(report.contains("To: admin@lab.example") && report.contains("ada (u-2)"), "{report}");
     assert!(!report.contains("dora"), "one report for each account");
     let names = eventually("the account that was reported before is gone", || async {
-        let users = cluster.client.users(&PageQuery::default()).await.ok()?;
+        let users = cluster.client.users(&PageQuery::default()).await.seen()?;
         Some(users.items.into_iter().map(|user| user.name).collect::<Vec<_>>()).filter(|names| names.len() == 2)
     })
     .await;

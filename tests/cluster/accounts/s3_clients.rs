@@ -15,6 +15,7 @@ use crate::{
 use serde_json::{Value, json};
 use std::{fs, process::Command};
 use test_requirements::has_program;
+use test_servers::saw;
 
 fn run_boto3(cluster: &Cluster, function: &str, keys: &Value) {
     let servers: Vec<_> = cluster.coordinators.iter().chain(&cluster.nodes).map(|server| &server.url).collect();
@@ -102,9 +103,9 @@ async fn concurrent_small_uploads_share_requests_between_servers() {
     };
     eventually("each kind of call has been combined", async || {
         run_boto3(&cluster, "concurrent", &keys);
-        let is_done = has_served(&cluster.coordinators[0], "s3/combined").await
+        let is_done = saw(has_served(&cluster.coordinators[0], "s3/combined").await
             && has_served(&cluster.coordinators[0], "nodes/{id}/replicas").await
-            && has_served(&cluster.nodes[0], "uploads/combined").await;
+            && has_served(&cluster.nodes[0], "uploads/combined").await);
         is_done.then_some(())
     })
     .await;

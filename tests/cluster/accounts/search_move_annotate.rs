@@ -7,6 +7,7 @@ use crate::support::{
 };
 use serde_json::{Value, json};
 use std::{fs, process::Output};
+use test_servers::{Seen as _, saw};
 
 /// Ada administers a team with two cases, Bob is a member, and Eve is not.
 struct Department {
@@ -52,7 +53,7 @@ impl Department {
         assert_eq!(self.cluster.send(&request.body(bytes.to_vec())).await.status(), 204);
         let id = material["id"].as_str().unwrap();
         eventually("the inspection", || async {
-            self.cluster.client.material(&id.parse().unwrap()).await.ok()?.content
+            self.cluster.client.material(&id.parse().unwrap()).await.seen()?.content
         })
         .await;
         id.to_owned()
@@ -160,9 +161,10 @@ async fn a_slide_is_moved_with_its_results_and_restored_from_the_trash() {
         json!({ "pipeline": "nuclei", "inputs": [id], "parameters": { "region": region } }),
     )
     .await;
-    let run =
-        eventually("the run", || async { Some(lab.get(ada, "runs/r-1").await).filter(|run| run["state"] == "done") })
-            .await;
+    let run = eventually("the run", || async {
+        Some(saw(lab.get(ada, "runs/r-1").await)).filter(|run| run["state"] == "done")
+    })
+    .await;
     assert_eq!(run["result"]["nuclei"], 0, "the corner is bare glass");
 
     assert!(String::from_utf8(lab.command(&["mv", &id, "--by-name"]).stderr).unwrap().contains("no case matches"));

@@ -5,6 +5,7 @@ use crate::support::harness::{Cluster, eventually, noise, token};
 use reqwest::Response;
 use serde_json::{Value, json};
 use std::{fs, time::Duration};
+use test_servers::saw;
 
 /// Runs a command as an administrator, unless it has `--token`.
 pub(super) fn run(cluster: &Cluster, arguments: &[&str]) -> Value {
@@ -85,7 +86,7 @@ async fn every_server_gives_the_files_of_a_space_with_exact_ranges() {
     let listed = &run(&cluster, &["shares"])[0];
     assert!(listed["used_at"].is_string() && listed["label"] == "QuPath" && listed.get("path").is_none(), "{listed}");
     eventually("the download in the audit log", || async {
-        let log = call_api(&cluster, &token(SECRET), "GET /v1/audit", Value::Null).await;
+        let log = saw(call_api(&cluster, &token(SECRET), "GET /v1/audit", Value::Null).await);
         log["items"]
             .as_array()
             .unwrap()
@@ -133,12 +134,13 @@ async fn a_link_works_only_while_its_creator_may_share() {
     assert_eq!(status(&on_node).await, 200);
     run(&cluster, &["users", "set", "ada", "--disabled", "true"]);
     assert_eq!(status(&case).await, 403);
-    eventually("the end of the material token", || async { (status(&on_node).await == 403).then_some(()) }).await;
+    eventually("the end of the material token", || async { (saw(status(&on_node).await) == 403).then_some(()) }).await;
     run(&cluster, &["users", "set", "ada", "--disabled", "false"]);
-    eventually("the return of the material token", || async { (status(&on_node).await == 200).then_some(()) }).await;
+    eventually("the return of the material token", || async { (saw(status(&on_node).await) == 200).then_some(()) })
+        .await;
 
     let (_, brief) = share(&cluster, &["lab", "--for", "1s"]);
-    eventually("the expiry", || async { (status(&brief).await == 403).then_some(()) }).await;
+    eventually("the expiry", || async { (saw(status(&brief).await) == 403).then_some(()) }).await;
 
     // The name looks like the id of a case.
     call_api(&cluster, &admin, "PUT /v1/spaces/case-studies", json!({})).await;

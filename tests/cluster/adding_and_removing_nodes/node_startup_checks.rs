@@ -12,6 +12,7 @@ use std::{
     process::{Child, Command, Stdio},
 };
 use test_requirements::skip;
+use test_servers::{Seen as _, saw};
 
 /// An additional server, killed on drop.
 struct ExtraServer {
@@ -82,7 +83,7 @@ fn copy(from: &Path, to: &Path) {
 }
 
 async fn nodes(cluster: &Cluster) -> Vec<Node> {
-    eventually("the nodes", || async { Some(cluster.client.nodes(&PageQuery::default()).await.ok()?.items) }).await
+    eventually("the nodes", || async { Some(cluster.client.nodes(&PageQuery::default()).await.seen()?.items) }).await
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -132,7 +133,7 @@ async fn the_original_of_a_copied_data_folder_keeps_or_regains_its_identity() {
     .await;
     drop(second);
     eventually("the original is back", || async {
-        let nodes = nodes(&cluster).await;
+        let nodes = saw(nodes(&cluster).await);
         (nodes.len() == 1 && nodes[0].url == original.url).then_some(())
     })
     .await;
@@ -212,7 +213,7 @@ async fn a_new_node_is_warned_about_an_unreachable_namesake_with_files() {
     let id = nodes(&cluster).await[0].id.clone();
     cluster.nodes[0].kill();
     eventually("the node is no longer up", || async {
-        (nodes(&cluster).await[0].availability != Availability::Up).then_some(())
+        (saw(nodes(&cluster).await[0].availability) != Availability::Up).then_some(())
     })
     .await;
     let listen = loopback(1).remove(0).address;

@@ -5,6 +5,7 @@ use crate::support::{
     slides,
 };
 use microtome_proto::BatchId;
+use test_servers::Seen as _;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_new_leader_goes_on_with_a_backlog() {
@@ -20,10 +21,10 @@ async fn a_new_leader_goes_on_with_a_backlog() {
     });
     let leader = usize::try_from(cluster.client.cluster().await.unwrap().leader).unwrap() - 1;
     cluster.coordinators[leader].kill();
-    eventually("a new leader", || async { cluster.client.cancel_batch(&first).await.ok() }).await;
+    eventually("a new leader", || async { cluster.client.cancel_batch(&first).await.seen() }).await;
     cluster.nodes[0].start();
     let ended = eventually("the end of the second batch", || async {
-        cluster.client.batch(&second).await.ok().filter(|batch| batch.ended_at.is_some())
+        cluster.client.batch(&second).await.seen().filter(|batch| batch.ended_at.is_some())
     })
     .await;
     assert_eq!((ended.runs.total, ended.runs.done, ended.runs.earlier), (5, 5, 0));

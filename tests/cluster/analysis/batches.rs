@@ -11,6 +11,7 @@ use microtome_proto::{
     page::PageQuery,
 };
 use serde_json::Value;
+use test_servers::saw;
 
 /// Analyses have a low priority, so on a busy machine the time limit holds for each run.
 async fn wait_for_batch(cluster: &Cluster, batch: &Batch) -> Batch {
@@ -60,9 +61,9 @@ async fn a_batch_of_100_files_with_five_non_slides_completes() {
     let runs = cluster.client.batch_runs(&batch.id, &PageQuery { limit: Some(1000), cursor: None }).await.unwrap();
     assert_eq!(runs.items.len(), 100);
 
-    let email = eventually("an e-mail", || async { mail.received().into_iter().next() }).await;
+    let email = eventually("an e-mail", || async { saw(mail.received()).into_iter().next() }).await;
     assert!(email.contains("ada@lab.example") && email.contains("007.svs"), "{email}");
-    let payload = eventually("the webhook is called", || async { hooks.received().into_iter().next() }).await;
+    let payload = eventually("the webhook is called", || async { saw(hooks.received()).into_iter().next() }).await;
     let text = serde_json::from_str::<Value>(&payload).unwrap()["text"].clone();
     assert!(text.as_str().unwrap().contains("95 of 100 done"), "what Slack and Teams show: {text}");
     let Event::Batch(payload) = serde_json::from_str(&payload).unwrap() else { panic!("{payload}") };
@@ -71,7 +72,7 @@ async fn a_batch_of_100_files_with_five_non_slides_completes() {
     // The repeat has nothing to do, and the first notification is not sent again.
     let again = wait_for_batch(&cluster, &cluster.client.create_batch(&request).await.unwrap()).await;
     assert_eq!((again.runs.earlier, again.runs.done, again.runs.failed), (100, 95, 5));
-    eventually("one e-mail per batch", || async { (mail.received().len() == 2).then_some(()) }).await;
+    eventually("one e-mail per batch", || async { (saw(mail.received().len()) == 2).then_some(()) }).await;
 
     // The operator restricts the recipients.
     let elsewhere = CreateBatch { notify: vec!["mailto:eve@elsewhere.example".to_owned()], ..request };

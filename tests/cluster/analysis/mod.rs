@@ -24,6 +24,7 @@ use microtome_proto::{
 };
 use std::{fs, path::Path, process::Command};
 use test_requirements::{has_program, require};
+use test_servers::Seen as _;
 
 /// Whether the sandbox is available. Reports a skip if not.
 pub(super) fn has_sandbox() -> bool {
@@ -108,7 +109,7 @@ async fn wait_for_end(cluster: &Cluster, id: &RunId) -> Run {
 /// Waits until the run satisfies `condition`.
 async fn wait_for_run(cluster: &Cluster, id: &RunId, condition: impl Fn(&Run) -> bool) -> Run {
     eventually(&format!("{id} reaches the expected state"), || async {
-        cluster.client.run(id).await.ok().filter(&condition)
+        cluster.client.run(id).await.seen().filter(&condition)
     })
     .await
 }

@@ -7,6 +7,7 @@ use microtome_proto::{
     run::{CreateRun, RunState},
 };
 use std::fs;
+use test_servers::Seen as _;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_package_shows_its_upload_progress_and_runs_with_a_database() {
@@ -28,7 +29,7 @@ async fn a_package_shows_its_upload_progress_and_runs_with_a_database() {
     let url = package.upload_url.unwrap();
     assert_eq!(cluster.patch(&url, 0, bytes[..100].to_vec()).await.status(), 204);
     let partial = eventually("the upload offset is reported", || async {
-        client.material(&package.id).await.ok().filter(|material| material.replicas[0].offset == Some(100))
+        client.material(&package.id).await.seen().filter(|material| material.replicas[0].offset == Some(100))
     })
     .await;
     assert_eq!((partial.state, partial.size), (MaterialState::Receiving, request.size));
@@ -37,7 +38,7 @@ async fn a_package_shows_its_upload_progress_and_runs_with_a_database() {
 
     client.install_pipeline(&package.id).await.unwrap();
     let manifest =
-        eventually("the pipeline is installed", || async { client.pipeline("genes").await.ok()?.manifest }).await;
+        eventually("the pipeline is installed", || async { client.pipeline("genes").await.seen()?.manifest }).await;
     assert_eq!((manifest.licence.as_deref(), manifest.contacts), (Some("MIT"), vec!["lab@lab.example".to_owned()]));
     assert_eq!(cluster.get(&format!("{}/v1/materials/{}/file", cluster.nodes[0].url, package.id)).await, bytes);
     let run = submit(&cluster, &CreateRun::of("genes", Vec::new())).await;

@@ -11,6 +11,7 @@ use std::{
     os::unix::fs::PermissionsExt as _,
     thread,
 };
+use test_servers::saw;
 
 /// A script whose behaviour is selected by the parameter `act`.
 const ACTS: &str = r#"
@@ -91,13 +92,13 @@ async fn a_paused_run_outlives_the_leader() {
     let notes = cluster.put("notes.txt", b"some notes", 1).await;
     let name = install(&cluster, "counts", COUNTS, "");
     let run = submit(&cluster, &CreateRun::of(&name, vec![notes.id])).await;
-    eventually("it counts", || async { log(&cluster, &run.id, false).await.contains("3\n").then_some(()) }).await;
+    eventually("it counts", || async { saw(log(&cluster, &run.id, false).await).contains("3\n").then_some(()) }).await;
     cluster.client.pause_run(&run.id).await.unwrap();
     wait_for_run(&cluster, &run.id, |run| run.state == RunState::Paused).await;
     let again = cluster.client.pause_run(&run.id).await;
     assert!(again.is_ok() || again.is_err_and(|error| error.code() == Some(microtome_proto::Code::Conflict)));
     let before = eventually("the log stops growing", || async {
-        let before = log(&cluster, &run.id, false).await;
+        let before = saw(log(&cluster, &run.id, false).await);
         tokio::time::sleep(std::time::Duration::from_millis(500)).await;
         (log(&cluster, &run.id, false).await == before).then_some(before)
     })

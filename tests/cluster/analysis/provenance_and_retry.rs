@@ -4,6 +4,7 @@ use super::{has_sandbox, install, printed, write_pipeline};
 use crate::support::harness::{Cluster, eventually};
 use serde_json::{Value, json};
 use std::fs;
+use test_servers::saw;
 
 /// Fails for an input with `long` in it, unless the database allows that.
 const SCRIPT: &str = r#"
@@ -77,7 +78,7 @@ async fn a_batch_is_retried_tabulated_downloaded_and_keeps_its_provenance() {
 
     cluster.client.remove_pipeline("copy").await.unwrap();
     cluster.client.delete_material(&short).await.unwrap();
-    eventually("the input is gone", || async { cluster.client.material(&short).await.err() }).await;
+    eventually("the input is gone", || async { saw(cluster.client.material(&short).await).err() }).await;
     let provenance = &cluster.command_json(&["runs", "show", run])["provenance"];
     assert_eq!(provenance["package"]["blake3"], hash(&fs::read(folder.join("copy.zip")).unwrap()));
     assert_eq!(provenance["microtome_version"], env!("CARGO_PKG_VERSION"));

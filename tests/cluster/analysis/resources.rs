@@ -15,6 +15,7 @@ use std::{
     path::Path,
     process::Stdio,
 };
+use test_servers::{Seen as _, saw};
 
 pub(super) const NO_INPUTS: &str = "inputs = { min = 0 }";
 
@@ -25,7 +26,7 @@ pub(super) async fn start(cluster: &Cluster, pipeline: &str) -> Run {
 /// Waits until the run has written `text`, and returns all that it has written.
 pub(super) async fn wait_for_output(cluster: &Cluster, run: &Run, text: &str) -> String {
     eventually(&format!("{} writes '{text}'", run.id), || async {
-        let now = cluster.client.run(&run.id).await.unwrap();
+        let now = saw(cluster.client.run(&run.id).await.unwrap());
         let written = if now.started_at.is_some() { log(cluster, &run.id, false).await } else { String::new() };
         assert!(written.contains(text) || !now.state.is_final(), "{now:?}");
         written.contains(text).then_some(written)
@@ -155,7 +156,7 @@ async fn a_database_of_many_files_is_sent_once_and_attracts_later_runs() {
     let provenance = cluster.client.provenance(&first.id).await.unwrap();
     assert_eq!(provenance.large_databases[0].blake3, blake3(lines.as_bytes()));
     eventually("the node reports its cache", || async {
-        let node = cluster.client.node(first.node.as_ref()?).await.ok()?;
+        let node = cluster.client.node(first.node.as_ref()?).await.seen()?;
         node.report?.programs?.cached.contains(&"genome".to_owned()).then_some(())
     })
     .await;
@@ -177,7 +178,7 @@ async fn a_run_that_fills_a_disk_is_repeated_elsewhere_even_if_it_cleans_up_or_i
     for (name, on_error) in [("cleans-up", "rm /outputs/large; exit 1"), ("ignores", "true")] {
         install(&cluster, name, &format!("head -c 17000000 /dev/zero > /outputs/large || {{ {on_error}; }}"), "");
         eventually("both nodes have room", || async {
-            cluster.client.candidates(8 << 20).await.ok().filter(|page| page.items.len() == 2)
+            cluster.client.candidates(8 << 20).await.seen().filter(|page| page.items.len() == 2)
         })
         .await;
         let run = submit(&cluster, &CreateRun::of(name, vec![input["id"].as_str().unwrap().parse().unwrap()])).await;

@@ -13,6 +13,7 @@ use std::{
     process::{Child, Command, Stdio},
 };
 use tempfile::TempDir;
+use test_servers::saw;
 
 /// A Slurm with one node of 3000 MiB and two stand-ins for GPUs. It has no authentication, and listens on loopback.
 struct Slurm {
@@ -54,8 +55,10 @@ impl Slurm {
     /// Waits until the queue has these jobs, each with its state and memory.
     async fn expect_queue(&self, expected: &str) {
         let queue = || self.run("squeue", &["--noheader", "--sort=i", "--format=%j %T %m"]);
-        eventually(&format!("Slurm's queue is '{expected}'"), || async { (queue().trim() == expected).then_some(()) })
-            .await;
+        eventually(&format!("Slurm's queue is '{expected}'"), || async {
+            (saw(queue().trim()) == expected).then_some(())
+        })
+        .await;
     }
 }
 
@@ -101,7 +104,7 @@ async fn programs_run_as_jobs_and_survive_a_restart_of_the_controller() {
     install(&cluster, "huge", "", &needs("memory_mb = 3500"));
     install_container(&cluster, "gpu", SHOW_GPUS, &format!("gpus = 1\n{}", needs("memory_mb = 500")));
     eventually("Slurm's node is idle", || async {
-        slurm.run("sinfo", &["--noheader", "--format=%T"]).starts_with("idle").then_some(())
+        saw(slurm.run("sinfo", &["--noheader", "--format=%T"])).starts_with("idle").then_some(())
     })
     .await;
 

@@ -10,6 +10,7 @@ use std::{
     fs::{self, File},
     io::Write as _,
 };
+use test_servers::{Seen as _, saw};
 
 /// A scanner pauses in the middle of a file, and other programs leave their files in the folder.
 #[tokio::test(flavor = "multi_thread")]
@@ -67,7 +68,7 @@ async fn a_file_that_grows_after_it_was_sent_replaces_its_part() {
     let output = cluster.command(&watch);
     assert!(output.status.success(), "{output:?}");
     eventually("the part of a.dcm is gone, and nothing else", || async {
-        let all = cluster.client.materials(&PageQuery::default()).await.ok()?.items;
+        let all = cluster.client.materials(&PageQuery::default()).await.seen()?.items;
         let mut all: Vec<_> = all.into_iter().map(|material| (material.name, material.size)).collect();
         all.sort();
         let expected = [("a.dcm", 300_000), ("b.dcm", 1000), ("b.dcm", 2000)];
@@ -158,9 +159,10 @@ async fn a_run_folder_is_uploaded_as_a_unit() {
     let (status, out, err) = watch(&notify);
     assert!(status == Some(6) && err.contains("260102_M1 is not ready yet: there is no RTAComplete.txt"), "{err}");
     assert!(out.contains("260101_M1  3 files, 15 B") && out.contains("/spaces/lab/260101_M1/"), "{out}");
-    let emails =
-        eventually("an e-mail for each folder", || async { Some(mail.received()).filter(|emails| emails.len() == 2) })
-            .await;
+    let emails = eventually("an e-mail for each folder", || async {
+        Some(saw(mail.received())).filter(|emails| emails.len() == 2)
+    })
+    .await;
     assert!(emails.iter().any(|email| email.contains("260101_M1") && email.contains("/spaces/lab/")), "{emails:?}");
 
     write("260102_M1/RTAComplete.txt", "");
@@ -171,7 +173,7 @@ async fn a_run_folder_is_uploaded_as_a_unit() {
     let keys: Vec<_> = keys.into_iter().map(|file| file.key).collect();
     assert_eq!(keys.len(), 7, "{keys:?}");
     assert!(keys.contains(&"260102_M1/Data/Intensities/L001/s_1.bcl".to_owned()), "{keys:?}");
-    eventually("an e-mail for the third one", || async { (mail.received().len() == 3).then_some(()) }).await;
+    eventually("an e-mail for the third one", || async { (saw(mail.received().len()) == 3).then_some(()) }).await;
     let unclear = cluster.command(&["watch", "runs", "--as-folders"]);
     assert_eq!(unclear.status.code(), Some(2));
 }
@@ -193,7 +195,7 @@ async fn a_run_folder_is_analysed_in_one_run() {
     let output = cluster.command(&args);
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     let runs = eventually("a run", || async {
-        let runs = cluster.client.runs(&PageQuery::default()).await.ok()?.items;
+        let runs = cluster.client.runs(&PageQuery::default()).await.seen()?.items;
         let counts: Vec<_> =
             runs.into_iter().filter(|run| run.pipeline.contains("count") && run.inputs.len() == 3).collect();
         (!counts.is_empty()).then_some(counts)

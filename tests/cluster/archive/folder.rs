@@ -8,6 +8,7 @@ use crate::support::{
 use microtome_proto::{Code, material::MaterialState};
 use microtome_slide::Slide;
 use std::{fs, path::Path, sync::Arc};
+use test_servers::saw;
 
 async fn start(archive: &Path, settings: &str) -> Cluster {
     let specs = loopback(3);
@@ -74,7 +75,7 @@ async fn a_missing_or_damaged_archive_frees_nothing_and_serves_no_wrong_byte() {
     eventually("the damage is reported", || async {
         let response = cluster.http.get(&url).send().await.unwrap();
         assert_eq!(response.status(), 503);
-        Some(response.text().await.unwrap()).filter(|text| text.contains("archive_unavailable"))
+        Some(saw(response.text().await.unwrap())).filter(|text| text.contains("archive_unavailable"))
     })
     .await;
     wait_for_alert(&cluster, "wrong bytes").await;

@@ -10,10 +10,11 @@ mod s3_test_server;
 use crate::support::harness::{Cluster, eventually, loopback};
 use microtome_proto::{MaterialId, archive::ArchiveState, evidence::EvidenceState, material::Material};
 use std::{fs, path::Path};
+use test_servers::Seen as _;
 
 async fn wait_until_freed(cluster: &Cluster, id: &MaterialId) -> Material {
     let material = eventually("the replicas are deleted", || async {
-        cluster.client.material(id).await.ok().filter(|material| material.replicas.is_empty())
+        cluster.client.material(id).await.seen().filter(|material| material.replicas.is_empty())
     })
     .await;
     assert_eq!(material.archive.as_ref().unwrap().state, ArchiveState::Archived);
@@ -25,7 +26,7 @@ async fn wait_until_freed(cluster: &Cluster, id: &MaterialId) -> Material {
 async fn wait_for_failure(cluster: &Cluster, id: &MaterialId, cause: &str) {
     wait_for_alert(cluster, cause).await;
     eventually("the transfer fails", || async {
-        cluster.client.material(id).await.ok()?.archive.filter(|copy| copy.failing)
+        cluster.client.material(id).await.seen()?.archive.filter(|copy| copy.failing)
     })
     .await;
     assert!(cluster.nodes.iter().all(|node| Cluster::holds(node, id)));
@@ -33,7 +34,14 @@ async fn wait_for_failure(cluster: &Cluster, id: &MaterialId, cause: &str) {
 
 async fn wait_for_alert(cluster: &Cluster, cause: &str) {
     eventually(&format!("the error '{cause}'"), || async {
-        cluster.client.alerts().await.ok()?.items.into_iter().find(|alert| alert.summary.to_lowercase().contains(cause))
+        cluster
+            .client
+            .alerts()
+            .await
+            .seen()?
+            .items
+            .into_iter()
+            .find(|alert| alert.summary.to_lowercase().contains(cause))
     })
     .await;
 }
@@ -62,7 +70,7 @@ async fn put_archived(cluster: &Cluster, name: &str, bytes: &[u8]) -> MaterialId
 /// Waits for evidence, and for an alert about it if and only if it has failed.
 async fn wait_for_evidence(cluster: &Cluster, topic: &str, state: EvidenceState, text: &str) {
     eventually(&format!("the {topic} is {state:?}: {text}"), || async {
-        let seen = cluster.client.alerts_with_evidence().await.ok()?;
+        let seen = cluster.client.alerts_with_evidence().await.seen()?;
         seen.evidence.iter().find(|one| one.topic == topic && one.state == state && one.summary.contains(text))?;
         let has_alert = seen.alerts.items.iter().any(|alert| {
             format!("{:?}", alert.kind).to_lowercase().contains(topic) && ["", "cold"].contains(&&*alert.subject)

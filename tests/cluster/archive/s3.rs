@@ -17,6 +17,7 @@ use std::{
     fs,
     sync::{Arc, Mutex},
 };
+use test_servers::saw;
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _},
     net::{TcpListener, TcpStream},
@@ -120,7 +121,7 @@ async fn nothing_is_freed_with_a_wrong_key_a_full_bucket_or_a_killed_server() {
     cluster.client.delete_material(&id).await.unwrap();
     let has_one = |line: &str| line.split_whitespace().eq(["Objects:", "1"]);
     eventually("only the id file is left", || async {
-        garage.run(&format!("bucket info {BUCKET}")).lines().any(has_one).then_some(())
+        saw(garage.run(&format!("bucket info {BUCKET}"))).lines().any(has_one).then_some(())
     })
     .await;
 }

@@ -2,6 +2,7 @@
 
 use crate::support::harness::eventually;
 use serde_json::Value;
+use test_servers::saw;
 use tokio::{
     io::{AsyncRead, AsyncReadExt as _, AsyncWriteExt as _},
     net::TcpStream,
@@ -45,7 +46,7 @@ pub async fn send_raw(url: &str, request: &[u8]) -> RawResponse {
     eventually("a response other than 503", || async {
         let mut stream = connect(url).await;
         // The server may close before it has read the whole request.
-        let _ = stream.write_all(request).await;
+        let _ = saw(stream.write_all(request).await);
         let response = read(&mut stream).await;
         (response.status() != 503).then_some(response)
     })

@@ -3,6 +3,7 @@
 use super::raw_http_client::{RawResponse, connect, read, request};
 use crate::support::harness::{Cluster, eventually, loopback, noise, token};
 use std::time::{Duration, Instant};
+use test_servers::saw;
 use tokio::{
     io::{AsyncWriteExt as _, split},
     net::TcpStream,
@@ -110,10 +111,10 @@ async fn a_trickled_upload_keeps_its_bytes_and_yields_to_a_newer_request() {
         head.headers()["upload-offset"].to_str().unwrap().parse::<u64>().unwrap()
     };
     // HEAD reports the offset without waiting for the PATCH to finish.
-    let kept = eventually("a non-zero offset", || async { Some(offset().await).filter(|&kept| kept > 0) }).await;
+    let kept = eventually("a non-zero offset", || async { Some(saw(offset().await)).filter(|&kept| kept > 0) }).await;
     assert!(kept < 1000, "{kept}");
     eventually("the newer request succeeds", || async {
-        let from = offset().await;
+        let from = saw(offset().await);
         let response = cluster.patch(&url, from, bytes[from as usize..].to_vec()).await;
         (response.status() == 204).then_some(())
     })

@@ -13,6 +13,7 @@ use microtome_proto::{
 use serde_json::{Value, json};
 use source_proxy::SourceProxy;
 use std::{fs, process::Stdio, sync::Arc};
+use test_servers::saw;
 use tokio::{
     io::{AsyncBufReadExt as _, BufReader},
     process::Command,
@@ -200,7 +201,7 @@ async fn a_killed_copy_resumes_where_the_target_stopped() {
     proxy.state().stall_at = Some(8 << 20);
     let mut killed = command(&source, &to, &["--server", &proxy.url]).stdout(Stdio::null()).spawn().unwrap();
     eventually("a part has arrived", || async {
-        let upload = materials(&target).await.pop()?;
+        let upload = saw(saw(materials(&target).await.pop())?);
         let written = fs::read(target.nodes[0].data_dir.join("incoming").join(upload.id.as_str()).join("file")).ok()?;
         written.starts_with(&bytes[..4 << 20]).then_some(())
     })
@@ -288,8 +289,10 @@ async fn following_outlasts_restarts_of_both_clusters() {
 
     target.coordinators[0].kill();
     put(&source, new_file("c", Some("c")), b"c").await;
-    eventually("an error", || async { fs::read_to_string(&errors).unwrap().contains("at the target").then_some(()) })
-        .await;
+    eventually("an error", || async {
+        saw(fs::read_to_string(&errors)).unwrap().contains("at the target").then_some(())
+    })
+    .await;
     target.coordinators[0].start();
     wait_for("files", 3).await;
 

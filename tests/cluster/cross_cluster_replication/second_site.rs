@@ -14,6 +14,7 @@ use microtome_proto::{
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 use std::fs;
+use test_servers::saw;
 
 fn body<T: DeserializeOwned>(value: Value) -> T {
     serde_json::from_value(value).unwrap()
@@ -81,8 +82,10 @@ async fn what_the_first_site_deletes_overwrites_or_holds_is_kept() {
     assert_eq!(under(&annex, "deleted").await, deleted);
 
     expect(&main, to, &["--max-delay", "1s"], 0, json!({ "copied": 0, "held": 0 })).await;
-    eventually("the silence is noticed", || async { (evidence(&main).await == EvidenceState::Failed).then_some(()) })
-        .await;
+    eventually("the silence is noticed", || async {
+        (saw(evidence(&main).await) == EvidenceState::Failed).then_some(())
+    })
+    .await;
     expect(&main, to, &[], 0, json!({})).await;
     assert_eq!([evidence(&main).await, evidence(&annex).await], [EvidenceState::Good; 2]);
     annex.coordinators[0].kill();

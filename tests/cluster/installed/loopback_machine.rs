@@ -1,15 +1,12 @@
 //! A server as a folder and a pair of ports. The scripts in `stand_ins` replace `sudo`, `systemctl` and `apt`.
 
-use crate::support::harness::loopback;
 use std::{
-    collections::BTreeSet,
     env, fs,
     path::{Path, PathBuf},
     process::Command,
-    sync::Mutex,
 };
+use test_servers::free_port;
 
-/// Differs from the address on which other tests look for free ports, so they cannot take a stopped server's port.
 const ADDRESS: &str = "127.0.0.2";
 
 pub struct Machine {
@@ -26,8 +23,7 @@ impl Machine {
         fs::create_dir_all(root.join("etc/microtome")).unwrap();
         let file = home.join("ports");
         if !file.exists() {
-            let ports = [unused_port(), unused_port()];
-            fs::write(&file, ports.join(" ")).unwrap();
+            fs::write(&file, format!("{} {}", free_port(), free_port())).unwrap();
         }
         let ports = fs::read_to_string(file).unwrap().split(' ').map(str::to_owned).collect();
         Self { name: name.to_owned(), root, home: home.to_owned(), ports }
@@ -64,16 +60,5 @@ impl Drop for Machine {
             if systemctl is-active $unit; then kill -KILL "$(cat "$ROOT/run/$unit.pid")" || true; systemctl stop $unit; fi
         done"#;
         let _ = self.shell(kill).output();
-    }
-}
-
-/// The search for a free port does not see those of other machines, which listen on another address.
-fn unused_port() -> String {
-    static GIVEN: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
-    loop {
-        let port = loopback(1)[0].address.replace("127.0.0.1:", "");
-        if GIVEN.lock().unwrap().insert(port.clone()) {
-            return port;
-        }
     }
 }

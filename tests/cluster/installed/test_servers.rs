@@ -1,18 +1,15 @@
 //! Servers on which an administrator runs shell commands.
 
 use super::{debian_machine, loopback_machine};
-use crate::{
-    cluster::small_disk::SmallDisk,
-    support::harness::{TEST_TIMEOUT, noise},
-};
+use crate::{cluster::small_disk::SmallDisk, support::harness::noise};
 use serde_json::Value;
 use std::{
     fs,
     path::{Path, PathBuf},
     process::{Output, Stdio},
     thread,
-    time::{Duration, Instant},
 };
+use test_servers::{eventually_blocking, saw};
 
 /// Servers named `slides-1`, `slides-2` and so on.
 pub struct TestServers {
@@ -119,7 +116,7 @@ impl Server {
             Machine::Debian(machine) => machine.shell(script),
             Machine::Destroyed => panic!("{} is destroyed", self.name),
         };
-        shell.stdin(Stdio::null()).output().unwrap()
+        saw(shell.stdin(Stdio::null()).output().unwrap())
     }
 
     /// Runs commands that must succeed, and returns their standard output.
@@ -217,9 +214,5 @@ pub struct StoredFile {
 
 /// Polls until the condition holds. Panics on timeout.
 pub fn until(what: &str, mut is_done: impl FnMut() -> bool) {
-    let start = Instant::now();
-    while !is_done() {
-        assert!(start.elapsed() < TEST_TIMEOUT, "timed out: {what}");
-        thread::sleep(Duration::from_millis(500));
-    }
+    eventually_blocking(what, || is_done().then_some(()));
 }

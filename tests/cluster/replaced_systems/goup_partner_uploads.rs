@@ -13,6 +13,7 @@ use microtome_proto::{
     run::Destination,
     tus::format_metadata,
 };
+use test_servers::saw;
 
 /// A partner uploads without a key. The file is found by its metadata and analysed on arrival, and a second pipeline
 /// follows. A failure sends one notification.
@@ -75,7 +76,7 @@ async fn partner_uploads_are_searchable_and_processed_automatically() {
         Some(files.into_iter().map(|file| file.key).collect::<Vec<_>>())
     };
     eventually("both pipelines have left their results", || async {
-        let keys = keys().await?;
+        let keys = saw(keys().await?);
         let has = |part: &str| keys.iter().any(|key| key.contains(part) && key.contains("first"));
         (has("latest/") && has("tissue")).then_some(())
     })
@@ -106,7 +107,7 @@ async fn partner_uploads_are_searchable_and_processed_automatically() {
 
     drop_off("torn.svs", "2501", &slide_bytes[..100]).await;
     let email = eventually("the failure notification", || async {
-        mail.received().into_iter().find(|email| email.contains("ops@lab.example"))
+        saw(mail.received()).into_iter().find(|email| email.contains("ops@lab.example"))
     })
     .await;
     assert!(email.contains("torn.svs") && email.contains("import"), "{email}");
@@ -116,7 +117,7 @@ async fn partner_uploads_are_searchable_and_processed_automatically() {
     let reports = |name: &str| {
         mail.received().iter().filter(|email| email.contains("ops@lab.example") && email.contains(name)).count()
     };
-    eventually("the second failure is reported", || async { (reports("other.svs") > 0).then_some(()) }).await;
+    eventually("the second failure is reported", || async { (saw(reports("other.svs")) > 0).then_some(()) }).await;
     assert_eq!(reports("torn.svs"), 1);
 }
 
@@ -140,7 +141,7 @@ async fn a_partner_is_notified_why_the_check_rejected_a_file() {
     let request = cluster.http.patch(&url).bearer_auth(&partner).header("Tus-Resumable", "1.0.0");
     let request = request.header("Upload-Offset", 0).header("Content-Type", "application/offset+octet-stream");
     assert_eq!(cluster.send(&request.body("bytes")).await.status(), 422);
-    let email = eventually("the uploader's notification", || async { mail.received().into_iter().next() }).await;
+    let email = eventually("the uploader's notification", || async { saw(mail.received()).into_iter().next() }).await;
     assert!(email.contains("partner@agency.example") && email.contains("rejected"), "{email}");
     assert!(email.contains("a virus"), "{email}");
 }

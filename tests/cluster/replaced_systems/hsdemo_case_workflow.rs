@@ -6,6 +6,7 @@ use crate::support::{
     slides,
 };
 use serde_json::{Value, json};
+use test_servers::saw;
 
 const PASSWORD: &str = "correct horse battery";
 
@@ -61,7 +62,7 @@ async fn people_work_on_a_case_from_their_registration_to_a_finished_analysis() 
     }
     assert_eq!(call_api(&cluster, &bob, &format!("DELETE /v1/materials/{}", sent[1]), Value::Null).await.0, 202);
     let slides = eventually("the slide is in the case", || async {
-        let (_, slides) = call_api(&cluster, &ada, &format!("GET {one}/materials"), Value::Null).await;
+        let (_, slides) = saw(call_api(&cluster, &ada, &format!("GET {one}/materials"), Value::Null).await);
         slides["items"].as_array().filter(|slides| slides.len() == 1 && slides[0]["state"] != "receiving").cloned()
     })
     .await;
@@ -80,7 +81,7 @@ async fn people_work_on_a_case_from_their_registration_to_a_finished_analysis() 
         call_api(&cluster, &ada, "POST /v1/runs", json!({ "pipeline": "nuclei", "inputs": [sent[0]] })).await;
     let path = format!("GET /v1/runs/{}", run["id"].as_str().unwrap());
     let run = eventually("the analysis is done", || async {
-        let (_, run) = call_api(&cluster, &bob, &path, Value::Null).await;
+        let (_, run) = saw(call_api(&cluster, &bob, &path, Value::Null).await);
         matches!(run["state"].as_str(), Some("done" | "error")).then_some(run)
     })
     .await;

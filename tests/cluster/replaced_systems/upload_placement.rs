@@ -8,6 +8,7 @@ use std::{
     fs::{self, File},
     process::Stdio,
 };
+use test_servers::saw;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn uploads_follow_the_placement_preference() {
@@ -132,7 +133,7 @@ async fn a_drain_names_the_uploads_that_it_waits_for() {
         .unwrap();
     let hint = format!("abort it with 'microtome rm {}'", upload.id);
     eventually("it names the upload", || async {
-        let output = fs::read_to_string(cluster.dir.path().join("drain.log")).unwrap();
+        let output = saw(fs::read_to_string(cluster.dir.path().join("drain.log")).unwrap());
         (output.contains("'half.svs'") && output.contains(&hint)).then_some(())
     })
     .await;

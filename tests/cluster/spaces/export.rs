@@ -10,6 +10,7 @@ use std::{
     process::Stdio,
 };
 use test_requirements::skip;
+use test_servers::saw;
 
 async fn put(cluster: &Cluster, key: &str, bytes: &[u8]) {
     let url = address(cluster, 0, "lab", key);
@@ -127,7 +128,7 @@ async fn export_follow_writes_files_as_they_arrive() {
     let mut follow = cluster.program(&args).stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap();
     let appears = async |path: &str, bytes: &[u8]| {
         eventually(&format!("{path} is written"), || async {
-            (fs::read(tree.join(path)).ok()? == bytes).then_some(())
+            (saw(fs::read(tree.join(path)).ok()?) == bytes).then_some(())
         })
         .await;
     };
@@ -160,7 +161,7 @@ async fn export_follow_writes_files_as_they_arrive() {
     for (command, is_exported) in [(&["trash"][..], false), (&["untrash"], true), (&["mv", "--case", "case-1"], false)]
     {
         cluster.command_json(&[command, &[late.as_str()]].concat());
-        eventually(command[0], || async { (tree.join("lab/late").exists() == is_exported).then_some(()) }).await;
+        eventually(command[0], || async { (saw(tree.join("lab/late").exists()) == is_exported).then_some(()) }).await;
     }
     assert!(tree.join("lab/other").exists());
     signal(follow.id(), "INT");

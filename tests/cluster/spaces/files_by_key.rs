@@ -12,6 +12,7 @@ use reqwest::{
     header::{self, HeaderValue},
 };
 use std::io;
+use test_servers::Seen as _;
 
 async fn put(cluster: &Cluster, url: &str, bytes: &[u8]) -> Response {
     cluster.send(&cluster.http.put(url).header(header::CONTENT_TYPE, "application/pdf").body(bytes.to_vec())).await
@@ -201,7 +202,7 @@ async fn an_interrupted_put_changes_nothing() {
     let request = build_request(&cluster, Method::PUT, &url, None).body(chunked(&noise(500_000, 1), true));
     assert!(request.send().await.is_err());
     eventually("the interrupted upload is deleted", || async {
-        let all = cluster.client.materials_in("lab", &PageQuery::default()).await.ok()?.items;
+        let all = cluster.client.materials_in("lab", &PageQuery::default()).await.seen()?.items;
         (all.len() == 1).then_some(())
     })
     .await;

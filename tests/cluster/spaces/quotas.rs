@@ -5,6 +5,7 @@ use crate::support::harness::{Cluster, eventually, noise};
 use futures_util::future::join_all;
 use microtome_proto::{Code, material::CreateMaterial};
 use reqwest::{Body, StatusCode};
+use test_servers::saw;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_space_never_has_more_than_its_quota() {
@@ -45,7 +46,7 @@ async fn a_space_never_has_more_than_its_quota() {
     let first = results[0].as_ref().unwrap();
     cluster.client.delete_material(&first.id).await.unwrap();
     let fits = eventually("a response other than 503", || async {
-        let response = cluster.http.put(&url).body(pieces(noise(5_000, 1))).send().await.unwrap();
+        let response = saw(cluster.http.put(&url).body(pieces(noise(5_000, 1))).send().await.unwrap());
         (response.status() != StatusCode::SERVICE_UNAVAILABLE).then_some(response)
     })
     .await;

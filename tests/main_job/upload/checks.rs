@@ -6,6 +6,7 @@ use microtome_proto::{
     page::PageQuery,
 };
 use std::{fs, os::unix::fs::PermissionsExt as _, path::Path, process::Stdio};
+use test_servers::{Seen as _, saw};
 
 /// Exits with 2 while `clamd` is down, and otherwise with 1 and the signature name for an oversized file.
 const CLAMDSCAN: &str = r#"#!/bin/sh
@@ -47,7 +48,7 @@ async fn an_upload_waits_for_the_scanner_and_records_that_it_was_not_scanned() {
     fs::write(folder.path().join("clamd"), "").unwrap();
     cluster.wait_until_arrived(&material.id).await;
     let CheckResult { by, not_scanned } =
-        eventually("its check", || async { cluster.client.material(&material.id).await.ok()?.check }).await;
+        eventually("its check", || async { cluster.client.material(&material.id).await.seen()?.check }).await;
     assert_eq!(by, ["clamdscan"]);
     assert!(not_scanned.unwrap().ends_with("Heuristics.Limits.Exceeded.MaxFileSize FOUND"));
 }
@@ -72,7 +73,7 @@ async fn put_leaves_an_earlier_upload_that_only_waits_for_its_check() {
     fs::write(&file, "a second one").unwrap();
     let mut second = start_put();
     eventually("both wait", || async {
-        (uploads().await.iter().filter(|material| waits(material)).count() == 2).then_some(())
+        (saw(uploads().await.iter().filter(|material| waits(material)).count()) == 2).then_some(())
     })
     .await;
     // A third slide replaces the file, so the upload is now the only copy of the second.

@@ -3,17 +3,15 @@
 use super::{VERSION, failed, packaging, read, shell, write};
 use crate::{
     Outcome,
-    local_cluster::{READY_TIMEOUT, microtome, succeed},
+    local_cluster::{microtome, succeed},
     step,
 };
 use std::{
     fs::File,
-    net::TcpListener,
     path::Path,
     process::{Child, Command},
-    thread,
-    time::{Duration, Instant},
 };
+use test_servers::{Seen as _, eventually_blocking, free_port};
 
 /// Rejects pods that need more privileges than the strictest standard allows.
 const NAMESPACE: &str = "{apiVersion: v1, kind: Namespace, metadata: {name: slides, labels: \
@@ -42,7 +40,7 @@ pub(super) fn check(tools: &Path, work: &Path) -> Outcome {
     let token = read(&work.join("token"))?.trim().to_owned();
     write(&work.join("tokens.csv"), &format!("{token},test,test,system:masters\n"))?;
     write(&work.join("namespace.yaml"), NAMESPACE)?;
-    let port = TcpListener::bind("127.0.0.1:0").and_then(|free| free.local_addr()).map_err(failed(work))?.port();
+    let port = free_port();
     let log = work.join("kubernetes.log");
 
     // etcd names its Unix sockets like addresses.
@@ -77,13 +75,13 @@ pub(super) fn check(tools: &Path, work: &Path) -> Outcome {
         kubectl.arg(format!("--server=https://127.0.0.1:{port}")).args(arguments).current_dir(work).env("HOME", work);
         kubectl
     };
-    let deadline = Instant::now() + READY_TIMEOUT;
-    while succeed(&mut kubectl(&["get", "--raw", "/readyz"]), "").is_err() {
-        if Instant::now() > deadline || server.0.try_wait().is_ok_and(|status| status.is_some()) {
-            return Err(format!("the Kubernetes API server did not start:\n{}", read(&log)?));
+    eventually_blocking("the Kubernetes API server is ready", || {
+        let log = read(&log).seen()?;
+        if server.0.try_wait().is_ok_and(|status| status.is_some()) {
+            return Some(Err(format!("the Kubernetes API server has ended:\n{log}")));
         }
-        thread::sleep(Duration::from_secs(1));
-    }
+        succeed(&mut kubectl(&["get", "--raw", "/readyz"]), "kubectl").seen().map(Ok)
+    })?;
     succeed(&mut kubectl(&["create", "--filename", "namespace.yaml"]), "creating a namespace")?;
     let mut apply =
         kubectl(&["apply", "--namespace=slides", "--validate=strict", "--warnings-as-errors", "--kustomize"]);

@@ -7,6 +7,7 @@ mod seed_state;
 
 pub use node::{FakeNode, report};
 pub use seed_state::SeedState;
+pub use test_servers::{TIMEOUT, eventually, free_port};
 
 use axum::Router;
 use microtome_coordinator::{Config, CoordinatorError, RaftSettings, run};
@@ -19,28 +20,13 @@ use serde::{Serialize, de::DeserializeOwned};
 use serde_json::json;
 use std::{
     collections::{BTreeMap, BTreeSet},
-    future::Future,
-    net::{SocketAddr, TcpListener},
+    net::SocketAddr,
     path::{Path, PathBuf},
-    time::{Duration, Instant},
+    time::Duration,
 };
+use test_servers::{Seen as _, saw};
 use tokio::{sync::oneshot, task::JoinHandle};
 use tokio_util::sync::CancellationToken;
-
-/// Generous enough for a busy machine.
-pub const TIMEOUT: Duration = Duration::from_secs(240);
-
-/// Polls until the closure returns a value.
-pub async fn eventually<T, F: Future<Output = Option<T>>>(what: &str, mut poll: impl FnMut() -> F) -> T {
-    let started = Instant::now();
-    loop {
-        if let Some(value) = poll().await {
-            return value;
-        }
-        assert!(started.elapsed() < TIMEOUT, "{what}: not within {TIMEOUT:?}");
-        tokio::time::sleep(Duration::from_millis(20)).await;
-    }
-}
 
 pub fn http() -> reqwest::Client {
     reqwest::Client::builder()
@@ -50,16 +36,6 @@ pub fn http() -> reqwest::Client {
         .timeout(Duration::from_secs(20))
         .build()
         .unwrap()
-}
-
-/// Returns an unused port outside the ephemeral range.
-pub fn free_port() -> u16 {
-    loop {
-        let port = rand::random_range(20_000..32_000);
-        if TcpListener::bind(("127.0.0.1", port)).is_ok() {
-            return port;
-        }
-    }
 }
 
 /// Small, so that snapshots and purges happen after few writes.
@@ -129,7 +105,7 @@ impl Server {
 
     pub async fn ready(&self) {
         eventually("a leader", || async {
-            let response = http().get(format!("{}/readyz", self.url)).send().await.ok()?;
+            let response = http().get(format!("{}/readyz", self.url)).send().await.seen()?;
             response.status().is_success().then_some(())
         })
         .await;
@@ -158,7 +134,7 @@ impl Server {
 /// Sends a request and retries on 503, which can occur during an election or a leadership check.
 pub async fn send(request: RequestBuilder) -> Response {
     eventually("an answer", || async {
-        let response = request.try_clone().unwrap().send().await.unwrap();
+        let response = saw(request.try_clone().unwrap().send().await.unwrap());
         (response.status() != StatusCode::SERVICE_UNAVAILABLE).then_some(response)
     })
     .await
@@ -206,7 +182,7 @@ impl Cluster {
     pub async fn leader(&self) -> usize {
         eventually("a leader", || async {
             for (index, server) in self.servers.iter().enumerate().filter(|(_, server)| server.is_running()) {
-                if server.metric("raft_is_leader").await == Some(1) {
+                if saw(server.metric("raft_is_leader").await) == Some(1) {
                     return Some(index);
                 }
             }
@@ -226,7 +202,7 @@ impl Cluster {
         eventually("all at the same entry", || async {
             let mut applied = Vec::new();
             for server in self.servers.iter().filter(|server| server.is_running()) {
-                applied.push(server.metric("raft_last_applied").await?);
+                applied.push(saw(server.metric("raft_last_applied").await)?);
             }
             applied.iter().all(|index| *index == applied[0] && *index > least).then_some(())
         })
@@ -289,7 +265,7 @@ pub async fn create(coordinator: &Server, name: &str, key: &str) -> Response {
 /// Creates a material, retrying on 503 with the same idempotency key.
 pub async fn created(coordinator: &Server, name: &str, key: &str) -> Material {
     eventually("a new material", || async {
-        let response = create(coordinator, name, key).await;
+        let response = saw(create(coordinator, name, key).await);
         if response.status() == StatusCode::SERVICE_UNAVAILABLE {
             return None;
         }
@@ -303,7 +279,7 @@ pub async fn created(coordinator: &Server, name: &str, key: &str) -> Material {
 pub async fn created_on(node: &FakeNode, coordinator: &Server, name: &str, key: &str) -> Material {
     eventually("a new material", || async {
         node.beat(coordinator).await;
-        let response = create(coordinator, name, key).await;
+        let response = saw(create(coordinator, name, key).await);
         (response.status() != StatusCode::SERVICE_UNAVAILABLE).then_some(())
     })
     .await;

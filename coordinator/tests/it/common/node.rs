@@ -25,6 +25,7 @@ use std::{
         atomic::{AtomicUsize, Ordering},
     },
 };
+use test_servers::saw;
 use tokio::{sync::watch, task::JoinHandle, time::timeout};
 
 /// A node with scripted reservation responses that sends heartbeats on demand.
@@ -169,7 +170,7 @@ impl FakeNode {
             for other in others {
                 other.beat(coordinator).await;
             }
-            self.beat(coordinator).await.orders.into_iter().find(&is_match)
+            saw(self.beat(coordinator).await.orders).into_iter().find(&is_match)
         })
         .await
     }

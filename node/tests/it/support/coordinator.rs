@@ -26,7 +26,7 @@ use std::{
 use tokio::{sync::Notify, task::JoinHandle};
 
 /// Recorded requests and configured responses.
-#[derive(Default)]
+#[derive(Debug, Default)]
 pub struct FakeCoordinatorState {
     pub registered: Vec<Register>,
     pub inventories: Vec<Inventory>,
@@ -130,7 +130,9 @@ impl FakeCoordinator {
                 changed.await;
             }
         };
-        tokio::time::timeout(TEST_TIMEOUT, waiting).await.unwrap_or_else(|_| panic!("timed out waiting for {what}"));
+        tokio::time::timeout(TEST_TIMEOUT, waiting)
+            .await
+            .unwrap_or_else(|_| panic!("timed out: {what}\nlast saw: {:?}", self.seen()));
     }
 
     pub async fn wait_for_report(&self, id: &MaterialId, condition: impl Fn(&ReplicaReport) -> bool) {

@@ -27,8 +27,7 @@ use std::{
 use tokio::{sync::oneshot, task::JoinHandle};
 use tokio_util::sync::CancellationToken;
 
-/// No step of a test takes this long unless it hangs.
-pub const TEST_TIMEOUT: Duration = Duration::from_secs(240);
+pub use test_servers::TIMEOUT as TEST_TIMEOUT;
 
 pub struct TestNode {
     pub url: String,

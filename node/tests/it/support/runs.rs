@@ -16,7 +16,7 @@ use microtome_proto::{
 use std::sync::Arc;
 
 /// Recorded requests and configured responses for runs.
-#[derive(Default)]
+#[derive(Debug, Default)]
 pub struct FakeRunState {
     pub reports: Vec<(RunId, RunReport)>,
     /// Number of rejected reports.

@@ -10,6 +10,7 @@ use crate::{
 };
 use reqwest::Method;
 use serde_json::{Value, json};
+use test_servers::saw;
 
 #[derive(Default)]
 pub struct RunIds {
@@ -114,7 +115,7 @@ impl Driver {
             _ => {}
         }
         let mut run = eventually(&format!("{path} ends"), || async {
-            Some(self.look_up(&path).await).filter(|run| !run.json()["ended_at"].is_null())
+            Some(saw(self.look_up(&path).await)).filter(|run| !run.json()["ended_at"].is_null())
         })
         .await;
         if run.text("/state") != "done" {

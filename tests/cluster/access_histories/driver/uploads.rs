@@ -14,6 +14,7 @@ use crate::{
 use base64::{Engine, engine::general_purpose::STANDARD};
 use reqwest::Method;
 use serde_json::json;
+use test_servers::saw;
 
 impl Driver {
     pub(super) async fn upload(&mut self, secret: &Secret, kind: Kind, place: Place, protocol: Protocol) -> Outcome {
@@ -112,7 +113,7 @@ impl Driver {
     /// Until then, a policy hides even a slide.
     async fn wait_until_inspected(&self, id: &str) {
         eventually(&format!("{id} is inspected"), || async {
-            (!self.look_up(&format!("/v1/materials/{id}")).await.json()["content"].is_null()).then_some(())
+            (!saw(self.look_up(&format!("/v1/materials/{id}")).await.json())["content"].is_null()).then_some(())
         })
         .await;
     }
