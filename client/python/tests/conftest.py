@@ -9,13 +9,6 @@ from local_cluster import Cluster
 REAL_SLIDES = Path(os.environ.get("MICROTOME_TEST_DATA") or Path(__file__).parents[4] / "shared/data")
 
 
-def pytest_runtest_logreport(report):
-    """Lets 'cargo xtask test' count a skip, whose reason names what the test needs."""
-    if report.skipped and not hasattr(report, "wasxfail") and "SKIPPED_TESTS_FILE" in os.environ:
-        with Path(os.environ["SKIPPED_TESTS_FILE"]).open("a") as skips:
-            skips.write(f"{report.longrepr[2].removeprefix('Skipped: ')}\t{report.nodeid}\n")
-
-
 @pytest.fixture(scope="session", autouse=True)
 def isolated_session(tmp_path_factory):
     """Keeps the tests from the user's settings and files."""

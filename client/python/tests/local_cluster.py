@@ -2,42 +2,23 @@
 
 import os
 import re
-import socket
 import subprocess
-import time
 import urllib.request
 from pathlib import Path
+
+from ports import free_port
+from waiting import TIMEOUT, eventually
 
 import microtome
 
 PROGRAM = Path(os.environ.get("MICROTOME_BIN", "")).absolute()
 SECRET = "0123456789abcdef" * 4
-# Generous, because the machine may be busy with other tests.
-TIMEOUT = 120
-
-
-def eventually(condition):
-    """Returns the first true result."""
-    deadline = time.monotonic() + TIMEOUT
-    while not (result := condition()):
-        assert time.monotonic() < deadline, "the condition did not become true"
-        time.sleep(0.1)
-    return result
-
-
-def bound_socket():
-    """Reserves a port. Connections are refused unless a server is told to listen on it too."""
-    bound = socket.socket()
-    bound.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-    bound.bind(("127.0.0.1", 0))
-    return bound
 
 
 class Server:
     def __init__(self, cluster, name, arguments):
         self._cluster, self.name, self._arguments = cluster, name, arguments
-        self._reserved = bound_socket()
-        self._port = self._reserved.getsockname()[1]
+        self._port = free_port()
         self.url = f"http://127.0.0.1:{self._port}"
         self._process = None
 
@@ -54,10 +35,6 @@ class Server:
         if self._process:
             self._process.kill()
             self._process.wait()
-
-    def remove(self):
-        self.kill()
-        self._reserved.close()
 
 
 class Cluster:
@@ -92,7 +69,7 @@ class Cluster:
 
     def __exit__(self, *_):
         for server in self.nodes + self.coordinators:
-            server.remove()
+            server.kill()
 
     def command(self, *arguments, **environment):
         """Runs the command line, and returns its output."""

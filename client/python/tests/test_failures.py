@@ -6,8 +6,9 @@ import random
 import numpy as np
 import openslide
 import pytest
-from local_cluster import Cluster, bound_socket
+from local_cluster import Cluster
 from mock_server import mock_server, response
+from ports import free_port
 
 import microtome
 from microtome import _upload
@@ -62,10 +63,9 @@ def test_a_node_without_the_slide_redirects_to_one_with_it(cluster, client, stor
 
 
 def test_an_unreachable_server_is_named():
-    with bound_socket() as closed:
-        address = f"127.0.0.1:{closed.getsockname()[1]}"
-        with pytest.raises(microtome.UnreachableError, match=f"{address}.*refused"):
-            list(microtome.Client(address, timeout=0).materials())
+    address = f"127.0.0.1:{free_port()}"
+    with pytest.raises(microtome.UnreachableError, match=f"{address}.*refused"):
+        list(microtome.Client(address, timeout=0).materials())
 
 
 def test_temporary_errors_and_cut_responses_are_retried():

@@ -1,32 +1,17 @@
 """Starts a cluster with authentication, and Orthanc."""
 
 import contextlib
+import functools
 import json
 import os
-import random
-import socket
 import subprocess
-import time
 
 import requests
+import waiting
+from ports import free_port
 
-
-def free_port():
-    """Below the ports of the Rust tests and of outgoing connections, so that it is still free after a restart."""
-    while True:
-        with socket.socket() as probe, contextlib.suppress(OSError):
-            probe.bind(("127.0.0.1", random.randrange(2048, 7000)))
-            return probe.getsockname()[1]
-
-
-def eventually(poll):
-    deadline = time.monotonic() + 120
-    while time.monotonic() < deadline:
-        with contextlib.suppress(requests.ConnectionError):
-            if found := poll():
-                return found
-        time.sleep(0.1)
-    raise TimeoutError
+# A server may still be starting.
+eventually = functools.partial(waiting.eventually, tolerated=requests.ConnectionError)
 
 
 class Cluster:

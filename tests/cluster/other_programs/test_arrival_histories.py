@@ -2,11 +2,11 @@
 
 import os
 import random
-import time
 
 import pytest
 from arrival_checker import faults
 from scanner_room import ScannerRoom, levels, listed, slide
+from servers import eventually
 from slide_writing import save
 from test_dicom_in import commit, send
 
@@ -69,10 +69,7 @@ class History:
         self.present |= dict.fromkeys(self.names[way], True)
 
     def check(self):
-        deadline = time.monotonic() + 90
-        while found := list(faults(self.room, self.placed, self.present)):
-            assert time.monotonic() < deadline, found
-            time.sleep(0.3)
+        eventually(lambda: not list(faults(self.room, self.placed, self.present)))
 
 
 @pytest.mark.parametrize("seed", os.environ.get("ARRIVAL_SEEDS", "1").split(","))

@@ -10,7 +10,7 @@ from servers import Cluster, eventually, free_port
 
 def test_the_tutorial(tmp_path):
     start, *steps = blocks("tutorial.md")
-    ports = list({free_port() for _ in range(12)})
+    ports = [free_port() for _ in range(6)]
     (tmp_path / "demo").mkdir()
     (tmp_path / "demo/ports.json").write_text(json.dumps({"version": 1, "coordinators": ports[:3], "nodes": ports[3:6]}))
     environment = {"HOME": str(tmp_path), "MICROTOME_SERVER": f"http://127.0.0.1:{ports[0]}"}

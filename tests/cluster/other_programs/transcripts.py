@@ -9,7 +9,10 @@ import sys
 import time
 from pathlib import Path
 
-PATIENCE_S = int(os.environ.get("MICROTOME_MANUAL_PATIENCE", "120"))
+from ports import free_port
+from waiting import TIMEOUT
+
+PORTS_OF_A_SCENE = 6
 END = "end of the command's output"
 
 # Where the page has one of these, the program may print another of the same kind.
@@ -72,11 +75,15 @@ class Terminal:
         programs.mkdir()
         (programs / "microtome").symlink_to(os.environ["MICROTOME"])
         path = os.pathsep.join([str(programs), str(Path(sys.executable).parent), os.environ["PATH"]])
+        # A command of the shell could not keep its claim to a port.
+        ports = programs / "ports"
+        ports.write_text("".join(f"{free_port()}\n" for _ in range(PORTS_OF_A_SCENE)))
+        modules = os.pathsep.join([str(Path(__file__).parent), str(Path(__file__).parents[2] / "servers/python")])
         self.real_values = {"http://127.0.0.1:7400": environment["MICROTOME_SERVER"]}
         self.shell = subprocess.Popen(
             ["bash"],
             cwd=folder,
-            env=environment | {"PATH": path, "PYTHONPATH": str(Path(__file__).parent)},
+            env=environment | {"PATH": path, "PYTHONPATH": modules, "FREE_PORTS": str(ports)},
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
             stderr=subprocess.STDOUT,
@@ -111,7 +118,7 @@ class Terminal:
     def differences(self, block):
         """Yields each command that prints something else than the block shows, with its real output."""
         for command, shown in steps(block):
-            deadline = time.monotonic() + PATIENCE_S
+            deadline = time.monotonic() + TIMEOUT
             while True:
                 status, printed = self.type(command)
                 ids = match(shown, PROGRESS.sub("", printed))

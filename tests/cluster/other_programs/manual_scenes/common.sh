@@ -1,6 +1,6 @@
 # Functions for all scenes. See test_transcripts.py.
 
-free_port() { python -c 'from servers import free_port; print(free_port())'; }
+free_port() { grep -m 1 . "$FREE_PORTS" && sed -i 1d "$FREE_PORTS"; }
 
 # Repeats a line of shell until it succeeds.
 eventually() {
@@ -8,6 +8,7 @@ eventually() {
     if eval "$1"; then return; fi
     sleep 0.2
   done
+  echo "timed out: $1"
   return 1
 }
 
