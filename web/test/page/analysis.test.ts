@@ -15,7 +15,8 @@ import { loadMask, rightmostPoint, waitForMaskInPlace } from "./mask_alignment.t
 import { newPackage, tickerPackage, withoutSandbox } from "./packages.ts";
 import { shapesPackage } from "./shapes_package.ts";
 import { chooseFiles, showSidebar } from "./shared_steps.ts";
-import { ViewerPage, eventually } from "./viewer_page.ts";
+import { ViewerPage } from "./viewer_page.ts";
+import { eventually } from "./waiting.ts";
 
 const CANVAS = ".canvas .openseadragon-canvas canvas";
 const skip = withoutSandbox();

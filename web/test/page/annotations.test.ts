@@ -10,8 +10,9 @@ import { AuthCluster, PASSWORD } from "./auth_cluster.ts";
 import { launchBrowser } from "./browser.ts";
 import { DESKTOP, assertAccessible, follow, logIn, press, scriptErrors, submit, visit } from "./shared_steps.ts";
 import { isInL, makeTiff } from "./tiled_slide_generator.ts";
-import { ANNOTATIONS, ViewerPage, assertNear, eventually } from "./viewer_page.ts";
+import { ANNOTATIONS, ViewerPage, assertNear } from "./viewer_page.ts";
 import { screenshot } from "./canvas_and_tile_checks.ts";
+import { eventually } from "./waiting.ts";
 
 const POSITION = "#x=512&y=512&zoom=0.5";
 const REQUESTS = /\/annotations(\?|$)/;

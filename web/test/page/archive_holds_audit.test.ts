@@ -8,9 +8,10 @@ import type { Browser, Page } from "playwright-core";
 import type { AuditEntry, Material } from "../../app/api/generated.ts";
 import { AuthCluster } from "./auth_cluster.ts";
 import { launchBrowser } from "./browser.ts";
-import { CANVAS, assertAccessible, download, follow, press, row, scriptErrors, submit, until, visit } from "./shared_steps.ts";
+import { CANVAS, assertAccessible, download, follow, press, row, scriptErrors, submit, visit } from "./shared_steps.ts";
 import { smallSlide } from "./single_tile_slide.ts";
 import { screenshot, waitForTissue } from "./canvas_and_tile_checks.ts";
+import { until } from "./waiting.ts";
 
 let cluster: AuthCluster;
 let browser: Browser;

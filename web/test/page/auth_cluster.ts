@@ -5,10 +5,9 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
-import { setTimeout as sleep } from "node:timers/promises";
 import { binary } from "./demo.ts";
 import { reservePort } from "./ports.ts";
-import { TIMEOUT_MS } from "./canvas_and_tile_checks.ts";
+import { eventually, saw, whenAvailable } from "./waiting.ts";
 
 const ENVIRONMENT = {
   ...process.env,
@@ -83,31 +82,20 @@ export class AuthCluster {
   /** Calls the API as an administrator. */
   async call<T>(method: string, path: string, body?: unknown): Promise<T> {
     const headers = { "Content-Type": "application/json", Authorization: `Bearer ${this.token}` };
-    const end = Date.now() + TIMEOUT_MS;
-    for (;;) {
-      const response = await fetch(this.server + path, { method, headers, body: body === undefined ? null : JSON.stringify(body) });
-      const text = await response.text();
-      if (response.ok) return JSON.parse(text || "null") as T;
-      if (response.status !== 503 || Date.now() > end) throw new Error(`${method} ${path}: ${text}`);
-      await sleep(100); // There is no leader yet.
-    }
+    const response = await whenAvailable(() => fetch(this.server + path, { method, headers, body: body === undefined ? null : JSON.stringify(body) }));
+    const text = await response.text();
+    if (!response.ok) throw new Error(`${method} ${path}: ${text}`);
+    return saw(JSON.parse(text || "null") as T);
   }
 
   /** Stores a file with one replica and returns its id. */
   async put(name: string, content: Uint8Array | string, ...options: string[]): Promise<string> {
     const file = join(this.folder, name);
     writeFileSync(file, content);
-    const end = Date.now() + TIMEOUT_MS;
-    for (;;) {
-      try {
-        const flags = ["--server", this.server, "--token", this.token, "--json", ...options];
-        const put = JSON.parse(this.run("put", file, "--population", "1", ...flags)) as { id: string };
-        return put.id;
-      } catch (error) {
-        if (Date.now() > end) throw error; // The node has not joined yet.
-        await sleep(250);
-      }
-    }
+    const flags = ["--server", this.server, "--token", this.token, "--json", ...options];
+    // The node may not have joined yet.
+    const printed = await eventually(() => this.run("put", file, "--population", "1", ...flags));
+    return (JSON.parse(printed) as { id: string }).id;
   }
 
   async kill(url: string, signal: NodeJS.Signals = "SIGKILL"): Promise<void> {

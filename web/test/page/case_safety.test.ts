@@ -3,8 +3,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { click, Desk, drawArrow, inspect, SEED, seededRandom, waitUntilSeen } from "./desk.ts";
-import { logIn, typeAtOnce, until } from "./shared_steps.ts";
+import { logIn, typeAtOnce } from "./shared_steps.ts";
 import { ViewerPage } from "./viewer_page.ts";
+import { saw, until } from "./waiting.ts";
 
 const desk = new Desk();
 const { cluster } = desk;
@@ -54,7 +55,7 @@ test("finishing names all that is not in order, and asks again if more comes up"
   await page.getByLabel("Person to notify").selectOption("second");
   await click(page, "Send");
   await page.locator(".note-text", { hasText: "no tumour in the nerve" }).waitFor();
-  await until(async () => (await page.getByLabel("Reply").inputValue()) === "");
+  await until(async () => saw(await page.getByLabel("Reply").inputValue()) === "");
   await click(page, "Finish and open next");
   const reasons =
     "2 slides not seen, 3 slides not arrived, 1 slide waiting in “Needs a case”, 1 question open, assigned to second.";
@@ -107,7 +108,7 @@ test("unsent text and a begun outline outlast a reload and a session, and the ne
   await page.getByLabel("Question").fill("basaloid?");
   await page.waitForFunction(() => Object.keys(localStorage).filter((key) => key.includes("draft")).length === 2);
   await page.reload();
-  const expectNote = () => until(async () => (await page.getByLabel("New note").inputValue()) === "basaloid nests");
+  const expectNote = () => until(async () => saw(await page.getByLabel("New note").inputValue()) === "basaloid nests");
   await expectNote();
   await click(page, "Consultation link");
   assert.equal(await page.getByLabel("Question").inputValue(), "basaloid?");
@@ -204,7 +205,7 @@ test(`random text changes no case, and random clicks change none without a notic
         await page.getByText(/^S26-00005 is /).waitFor();
         assert.notEqual(await snapshot(), initial);
         await click(page, "Undo");
-        await until(async () => (await snapshot()) === initial);
+        await until(async () => saw(await snapshot()) === initial);
         undone += 1;
       }
       for (let step = 0; step < 4; step += 1) {

@@ -2,15 +2,15 @@
 
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
-import { isDeepStrictEqual } from "node:util";
 import type { Browser, Locator, Page } from "playwright-core";
 import type { Case, FoundMaterial, Material, Run, Team, User } from "../../app/api/generated.ts";
 import type { SearchPage } from "../../app/api/search.ts";
 import { AuthCluster, PASSWORD } from "./auth_cluster.ts";
 import { launchBrowser } from "./browser.ts";
-import { assertAccessible, CANVAS, chooseFor, DESKTOP, follow, press, scriptErrors, submit, TIME_ZONE, until, visit } from "./shared_steps.ts";
+import { assertAccessible, CANVAS, chooseFor, DESKTOP, follow, press, scriptErrors, submit, TIME_ZONE, visit } from "./shared_steps.ts";
 import { isInL, makeTiff } from "./tiled_slide_generator.ts";
 import { screenshot, waitForTissue } from "./canvas_and_tile_checks.ts";
+import { eventually, until } from "./waiting.ts";
 
 const slide = (barcode?: string): Buffer => makeTiff({ isTissue: isInL, mpp: 0.5, ...(barcode && { barcode }) });
 const SLIDE = slide();
@@ -36,8 +36,7 @@ const expectCards = (within: Locator, ...names: string[]): Promise<void> => expe
 const expectCases = (page: Page, ...names: string[]): Promise<void> => expectTexts(page.locator(".worklist[aria-busy=false] th a"), names);
 
 async function expectTexts(elements: Locator, expected: string[]): Promise<void> {
-  let texts: string[] = [];
-  await until(async () => isDeepStrictEqual((texts = await elements.allTextContents()), expected)).catch(() => assert.deepEqual(texts, expected));
+  await eventually(async () => assert.deepEqual(await elements.allTextContents(), expected));
 }
 
 async function stored(name: string): Promise<Material> {

@@ -5,9 +5,9 @@ import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "no
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
-import { setTimeout as sleep } from "node:timers/promises";
 import type { Material } from "../../app/api/types.ts";
 import { reservePort } from "./ports.ts";
+import { saw, until, whenAvailable } from "./waiting.ts";
 
 const TARGET = join(import.meta.dirname, "..", "..", "..", "..", "..", "..", "target");
 
@@ -63,7 +63,7 @@ export class Demo {
   /** Uploads a text file and returns its material id. */
   async store(name: string, content: string): Promise<string> {
     const bytes = new TextEncoder().encode(content);
-    const created = await retryOn503(() => fetch(`${this.server}/v1/materials`, {
+    const created = await whenAvailable(() => fetch(`${this.server}/v1/materials`, {
       method: "POST",
       headers: { "Content-Type": "application/json", "Idempotency-Key": name },
       body: JSON.stringify({ name, size: bytes.length, media_type: "text/plain" }),
@@ -81,13 +81,12 @@ export class Demo {
 
   /** Waits for two live, verified replicas on nodes other than `lost`. */
   async waitForRepair(lost: string): Promise<void> {
-    for (;;) {
-      const response = await retryOn503(() => fetch(`${this.server}/v1/materials/${this.material.id}`));
+    await until(async () => {
+      const response = await whenAvailable(() => fetch(`${this.server}/v1/materials/${this.material.id}`));
       const { replicas } = (await response.json()) as Material;
-      const live = replicas.filter((replica) => replica.live && replica.state === "verified" && replica.url !== lost);
-      if (live.length >= 2) return;
-      await sleep(250);
-    }
+      const live = saw(replicas).filter((replica) => replica.live && replica.state === "verified" && replica.url !== lost);
+      return live.length >= 2;
+    });
   }
 
   async stop(): Promise<void> {
@@ -98,14 +97,6 @@ export class Demo {
       await ended;
     }
     rmSync(this.folder, { recursive: true, force: true });
-  }
-}
-
-async function retryOn503(send: () => Promise<Response>): Promise<Response> {
-  for (;;) {
-    const response = await send();
-    if (response.status !== 503) return response;
-    await sleep(250);
   }
 }
 

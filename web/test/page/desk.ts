@@ -7,8 +7,9 @@ import type { Case, FoundCase, FoundCasePage, SlideIntake } from "../../app/api/
 import { AuthCluster, PASSWORD } from "./auth_cluster.ts";
 import { launchBrowser } from "./browser.ts";
 import { screenshot } from "./canvas_and_tile_checks.ts";
-import { assertAccessible, scriptErrors, until, visit } from "./shared_steps.ts";
+import { assertAccessible, scriptErrors, visit } from "./shared_steps.ts";
 import { isInL, makeTiff } from "./tiled_slide_generator.ts";
+import { until } from "./waiting.ts";
 
 export const SLIDE = makeTiff({ isTissue: isInL, mpp: 0.5 });
 export const SCREEN = { viewport: { width: 1440, height: 900 }, reducedMotion: "reduce" } as const;

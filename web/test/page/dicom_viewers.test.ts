@@ -1,6 +1,5 @@
 // Other projects' DICOMweb viewers open a slide through a share link.
 
-import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { existsSync, mkdtempSync, readFileSync, rmSync, statSync } from "node:fs";
 import { type Server, createServer } from "node:http";
@@ -8,13 +7,13 @@ import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { extname, join } from "node:path";
 import { after, before, test } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
 import type { Browser, Page } from "playwright-core";
 import type { CreatedShare } from "../../app/api/generated.ts";
 import { AuthCluster } from "./auth_cluster.ts";
 import { launchBrowser } from "./browser.ts";
 import { TIMEOUT_MS, screenshot } from "./canvas_and_tile_checks.ts";
 import { smallSlide } from "./single_tile_slide.ts";
+import { saw, until } from "./waiting.ts";
 
 /** Its built page includes dicom-microscopy-viewer. Installing it would add a thousand packages that are not needed. */
 const OHIF = "@ohif/app@3.12.10";
@@ -100,11 +99,7 @@ async function waitForPink(page: Page): Promise<void> {
     const isPink = (pixel: number) => [200, 100, 170].every((sample, index) => Math.abs(data[4 * pixel + index]! - sample) < 8);
     return [...Array(2_500).keys()].filter(isPink).length / 2_500;
   };
-  const end = Date.now() + TIMEOUT_MS;
-  while ((await page.evaluate(pinkFraction, (await page.screenshot()).toString("base64"))) < 0.1) {
-    assert.ok(Date.now() < end, "the tissue is not shown");
-    await sleep(1_000);
-  }
+  await until(async () => saw(await page.evaluate(pinkFraction, (await page.screenshot()).toString("base64"))) >= 0.1);
 }
 
 test("dicom-microscopy-viewer shows the slide", async () => {

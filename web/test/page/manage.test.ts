@@ -11,8 +11,9 @@ import { AuthCluster, PASSWORD } from "./auth_cluster.ts";
 import { launchBrowser } from "./browser.ts";
 import { screenshot } from "./canvas_and_tile_checks.ts";
 import { Mailbox } from "./mailbox.ts";
-import { assertAccessible, chooseFiles, DESKTOP, download, follow, press, row, scriptErrors, showSidebar, submit, TIME_ZONE, until, visit } from "./shared_steps.ts";
+import { assertAccessible, chooseFiles, DESKTOP, download, follow, press, row, scriptErrors, showSidebar, submit, TIME_ZONE, visit } from "./shared_steps.ts";
 import { smallSlide } from "./single_tile_slide.ts";
+import { until } from "./waiting.ts";
 
 const LONG_NAME = "Prof. Dr. Adelheid <b>Schmidt-Leutheusser</b> von Hohenzollern-Sigmaringen";
 const mailbox = new Mailbox();

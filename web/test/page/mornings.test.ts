@@ -10,9 +10,10 @@ import type { AnnotationPage, FoundCase, FoundCasePage } from "../../app/api/gen
 import { AuthCluster, PASSWORD } from "./auth_cluster.ts";
 import { launchBrowser } from "./browser.ts";
 import { screenshot } from "./canvas_and_tile_checks.ts";
-import { assertAccessible, chooseFor, download, follow, newTab, press, row, scriptErrors, submit, typeAtOnce, until, visit } from "./shared_steps.ts";
+import { assertAccessible, chooseFor, download, follow, newTab, press, row, scriptErrors, submit, typeAtOnce, visit } from "./shared_steps.ts";
 import { isInL, makeTiff } from "./tiled_slide_generator.ts";
-import { assertNear, eventually, ViewerPage } from "./viewer_page.ts";
+import { assertNear, ViewerPage } from "./viewer_page.ts";
+import { eventually, until } from "./waiting.ts";
 
 const SCREEN = { viewport: { width: 1440, height: 900 } };
 const SLIDE = makeTiff({ isTissue: isInL, mpp: 0.5 });

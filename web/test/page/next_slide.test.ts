@@ -6,8 +6,9 @@ import type { Browser, Page, Route } from "playwright-core";
 import { AuthCluster } from "./auth_cluster.ts";
 import { launchBrowser } from "./browser.ts";
 import { screenshot } from "./canvas_and_tile_checks.ts";
-import { press, scriptErrors, until, visit } from "./shared_steps.ts";
+import { press, scriptErrors, visit } from "./shared_steps.ts";
 import { isInL, makeTiff } from "./tiled_slide_generator.ts";
+import { until } from "./waiting.ts";
 
 const SHARP = ".slide-pane[data-view=sharp]";
 const TILES = 16;

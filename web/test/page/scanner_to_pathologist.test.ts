@@ -18,9 +18,10 @@ import { binary } from "./demo.ts";
 import { makeDicom } from "./dicom_generator.ts";
 import { CLIENT_SECRET, IdentityProvider } from "./identity_provider.ts";
 import { reservePort } from "./ports.ts";
-import { assertAccessible, CANVAS, follow, logIn, press, row, scriptErrors, showSidebar, submit, until, visit } from "./shared_steps.ts";
+import { assertAccessible, CANVAS, follow, logIn, press, row, scriptErrors, showSidebar, submit, visit } from "./shared_steps.ts";
 import { isInL, makeTiff } from "./tiled_slide_generator.ts";
 import { ViewerPage } from "./viewer_page.ts";
+import { saw, until } from "./waiting.ts";
 
 const SLIDE = makeTiff({ isTissue: isInL, mpp: 0.5 });
 const BARCODED = makeTiff({ isTissue: isInL, mpp: 0.5, barcode: "S26-99999-A2" });
@@ -278,7 +279,7 @@ test("the command line logs in with a code", async () => {
   const running = microtome("login");
   let printed = "";
   running.child.stderr?.on("data", (text: string) => (printed += text));
-  await until(async () => /code \S+\n/.test(printed));
+  await until(async () => /code \S+\n/.test(saw(printed)));
   const [, address = "", code = ""] = /open (\S+) and enter the code (\S+)/.exec(printed) ?? [];
   const page = await visit(browser, address);
   await page.locator("[name=user_code]").fill(code);

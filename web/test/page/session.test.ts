@@ -8,8 +8,9 @@ import type { Cluster, MadeToken, Material, Session, User } from "../../app/api/
 import { AuthCluster, PASSWORD } from "./auth_cluster.ts";
 import { launchBrowser } from "./browser.ts";
 import { screenshot, waitForTissue } from "./canvas_and_tile_checks.ts";
-import { assertAccessible, CANVAS, chooseFiles, logIn, newTab, press, scriptErrors, until, visit } from "./shared_steps.ts";
+import { assertAccessible, CANVAS, chooseFiles, logIn, newTab, press, scriptErrors, visit } from "./shared_steps.ts";
 import { smallSlide } from "./single_tile_slide.ts";
+import { until } from "./waiting.ts";
 
 const LOGGED_OUT = "You have been logged out. Log in to go on where you were.";
 const cluster = new AuthCluster();

@@ -1,7 +1,6 @@
 // Steps that the tests of the console share.
 
 import assert from "node:assert/strict";
-import { setTimeout as sleep } from "node:timers/promises";
 import axe from "axe-core";
 import type { Browser, BrowserContextOptions, Locator, Page } from "playwright-core";
 import { PASSWORD } from "./auth_cluster.ts";
@@ -74,14 +73,6 @@ export async function download(page: Page, button: string): Promise<string> {
 export async function chooseFiles(page: Page, button: string, files: Parameters<Locator["setInputFiles"]>[0]): Promise<void> {
   const [chooser] = await Promise.all([page.waitForEvent("filechooser"), page.getByRole("button", { name: button, exact: true }).click()]);
   await chooser.setFiles(files);
-}
-
-export async function until(condition: () => Promise<boolean>): Promise<void> {
-  const end = Date.now() + TIMEOUT_MS;
-  while (!(await condition())) {
-    assert.ok(Date.now() < end, `timed out waiting for ${String(condition)}`);
-    await sleep(50);
-  }
 }
 
 export async function assertAccessible(page: Page): Promise<void> {

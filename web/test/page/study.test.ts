@@ -9,8 +9,9 @@ import type { Browser, Page } from "playwright-core";
 import { AuthCluster } from "./auth_cluster.ts";
 import { launchBrowser } from "./browser.ts";
 import { screenshot } from "./canvas_and_tile_checks.ts";
-import { assertAccessible, chooseFiles, download, press, scriptErrors, until, visit } from "./shared_steps.ts";
+import { assertAccessible, chooseFiles, download, press, scriptErrors, visit } from "./shared_steps.ts";
 import { smallSlide } from "./single_tile_slide.ts";
+import { saw, until } from "./waiting.ts";
 
 // Below a title and an empty row, the workbook has this table. Only "Größe" has numbers: the other cells are text.
 //   Slide       Patient ID  Sex     Größe  Surgery
@@ -42,7 +43,7 @@ after(async () => {
 function showsRows(...paths: string[]): Promise<void> {
   return until(
     async () =>
-      String(await page.locator("tbody .row-link").allInnerTexts()) ===
+      String(saw(await page.locator("tbody .row-link").allInnerTexts())) ===
       String(paths.map((path) => `slides/${path}.tif`)),
   );
 }

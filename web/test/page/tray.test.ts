@@ -10,7 +10,8 @@ import { screenshot } from "./canvas_and_tile_checks.ts";
 import { click, Desk, drawArrow, inspect, SLIDE, TABLET, waitUntilSeen } from "./desk.ts";
 import { chooseFiles, follow, press, row, submit } from "./shared_steps.ts";
 import { isInL, makeTiff } from "./tiled_slide_generator.ts";
-import { ANNOTATIONS, eventually, ViewerPage } from "./viewer_page.ts";
+import { ANNOTATIONS, ViewerPage } from "./viewer_page.ts";
+import { eventually } from "./waiting.ts";
 
 const desk = new Desk();
 const expectTexts = (page: Page, selector: string, ...texts: string[]) =>

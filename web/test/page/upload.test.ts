@@ -13,8 +13,8 @@ import { launchBrowser } from "./browser.ts";
 import { binary, Demo } from "./demo.ts";
 import { TIMEOUT_MS, screenshot, waitForTissue } from "./canvas_and_tile_checks.ts";
 import { writeMirax } from "./mirax_generator.ts";
-import { until } from "./shared_steps.ts";
 import { UppyPage } from "./uppy_server.ts";
+import { until } from "./waiting.ts";
 
 const CANVAS = ".canvas .openseadragon-canvas canvas";
 /** Slow enough for the test to act during an upload. */

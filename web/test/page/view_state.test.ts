@@ -7,9 +7,10 @@ import { launch } from "puppeteer-core";
 import type { Material } from "../../app/api/types.ts";
 import { TIMEOUT_MS } from "./canvas_and_tile_checks.ts";
 import { click, Desk, inspect, SCREEN, SEED, seededRandom, waitUntilSeen } from "./desk.ts";
-import { submit, typeAtOnce, until } from "./shared_steps.ts";
+import { submit, typeAtOnce } from "./shared_steps.ts";
 import { isInL, makeTiff } from "./tiled_slide_generator.ts";
-import { assertNear, eventually, ViewerPage } from "./viewer_page.ts";
+import { assertNear, ViewerPage } from "./viewer_page.ts";
+import { eventually, until } from "./waiting.ts";
 
 const desk = new Desk();
 const TILES = /\/tiles\/.*\/(\d_\d)\.jpg/;

@@ -10,7 +10,8 @@ import { launchBrowser } from "./browser.ts";
 import { screenshot, TileLog, tilesInView, TIMEOUT_MS, waitForTissue } from "./canvas_and_tile_checks.ts";
 import { Demo } from "./demo.ts";
 import { showSidebar } from "./shared_steps.ts";
-import { eventually, ViewerPage } from "./viewer_page.ts";
+import { ViewerPage } from "./viewer_page.ts";
+import { eventually } from "./waiting.ts";
 
 declare global {
   interface Window {

@@ -2,27 +2,16 @@
 
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
-import { setTimeout as sleep } from "node:timers/promises";
 import axe from "axe-core";
 import type { Locator, Page } from "playwright-core";
 import type { Annotation } from "../../app/viewer/annotations/annotation.ts";
 import { type Point, parsePosition } from "../../app/viewer/position_encoding.ts";
-import { TIMEOUT_MS, screenshot } from "./canvas_and_tile_checks.ts";
+import { screenshot } from "./canvas_and_tile_checks.ts";
+import { eventually } from "./waiting.ts";
 
 export const MAIN = ".slide-pane:first-child .openseadragon-canvas canvas";
 export const SECOND = ".slide-pane:nth-child(2) .openseadragon-canvas canvas";
 export const ANNOTATIONS = ".annotation-layer canvas:first-child";
-
-/** Repeats assertions until they hold. */
-export async function eventually(check: () => Promise<void> | void): Promise<void> {
-  for (const end = Date.now() + TIMEOUT_MS; ; await sleep(30)) {
-    try {
-      return await check();
-    } catch (error) {
-      if (Date.now() > end) throw error;
-    }
-  }
-}
 
 export function assertNear(actual: number[], expected: number[], tolerance: number): void {
   assert.ok(expected.every((value, at) => Math.abs((actual[at] ?? NaN) - value) <= tolerance), `${actual} is not near ${expected}`);

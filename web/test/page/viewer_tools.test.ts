@@ -15,8 +15,9 @@ import { launchBrowser } from "./browser.ts";
 import { Demo, binary } from "./demo.ts";
 import { showSidebar } from "./shared_steps.ts";
 import { GLASS, TISSUE, type TestSlide, isInL, isInTurnedL, linearProfile, makeTiff } from "./tiled_slide_generator.ts";
-import { MAIN, ANNOTATIONS, SECOND, ViewerPage, assertNear, eventually } from "./viewer_page.ts";
+import { MAIN, ANNOTATIONS, SECOND, ViewerPage, assertNear } from "./viewer_page.ts";
 import { TIMEOUT_MS, TileLog, screenshot, waitForTissue } from "./canvas_and_tile_checks.ts";
+import { eventually } from "./waiting.ts";
 
 const BROWN: Rgb = [140, 100, 40];
 const SLIDES = {
