@@ -35,7 +35,6 @@ mod installed;
 mod join;
 mod monitoring;
 mod openapi;
-mod other_programs;
 mod outages_and_clock_skew;
 mod placement;
 mod portable_client;

@@ -1,11 +1,12 @@
 //! Development tasks; see [`USAGE`]. Checks never change the source. Each step prints its duration, or the tool that it lacks.
 
-mod all_checks;
+mod checks;
 mod iiif_validation;
 mod local_cluster;
 mod openapi_conformance;
 mod openslide_comparison;
 mod package;
+mod pytest;
 mod python;
 mod python_client;
 mod release_check;
@@ -20,30 +21,27 @@ use rust_tests::{scenarios, tests};
 use std::{
     env,
     ffi::OsStr,
-    fs, iter,
+    fs,
     path::{Path, PathBuf},
     process::{Command, ExitCode, Stdio},
-    sync::atomic::{AtomicUsize, Ordering},
-    thread,
     time::{Instant, UNIX_EPOCH},
 };
 
 const USAGE: &str = "\
-cargo xtask test     'cargo test' and all other checks: lints, scenarios, chaos, other programs' clients, the page in a browser;
-                     options: --after-cargo-test leaves that out, --allowed-skips FILE fails on other skips
-cargo xtask lint     only the formatters and linters
+cargo xtask test     the lints, 'cargo test' and all other checks; or those whose names begin as given, such as: lint
+                     cargo-test ignored scenarios/cluster::tls sandbox pytest/test_serve.py page/viewer clients/tus package;
+                     options: --failed repeats only what has not passed, --allowed-skips FILE fails on other skips,
+                     --after-cargo-test leaves out that and the lints
+cargo xtask lint     the same as 'test lint'
+cargo xtask pytest   the scenarios in Python, with pytest's own arguments, such as: test_serve.py -k detached
 cargo xtask soak     the long forms: more chaos, histories and generated API calls; 10,000 idle connections
 cargo xtask release-check
                      all that CI leaves out, or some of: upgrades api speed clients slow soak debian cgroups wasm;
                      option: --program FILE
-cargo xtask iiif     only the IIIF validators
-cargo xtask tus      only the tus clients
 cargo xtask openapi  only the generated API calls, in the long form; options: --examples N, --seed N
-cargo xtask page     only the web page
 cargo xtask python   only the Python client; with the path of an interpreter: its tests with the libraries installed there
 cargo xtask agree    compares the slide reader with OpenSlide; options: --only KIND, --regions N, --seed N
 cargo xtask package  builds the Debian package, archives, Python wheel and container image; option: --program FILE
-cargo xtask files    only the checks of the package, its units, the compose file and the Kubernetes manifests
 cargo xtask debian   installs, operates, upgrades and removes the package in Debian with systemd; option: --program FILE
 cargo xtask generate regenerates the manual's lists, the client's requests and the page's API types
 cargo xtask pictures takes the manual's pictures again
@@ -53,26 +51,21 @@ fn main() -> ExitCode {
     let task = env::args().nth(1).unwrap_or_default();
     let options: Vec<_> = env::args().skip(2).collect();
     let run = || match task.as_str() {
-        "lint" | "soak" | "iiif" | "tus" | "page" | "files" | "generate" | "pictures" | "fix"
-            if !options.is_empty() =>
-        {
+        "soak" | "generate" | "pictures" | "fix" if !options.is_empty() => {
             Err(format!("this task has no options, but got '{}'", options.join(" ")))
         }
-        "test" => all_checks::run(&options),
-        "lint" => run_all(1, &[&all_checks::page_packages, &all_checks::lints]),
+        "test" => checks::run(&options),
+        "lint" => checks::run(&[&["lint".to_owned()], &options[..]].concat()),
+        "pytest" => pytest::run(&options),
         "soak" => soak(),
         "release-check" => release_check::check(&options),
-        "iiif" => program().and_then(|()| iiif_validation::check()),
-        "tus" => packages().and_then(|()| program()).and_then(|()| tus_client_tests::check()),
         "openapi" => program().and_then(|()| openapi_conformance::check(&options)),
-        "page" => packages().and_then(|()| program()).and_then(|()| page()),
         "python" => program().and_then(|()| match options.first() {
             Some(python) => python_client::check_libraries(python),
-            None => run_all(1, &[&python_client::lint, &python_client::check]),
+            None => run_all(&[&python_client::lint, &python_client::check]),
         }),
         "agree" => openslide_comparison::all(&options),
         "package" => package::all(&options),
-        "files" => program().and_then(|()| package::check::check()),
         "debian" => package::debian_install_tests::check(&options),
         "generate" => generate(),
         "pictures" => packages().and_then(|()| program()).and_then(|()| {
@@ -91,7 +84,7 @@ fn main() -> ExitCode {
     }
     let allowed_skips =
         || env::args_os().skip_while(|argument| argument != "--allowed-skips").nth(1).map(PathBuf::from);
-    match run_all(1, &[&skips::clear, &run, &|| skips::report(allowed_skips())]) {
+    match run_all(&[&skips::clear, &run, &|| skips::report(allowed_skips())]) {
         Ok(()) => {
             let verdict = if skips::any() { "good, except for what was skipped" } else { "all good" };
             eprintln!("\n{task}: {verdict}");
@@ -111,15 +104,26 @@ fn packages() -> Outcome {
     if !has("npm") {
         return Err("npm is missing: install Node.js 20.19, or 22.12 and newer, to test the page".to_owned());
     }
+    let changed_at = |file| fs::metadata(root().join(file)).and_then(|file| file.modified()).ok();
+    if changed_at(INSTALLED_PACKAGES) > changed_at("web/package-lock.json") {
+        return Ok(());
+    }
     step("the page's packages and browser", npm().arg("ci").args(["--no-audit", "--no-fund"]))
 }
+
+/// Without npm, each check that needs the packages counts itself as skipped.
+fn page_packages() -> Outcome {
+    if has("npm") { packages() } else { Ok(()) }
+}
+
+/// npm writes this file last.
+const INSTALLED_PACKAGES: &str = "web/node_modules/.package-lock.json";
 
 /// What a check lacks unless [`has_packages`].
 const PACKAGES_NEED: &str = "npm and the page's packages";
 
 fn has_packages() -> bool {
-    // npm writes this file last.
-    has("npm") && root().join("web/node_modules/.package-lock.json").is_file()
+    has("npm") && root().join(INSTALLED_PACKAGES).is_file()
 }
 
 fn soak() -> Outcome {
@@ -145,28 +149,26 @@ fn soak() -> Outcome {
                 .envs([("PROPTEST_CASES", "300"), ("PROPTEST_RNG_SEED", &seed)]),
         )
     };
-    let arrivals = || step("arrival histories", scenarios().arg("histories_of_arrivals").env("ARRIVAL_SEEDS", &seeds));
-    let sources = || step("source histories", scenarios().arg("sources_lose_no_work").env("SOURCE_HISTORIES", "12"));
-    run_all(
-        1,
-        &[&chaos, &simulated, &histories, &arrivals, &sources, &connections, &|| openapi_conformance::check(&[])],
-    )
+    let arrivals = || {
+        step(
+            "arrival histories",
+            pytest::after_build(&[])?.arg("test_arrival_histories.py").env("ARRIVAL_SEEDS", &seeds),
+        )
+    };
+    let sources = || {
+        step(
+            "source histories",
+            pytest::after_build(&[])?.arg("test_source_histories.py").env("SOURCE_HISTORIES", "12"),
+        )
+    };
+    run_all(&[&chaos, &simulated, &histories, &arrivals, &sources, &connections, &|| openapi_conformance::check(&[])])
 }
 
-type Check<'a> = &'a (dyn Fn() -> Outcome + Sync);
+type Check<'a> = &'a dyn Fn() -> Outcome;
 
-/// Runs every check, `at_once` at a time, and names those that failed.
-fn run_all(at_once: usize, checks: &[Check<'_>]) -> Outcome {
-    let next = AtomicUsize::new(0);
-    let work = || -> Vec<String> {
-        iter::from_fn(|| checks.get(next.fetch_add(1, Ordering::Relaxed))).filter_map(|check| check().err()).collect()
-    };
-    let mut failed: Vec<String> = thread::scope(|scope| {
-        let workers: Vec<_> = (0..at_once).map(|_| scope.spawn(work)).collect();
-        workers.into_iter().flat_map(|worker| worker.join().unwrap_or(vec!["a check panicked".to_owned()])).collect()
-    });
-    failed.sort();
-    run_each(failed, Err)
+/// Runs every check in turn, and names those that failed.
+fn run_all(checks: &[Check<'_>]) -> Outcome {
+    run_each(checks, |check| check())
 }
 
 /// Checks every item in turn, and names those that failed.
@@ -180,24 +182,13 @@ fn program() -> Outcome {
     step("the program with its page", cargo().args(["build", "--workspace", "--locked"]))
 }
 
-/// The unit tests of the page, then the page in a real headless browser against a real cluster of the built program.
-fn page() -> Outcome {
-    if !has_packages() {
-        return skips::skip("the web page", PACKAGES_NEED);
-    }
-    let program = target().join("debug/microtome");
-    let units = || step("the page's unit tests", npm().args(["test"]));
-    let browser = || step("the page in a browser", npm().args(["run", "test:page"]).env("MICROTOME_BIN", &program));
-    run_all(1, &[&units, &browser])
-}
-
 fn fix() -> Outcome {
     let clippy = |targets| {
         step("clippy's fixes", cargo().args(["clippy", "--workspace", "--fix", "--allow-dirty"]).args(targets))
     };
     let lints = || run_each(rust_tests::ALL_TARGETS, clippy);
     let format = || step("format", cargo().args(["fmt", "--all"]));
-    run_all(1, &[&lints, &format, &python_client::fix, &all_checks::page_packages, &script_lints::fix])
+    run_all(&[&lints, &format, &python_client::fix, &page_packages, &script_lints::fix])
 }
 
 /// Regenerates the files that are derived from the source. Tests fail if one is out of date.
@@ -265,6 +256,7 @@ fn has(tool: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::sync::atomic::{AtomicUsize, Ordering};
 
     #[test]
     fn a_check_that_fails_does_not_keep_later_ones_from_running() {
@@ -276,8 +268,8 @@ mod tests {
         let fails = || check(Err("first failed".to_owned()));
         let passes = || check(Ok(()));
         let fails_again = || check(Err("third failed".to_owned()));
-        assert_eq!(run_all(2, &[&fails, &passes, &fails_again]), Err("first failed\n      third failed".to_owned()));
+        assert_eq!(run_all(&[&fails, &passes, &fails_again]), Err("first failed\n      third failed".to_owned()));
         assert_eq!(ran.load(Ordering::Relaxed), 3);
-        assert_eq!(run_all(1, &[&passes]), Ok(()));
+        assert_eq!(run_all(&[&passes]), Ok(()));
     }
 }

@@ -15,8 +15,6 @@ const PACKAGES: &[&str] = &[
 /// Compares hundreds of regions of every kind of generated slide, of any available real slides, and of the other
 /// vendors' files that the reader's tests generate.
 pub fn all(arguments: &[String]) -> Outcome {
-    let example = ["build", "--package", "microtome-slide", "--example", "stdin_region_server", "--locked"];
-    step("slide reader example", cargo().args(example))?;
     let mut arguments = arguments.to_vec();
     if data().is_dir() {
         arguments.extend(["--also".to_owned(), data().display().to_string()]);
@@ -24,7 +22,7 @@ pub fn all(arguments: &[String]) -> Outcome {
     compare(&arguments)
 }
 
-/// Runs a quick subset, with the example that `cargo test` has built. Skipped with a message if Python is missing.
+/// Runs a quick subset. Skipped with a message if Python is missing.
 pub fn short() -> Outcome {
     if !python::is_available() {
         return skip("agreement with OpenSlide", python::NEED);
@@ -34,6 +32,8 @@ pub fn short() -> Outcome {
 
 fn compare(arguments: &[String]) -> Outcome {
     let python = python::venv(PACKAGES)?;
+    let example = ["build", "--workspace", "--example", "stdin_region_server", "--locked"];
+    step("slide reader example", cargo().args(example))?;
     let generated = target().join("agreement");
     fs::create_dir_all(&generated).map_err(|error| format!("cannot create {}: {error}", generated.display()))?;
     let files = ["test", "--workspace", "--test", "it", "--locked", "export_generated_files", "--", "--ignored"];

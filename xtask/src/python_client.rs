@@ -39,7 +39,7 @@ pub fn lint() -> Outcome {
     let types = || step("Python client: types", tool("mypy")?.arg("--strict"));
     let embed = root().join("pipeline/src/templates/embed");
     let embed_types = || step("embed: types", tool("mypy")?.args(MYPY_ELSEWHERE).arg(".").current_dir(&embed));
-    run_all(1, &[&format, &lints, &types, &embed_types])
+    run_all(&[&format, &lints, &types, &embed_types])
 }
 
 /// For code outside the package, whose libraries, such as PyTorch, are not installed here.

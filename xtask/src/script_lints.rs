@@ -28,24 +28,18 @@ pub(crate) fn check() -> Outcome {
 
 pub(crate) fn fix() -> Outcome {
     let files = new_files(root())?;
-    run_all(
-        1,
-        &[&|| biome(&["check", "--write"], &files), &|| ruff(&["check", "--fix-only"], &files), &|| {
-            ruff(&["format"], &files)
-        }],
-    )
+    run_all(&[&|| biome(&["check", "--write"], &files), &|| ruff(&["check", "--fix-only"], &files), &|| {
+        ruff(&["format"], &files)
+    }])
 }
 
 fn check_files(checkout: &Path, files: &[PathBuf]) -> Outcome {
-    run_all(
-        1,
-        &[
-            &|| biome(&["check", "--error-on-warnings"], files),
-            &|| ruff(&["format", "--diff"], files),
-            &|| ruff(&["check"], files),
-            &|| mypy(checkout, files),
-        ],
-    )
+    run_all(&[
+        &|| biome(&["check", "--error-on-warnings"], files),
+        &|| ruff(&["format", "--diff"], files),
+        &|| ruff(&["check"], files),
+        &|| mypy(checkout, files),
+    ])
 }
 
 /// The files that are not exempt, whether they are committed or not.

@@ -19,7 +19,7 @@ const PROGRAMS: [(&str, &str, Fetch); 8] = [
     ("cargo-deny", "cargo-deny/bin", from_conda_forge),
 ];
 
-pub(crate) fn is_available(program: &str) -> bool {
+fn is_available(program: &str) -> bool {
     env::split_paths(&path()).any(|folder| folder.join(program).is_file())
 }
 
@@ -33,13 +33,20 @@ pub(crate) fn announce() {
 
 /// Downloads missing programs. Tests of unavailable ones are skipped.
 pub(crate) fn fetch() {
-    for (program, _, fetch) in PROGRAMS {
-        if !is_available(program)
-            && let Err(reason) = fetch(program)
-        {
-            eprintln!("\n== {reason}: install {program} to run the tests that use it");
-        }
+    for (program, ..) in PROGRAMS {
+        provide(program);
     }
+}
+
+/// Downloads one program if it is missing, and returns whether it is there.
+pub(crate) fn provide(program: &str) -> bool {
+    if !is_available(program)
+        && let Some((.., fetch)) = PROGRAMS.iter().find(|(name, ..)| *name == program)
+        && let Err(reason) = fetch(program)
+    {
+        eprintln!("\n== {reason}: install {program} to run the checks that use it");
+    }
+    is_available(program)
 }
 
 /// `PATH` for the tests, including the downloaded servers.

@@ -12,6 +12,8 @@ from scanner_room import slide
 from servers import eventually
 from test_worklist import Department
 
+pytestmark = pytest.mark.needs("cc")
+
 OPS = "ops@lab.example"
 OWNER = "o'reader@lab.example"
 

@@ -14,6 +14,8 @@ from test_cells import COUNT, field
 from transcripts import steps
 from two_sites import sites
 
+pytestmark = pytest.mark.needs("bwrap")
+
 TISSUE = np.pad(field(eosin=0.2), ((320, 320), (320, 320), (0, 0)), constant_values=250)
 
 

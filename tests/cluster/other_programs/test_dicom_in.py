@@ -22,6 +22,8 @@ from pynetdicom.sop_class import StorageCommitmentPushModel, StorageCommitmentPu
 from servers import Cluster, eventually, free_port, orthanc
 from slide_writing import instance, item, jpeg, picture, save
 
+pytestmark = pytest.mark.needs("storescu", "/usr/sbin/Orthanc")
+
 TISSUE = picture(128, 128)
 REPORT_PORT = free_port()
 SENDER = '[[dicom.senders]]\nae_title = "{}"\nfrom = ["{}"]\nspace = "scans"\n{}\n'.format

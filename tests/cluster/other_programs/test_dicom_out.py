@@ -15,6 +15,8 @@ from servers import Cluster, eventually, orthanc
 from slide_writing import instance, item, picture, save, tiles
 from wsidicom import WsiDicom, WsiDicomWebClient
 
+pytestmark = pytest.mark.needs("dciodvfy", "/usr/sbin/Orthanc")
+
 TISSUE = picture(192, 192)
 ANY_SYNTAX = (("application/dicom", "*"),)
 STORED = [imagecodecs.jpeg8_encode(tile, level=95, outcolorspace="RGB") for tile in tiles(TISSUE, 64)]

@@ -6,12 +6,18 @@ import os
 import signal
 import subprocess
 
+import pytest
 import tifffile
 from manual_pages import DOCS
 from scanner_room import levels
 from servers import eventually, free_port
 from slide_writing import picture, save
 from source_lab import Lab, Source, slide
+
+pytestmark = [
+    pytest.mark.needs("garage", "rclone", "fusermount3"),
+    pytest.mark.skipif(not os.access("/dev/fuse", os.R_OK), reason="FUSE"),
+]
 
 
 def test_a_bucket(tmp_path, monkeypatch):

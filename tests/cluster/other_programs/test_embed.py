@@ -1,6 +1,7 @@
 """The pipeline `embed`, and the manual's page about a classifier."""
 
 import os
+from importlib.util import find_spec
 
 import h5py
 import numpy as np
@@ -9,6 +10,8 @@ import pytest
 import tifffile
 from manual_pages import blocks, run
 from servers import Cluster
+
+pytestmark = pytest.mark.needs("bwrap", "micromamba")
 
 # Takes the place of the model where PyTorch is too large to install.
 MEAN_COLOUR = """
@@ -66,6 +69,7 @@ def test_with_another_encoder(study):
         assert reason in study.run("run", "embed", material, f"--param=mpp={mpp}", "--follow", "--json", check=False)
 
 
+@pytest.mark.skipif(not find_spec("timm"), reason="PyTorch")
 def test_with_real_models(study):
     import timm
     import torch

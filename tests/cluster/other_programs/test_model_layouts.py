@@ -21,6 +21,8 @@ from PIL import Image
 from safetensors.torch import load_file, save_file
 from torchvision import transforms
 
+pytestmark = pytest.mark.needs("bwrap")
+
 TEMPLATES = Path(__file__).parents[3] / "pipeline/src/templates"
 IMAGENET = ([0.485, 0.456, 0.406], [0.229, 0.224, 0.225])
 BICUBIC = transforms.InterpolationMode.BICUBIC

@@ -11,6 +11,8 @@ import pytest
 import tifffile
 from borrowed_python import cluster_with_this_python, install, write_script
 
+pytestmark = pytest.mark.needs("bwrap")
+
 HELPERS = Path(__file__).parents[3] / "pipeline/src/templates/microtome.py"
 MEAN_COLOUR = """
 class Encoder:

@@ -16,6 +16,8 @@ from PIL import Image
 from pydicom import encaps
 from slide_writing import instance, item, jpeg, padded, picture, save, tiles
 
+pytestmark = pytest.mark.needs("OrthancWSIDicomizer", "vips")
+
 TISSUE = picture(160, 96)
 HALF, QUARTER = TISSUE[::2, ::2], TISSUE[::4, ::4]
 GREY = TISSUE[..., 0].astype(np.uint16) * 13

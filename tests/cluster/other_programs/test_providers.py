@@ -8,6 +8,8 @@ from node_rack import Rack
 from other_services import Provider
 from servers import eventually
 
+pytestmark = pytest.mark.needs("openssl")
+
 MEMBERS = 'member_group = "pathology"'
 GUID = "0a1b2c3d-1111-2222-3333-4e5f6a7b8c9d"
 TERMINAL = 'device_client_id = "terminal"\ndevice_client_secret = "secret"'

@@ -13,6 +13,8 @@ from other_services import Hook
 from servers import eventually
 from sick_disks import SickDisks
 
+pytestmark = pytest.mark.needs("cc")
+
 
 def test_all_readers_go_round_a_disk_that_hangs_and_return_later(tmp_path):
     with SickDisks(tmp_path, "ab", nodes=2) as cluster:

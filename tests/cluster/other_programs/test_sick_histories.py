@@ -12,6 +12,8 @@ from other_services import Hook, Provider
 from servers import eventually
 from sick_disks import FOREVER_MS, SickDisks
 
+pytestmark = pytest.mark.needs("cc", "openssl")
+
 
 class Ward(SickDisks):
     def __init__(self, folder):

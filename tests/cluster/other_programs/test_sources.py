@@ -20,6 +20,8 @@ from source_lab import Lab, Source, slide, snapshot
 from test_identities import restore
 from two_sites import sites
 
+pytestmark = pytest.mark.needs("bwrap")
+
 
 @pytest.fixture(scope="module")
 def lab(tmp_path_factory):

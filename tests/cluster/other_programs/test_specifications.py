@@ -18,6 +18,8 @@ from botocore.exceptions import ClientError
 from servers import Cluster, eventually
 from test_other_writers import TISSUE, write_zarr
 
+pytestmark = pytest.mark.needs("bwrap", "curl", "openssl")
+
 
 @pytest.fixture(scope="module")
 def cluster(tmp_path_factory):

@@ -13,6 +13,8 @@ from servers import Cluster
 from slide_writing import picture
 from transcripts import Terminal, match
 
+pytestmark = pytest.mark.needs("bwrap", "curl", "openssl")
+
 SCENES = Path(__file__).parent / "manual_scenes"
 PAGES = sorted(str(page.relative_to(DOCS)) for page in DOCS.rglob("*.md") if blocks(page, "console"))
 

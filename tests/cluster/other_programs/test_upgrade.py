@@ -9,6 +9,8 @@ import requests
 from node_rack import Rack
 from servers import eventually
 
+pytestmark = pytest.mark.skipif("MICROTOME_BEFORE" not in os.environ, reason="an earlier version in MICROTOME_BEFORE")
+
 
 class EarlierRack(Rack):
     """Its nodes have the secret, unless they are given a key."""

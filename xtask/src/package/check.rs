@@ -24,10 +24,10 @@ pub(crate) fn check() -> Outcome {
     let folder = TempFolder::new("package")?;
     let work = folder.path();
     let with_tools = || match tools() {
-        Ok(tools) => run_all(1, &[&|| compose(&tools), &|| kubernetes_check::check(&tools, work)]),
+        Ok(tools) => run_all(&[&|| compose(&tools), &|| kubernetes_check::check(&tools, work)]),
         Err(reason) => skip("compose file and Kubernetes manifests", &format!("tools from conda-forge ({reason})")),
     };
-    run_all(1, &[&|| package(work), &with_tools])
+    run_all(&[&|| package(work), &with_tools])
 }
 
 fn package(work: &Path) -> Outcome {

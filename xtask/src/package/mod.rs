@@ -107,6 +107,6 @@ fn shell(script: &str, folder: &Path) -> Result<String, String> {
     succeed(Command::new("sh").args(["-ec", script]).current_dir(folder), script)
 }
 
-fn failed(path: &Path) -> impl FnOnce(io::Error) -> String {
+pub(crate) fn failed(path: &Path) -> impl FnOnce(io::Error) -> String {
     move |error| format!("{}: {error}", path.display())
 }

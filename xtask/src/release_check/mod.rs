@@ -5,8 +5,8 @@ mod public_api;
 mod released;
 
 use crate::{
-    Check, Outcome, cargo, has, package, python_client, root, run_all, run_each, scenarios, skips::skip, soak, step,
-    target, tests,
+    Check, Outcome, cargo, has, package, pytest, python_client, root, run_all, run_each, scenarios, skips::skip, soak,
+    step, target, tests,
 };
 use released::Profile;
 use std::{path::Path, process::Command};
@@ -39,7 +39,7 @@ pub(crate) fn check(arguments: &[String]) -> Outcome {
         return Err(format!("there is no part '{unknown}': choose from {}", known.join(", ")));
     }
     let chosen = parts.into_iter().filter(|(name, _)| names.is_empty() || names.iter().any(|wanted| wanted == name));
-    run_all(1, &chosen.map(|(_, check)| check).collect::<Vec<_>>())
+    run_all(&chosen.map(|(_, check)| check).collect::<Vec<_>>())
 }
 
 fn upgrades() -> Outcome {
@@ -51,11 +51,11 @@ fn upgrades() -> Outcome {
         )?;
         step(
             &format!("credentials of {commit}"),
-            scenarios().args(["outlast_an_upgrade", "--", "--ignored"]).env("MICROTOME_BEFORE", before),
+            pytest::after_build(&[])?.arg("test_upgrade.py").env("MICROTOME_BEFORE", before),
         )
     };
     let python = || python_client::check_against(&released::program(released::COMMITS[0], Profile::Debug)?);
-    run_all(1, &[&|| run_each(released::COMMITS, upgrade), &python])
+    run_all(&[&|| run_each(released::COMMITS, upgrade), &python])
 }
 
 fn speed(options: &[String]) -> Outcome {
@@ -75,7 +75,7 @@ fn speed(options: &[String]) -> Outcome {
         script.arg(root().join("bench/peers/intake_rate.py")).arg(&program).arg(&before);
         step(&format!("intake beside {}", released::LAST), &mut script)
     };
-    run_all(1, &[&requests, &intake])
+    run_all(&[&requests, &intake])
 }
 
 /// Builds the program without the servers, and tries it against servers of the full build.
@@ -109,7 +109,7 @@ fn clients() -> Outcome {
         let arguments = ["check", "--package=microtome", "--locked", "--target", MACOS, "--target-dir"];
         step("client for macOS", Command::new("cargo-zigbuild").args(arguments).arg(&folder).current_dir(root()))
     };
-    run_all(1, &[&linux, &windows, &macos])
+    run_all(&[&linux, &windows, &macos])
 }
 
 fn has_target(name: &str) -> bool {
@@ -118,16 +118,12 @@ fn has_target(name: &str) -> bool {
 }
 
 fn slow_tests() -> Outcome {
-    step(
-        "slow tests",
-        scenarios().args([
-            "--",
-            "--ignored",
-            "cluster::analysis",
-            "cluster::other_programs",
-            "--skip=outlast_an_upgrade",
-        ]),
-    )
+    let analyses = || step("slow analyses", scenarios().args(["--", "--ignored", "cluster::analysis"]));
+    let models = || {
+        let mut pytest = pytest::after_build(&["timm==1.0.32", "transformers==5.27.1"])?;
+        step("real models", pytest.args(["test_embed.py::test_with_real_models", "test_model_layouts.py"]))
+    };
+    run_all(&[&analyses, &models])
 }
 
 fn wasm() -> Outcome {

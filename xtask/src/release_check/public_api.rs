@@ -19,7 +19,7 @@ pub(super) fn check() -> Outcome {
     let present = describe("present", root())?;
     let last = describe(released::LAST, &released::source(released::LAST)?)?;
     let compare_exports = |library| exports::compare(&description(&last, library), &description(&present, library));
-    run_all(1, &[&|| run_each(LIBRARIES, compare_exports), &|| released_items_are_kept(&last, &present)])
+    run_all(&[&|| run_each(LIBRARIES, compare_exports), &|| released_items_are_kept(&last, &present)])
 }
 
 fn released_items_are_kept(last: &Path, present: &Path) -> Outcome {

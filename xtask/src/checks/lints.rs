@@ -1,0 +1,58 @@
+//! The checks that only read the source.
+
+use super::queue::Job;
+use crate::{
+    Outcome, PACKAGES_NEED, cargo, has_packages, npm, python_client, run_each, rust_tests::ALL_TARGETS, script_lints,
+    server_downloads, skips, step,
+};
+
+pub(super) fn jobs() -> Vec<Job> {
+    vec![
+        Job::function("lint/clippy", clippy),
+        Job::function("lint/rustfmt", || cargo_tool("fmt", &["--all", "--check"])),
+        Job::function("lint/scripts", script_lints::check),
+        Job::function("lint/python-client", python_client::lint),
+        Job::function("lint/page-types", page_types),
+        Job::function("lint/licences", licences),
+    ]
+}
+
+fn page_types() -> Outcome {
+    if !has_packages() {
+        return skips::skip("the page's types", PACKAGES_NEED);
+    }
+    let check = |project| {
+        step(
+            &format!("the page's types in web/{project}"),
+            npm().args(["exec", "--no", "--", "tsc", "--noEmit", "-p", project]),
+        )
+    };
+    run_each([".", "test"], check)
+}
+
+fn clippy() -> Outcome {
+    run_each(ALL_TARGETS, |targets| {
+        cargo_tool("clippy", &[&["--workspace", "--locked", "--keep-going"], targets, &["--", "-Dwarnings"]].concat())
+    })
+}
+
+/// Runs a command that a minimal toolchain lacks.
+fn cargo_tool(tool: &str, arguments: &[&str]) -> Outcome {
+    let name = format!("cargo {tool}");
+    if !cargo().args([tool, "--version"]).output().is_ok_and(|output| output.status.success()) {
+        return skips::skip(&name, &name);
+    }
+    step(&name, cargo().arg(tool).args(arguments))
+}
+
+fn licences() -> Outcome {
+    if !server_downloads::provide("cargo-deny") {
+        return skips::skip("licences and sources", "cargo-deny");
+    }
+    step(
+        "licences and sources",
+        cargo()
+            .args(["deny", "--log-level", "error", "check", "licenses", "bans", "sources"])
+            .env("PATH", server_downloads::path()),
+    )
+}

@@ -1,0 +1,111 @@
+//! Runs checks of all languages under one limit, the longest first.
+
+use super::{log_file, record::Record};
+use crate::{Outcome, package::failed, run_each, skips};
+use std::{
+    cmp::Reverse,
+    env,
+    fs::{self, File},
+    io, panic,
+    process::{Command, ExitStatus, Stdio},
+    sync::mpsc,
+    thread,
+    time::{Duration, Instant},
+};
+
+/// Several times what the longest check takes on a slow machine.
+const HANGS_AFTER: Duration = Duration::from_mins(25);
+
+/// A check that waits for its turn.
+pub(super) struct Job {
+    pub(super) name: String,
+    work: Work,
+}
+
+enum Work {
+    /// Its output goes to a file, and is shown if it fails.
+    Command(Box<Command>),
+    Function(fn() -> Outcome),
+}
+
+impl Job {
+    pub(super) fn command(name: String, command: Command) -> Self {
+        Self { name, work: Work::Command(Box::new(command)) }
+    }
+
+    pub(super) fn function(name: &str, function: fn() -> Outcome) -> Self {
+        Self { name: name.to_owned(), work: Work::Function(function) }
+    }
+
+    fn run(&mut self) -> Outcome {
+        match &mut self.work {
+            Work::Command(command) => run_with_log(&self.name, command),
+            Work::Function(function) => panic::catch_unwind(*function).unwrap_or(Err("it has panicked".to_owned())),
+        }
+    }
+}
+
+/// `.cargo/runner` sets it by the number of cores, for `cargo test` too.
+fn limit() -> usize {
+    env::var("RUST_TEST_THREADS").unwrap_or_default().parse().unwrap_or(1).max(1)
+}
+
+pub(super) fn run(mut jobs: Vec<Job>, record: &Record) -> Outcome {
+    jobs.sort_by_key(|job| Reverse(record.took(&job.name).unwrap_or(Duration::MAX)));
+    let total = jobs.len();
+    eprintln!("\n== {total} checks, {} at a time", limit());
+    let (sender, ended) = mpsc::channel();
+    let mut waiting = jobs.into_iter();
+    let mut start_next = || {
+        let Some(mut job) = waiting.next() else { return };
+        let sender = sender.clone();
+        thread::spawn(move || {
+            let start = Instant::now();
+            let outcome = job.run();
+            sender.send((job.name, start.elapsed(), outcome))
+        });
+    };
+    for _ in 0..limit() {
+        start_next();
+    }
+    let mut failures = Vec::new();
+    for (number, (name, took, outcome)) in (1..=total).zip(&ended) {
+        start_next();
+        let verdict = if outcome.is_ok() { "ok" } else { "FAILED" };
+        eprintln!("[{number}/{total}] {verdict} {:.0} s {name}", took.as_secs_f64());
+        record.add(&name, took, outcome.is_ok())?;
+        if let Err(reason) = outcome {
+            failures.push(format!("{name}: {reason}"));
+        }
+    }
+    eprintln!("{} passed, {} failed", total - failures.len(), failures.len());
+    run_each(failures, Err)
+}
+
+fn run_with_log(name: &str, command: &mut Command) -> Outcome {
+    let path = log_file(name);
+    let log = File::create(&path).map_err(failed(&path))?;
+    command.stdin(Stdio::null()).stdout(log.try_clone().map_err(failed(&path))?).stderr(log);
+    let reason = match status_in_time(command.env("SKIPPED_TESTS_FILE", skips::file())) {
+        Ok(status) if status.success() => return Ok(()),
+        Ok(status) => status.to_string(),
+        Err(error) => error.to_string(),
+    };
+    let output = fs::read(&path).map_err(failed(&path))?;
+    eprintln!("\n== output of {name}\n{}", String::from_utf8_lossy(&output));
+    Err(format!("{reason}; see {}", path.display()))
+}
+
+fn status_in_time(command: &mut Command) -> io::Result<ExitStatus> {
+    let mut child = command.spawn()?;
+    let start = Instant::now();
+    while start.elapsed() < HANGS_AFTER {
+        if let Some(status) = child.try_wait()? {
+            return Ok(status);
+        }
+        thread::sleep(Duration::from_millis(100));
+    }
+    child.kill()?;
+    child.wait()?;
+    Err(io::Error::other(format!("killed after {} minutes", HANGS_AFTER.as_secs() / 60)))
+}
