@@ -36,10 +36,9 @@ cargo xtask lint     the same as 'test lint'
 cargo xtask pytest   the scenarios in Python, with pytest's own arguments, such as: test_serve.py -k detached
 cargo xtask soak     the long forms: more chaos, histories and generated API calls; 10,000 idle connections
 cargo xtask release-check
-                     all that CI leaves out, or some of: upgrades api speed clients slow soak debian cgroups wasm;
+                     all that CI leaves out, or some of: upgrades api speed clients libraries slow soak debian cgroups wasm;
                      option: --program FILE
 cargo xtask openapi  only the generated API calls, in the long form; options: --examples N, --seed N
-cargo xtask python   only the Python client; with the path of an interpreter: its tests with the libraries installed there
 cargo xtask agree    compares the slide reader with OpenSlide; options: --only KIND, --regions N, --seed N
 cargo xtask package  builds the Debian package, archives, Python wheel and container image; option: --program FILE
 cargo xtask debian   installs, operates, upgrades and removes the package in Debian with systemd; option: --program FILE
@@ -60,10 +59,6 @@ fn main() -> ExitCode {
         "soak" => soak(),
         "release-check" => release_check::check(&options),
         "openapi" => program().and_then(|()| openapi_conformance::check(&options)),
-        "python" => program().and_then(|()| match options.first() {
-            Some(python) => python_client::check_libraries(python),
-            None => run_all(&[&python_client::lint, &python_client::check]),
-        }),
         "agree" => openslide_comparison::all(&options),
         "package" => package::all(&options),
         "debian" => package::debian_install_tests::check(&options),

@@ -56,11 +56,10 @@ pub fn check_against(program: &Path) -> Outcome {
     test(&python, &python, program, &[])
 }
 
-/// Runs the tests with PyTorch and the pathology libraries that `interpreter` has.
-pub fn check_libraries(interpreter: &str) -> Outcome {
-    // Not canonicalised: a virtual environment's interpreter is a symbolic link.
-    let interpreter = std::path::absolute(interpreter).map_err(|error| format!("{interpreter}: {error}"))?;
-    test(&python::venv(&[BUILD_BACKEND])?, &interpreter, &target().join("debug/microtome"), &["-m", "libraries", "-rs"])
+/// Runs these tests of `test_libraries.py` with a Python that has their libraries.
+pub fn check_libraries(interpreter: &Path, tests: &str) -> Outcome {
+    let options = ["tests/test_libraries.py", "-k", tests];
+    test(&python::venv(&[BUILD_BACKEND])?, interpreter, &target().join("debug/microtome"), &options)
 }
 
 /// Formats the package and applies ruff's fixes.

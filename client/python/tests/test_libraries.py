@@ -1,7 +1,10 @@
 """Unmodified libraries give the same results for a slide in the cluster as for the local file.
 
-A library that is not installed is skipped. CLAM is not a package: put its checkout on PYTHONPATH.
+'cargo xtask release-check libraries' installs them. CLAM is not a package: put its checkout on PYTHONPATH.
 """
+
+from importlib import import_module
+from importlib.util import find_spec
 
 import numpy as np
 import openslide
@@ -9,7 +12,9 @@ import pytest
 
 import microtome
 
-pytestmark = pytest.mark.libraries
+
+def needs(module, need="PyTorch and the pathology libraries"):
+    return pytest.mark.skipif(not find_spec(module), reason=need)
 
 
 @pytest.fixture(params=["rgb.svs", "CMU-1-Small-Region.svs"])
@@ -31,8 +36,9 @@ def assert_same_results(results_for, local, *remote):
 
 
 @pytest.mark.parametrize("method", ["fork", "spawn"])
+@needs("torch")
 def test_pytorch(method, names):
-    data = pytest.importorskip("torch.utils.data")
+    data = import_module("torch.utils.data")
     slide, local = microtome.Slide(names[1]), openslide.OpenSlide(names[0])
     corners = [(x, y) for x in range(0, 1600, 200) for y in range(0, 1100, 150)]
     dataset = microtome.TileDataset([(slide, *corner) for corner in corners], mpp=0.5, labels=range(len(corners)))
@@ -44,8 +50,9 @@ def test_pytorch(method, names):
     assert sorted(seen) == list(range(len(corners)))
 
 
+@needs("tiatoolbox")
 def test_tiatoolbox(names):
-    wsireader = pytest.importorskip("tiatoolbox.wsicore.wsireader")
+    wsireader = import_module("tiatoolbox.wsicore.wsireader")
     from tiatoolbox.tools.patchextraction import SlidingWindowPatchExtractor
 
     def results_for(name):
@@ -57,8 +64,9 @@ def test_tiatoolbox(names):
     assert_same_results(results_for, *names[:2])
 
 
+@needs("monai")
 def test_monai(names):
-    data = pytest.importorskip("monai.data")
+    data = import_module("monai.data")
 
     def results_for(name):
         reader = data.WSIReader(backend="openslide")
@@ -70,8 +78,9 @@ def test_monai(names):
     assert_same_results(results_for, *names)
 
 
+@needs("histolab")
 def test_histolab(names, tmp_path):
-    histolab_slide = pytest.importorskip("histolab.slide")
+    histolab_slide = import_module("histolab.slide")
     from histolab.tiler import GridTiler
 
     def results_for(name):
@@ -82,8 +91,9 @@ def test_histolab(names, tmp_path):
     assert_same_results(results_for, *names)
 
 
+@needs("pathml")
 def test_pathml(names):
-    core = pytest.importorskip("pathml.core")
+    core = import_module("pathml.core")
 
     def results_for(name):
         slide = core.HESlide(name, backend="openslide")
@@ -93,8 +103,9 @@ def test_pathml(names):
     assert_same_results(results_for, *names)
 
 
+@needs("lazyslide")
 def test_lazyslide(names):
-    lazyslide = pytest.importorskip("lazyslide")
+    lazyslide = import_module("lazyslide")
 
     def results_for(name):
         slide = lazyslide.open_wsi(name, store=None)
@@ -105,8 +116,9 @@ def test_lazyslide(names):
     assert_same_results(results_for, *names[:2])
 
 
+@needs("wsi_core", "a checkout of CLAM on PYTHONPATH")
 def test_clam(names, tmp_path_factory):
-    clam = pytest.importorskip("wsi_core.WholeSlideImage")
+    clam = import_module("wsi_core.WholeSlideImage")
     import h5py
     from dataset_modules.dataset_h5 import Whole_Slide_Bag_FP
 

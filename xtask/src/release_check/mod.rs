@@ -1,6 +1,7 @@
 //! `cargo xtask release-check`: all that CI leaves out.
 
 mod exports;
+mod libraries;
 mod public_api;
 mod released;
 
@@ -23,11 +24,12 @@ pub(crate) fn check(arguments: &[String]) -> Outcome {
             options.join(" ")
         ));
     }
-    let parts: [(&str, Check<'_>); 9] = [
+    let parts: [(&str, Check<'_>); 10] = [
         ("upgrades", &upgrades),
         ("api", &public_api::check),
         ("speed", &|| speed(options)),
         ("clients", &clients),
+        ("libraries", &libraries::check),
         ("slow", &slow_tests),
         ("soak", &soak),
         ("debian", &|| package::debian_install_tests::check(options)),
