@@ -81,11 +81,12 @@ def test_earlier_credentials_work_at_each_step_and_without_the_secret(tmp_path, 
     with EarlierRack(tmp_path, nodes=2) as rack:
         eventually(lambda: rack.request("/v1/users").json()["items"])
         rack.make_credentials()
+        finding = "still hold" if rack.protocol() >= 9 else "without a credential"
         monkeypatch.undo()
         for server in order:
             if server == "coordinator":
                 rack.restart_coordinator()
-                assert "without a credential" in rack.evidence("node_secrets")
+                assert finding in rack.evidence("node_secrets")
             else:
                 rack.kill(server)
                 rack.launch(server)

@@ -4,7 +4,7 @@ use crate::{cargo, root, step, target};
 use std::{fs, path::PathBuf, process::Command};
 
 /// One for each storage format, the oldest first.
-pub(super) const COMMITS: [&str; 3] = ["81ac1ba", "094c3bdf", "1a36014b"];
+pub(super) const COMMITS: [&str; 4] = ["81ac1ba", "094c3bdf", "1a36014b", "4e9b9e8c"];
 pub(super) const LAST: &str = COMMITS[COMMITS.len() - 1];
 
 #[derive(Clone, Copy)]
