@@ -8,7 +8,7 @@ use std::{env, ffi::OsString, fs, path::PathBuf, process::Command};
 type Fetch = fn(&str) -> Result<(), String>;
 
 /// Name, subfolder and download function of each program.
-const PROGRAMS: [(&str, &str, Fetch); 8] = [
+const PROGRAMS: [(&str, &str, Fetch); 9] = [
     ("age", "usr/bin", from_debian),
     ("nginx", "usr/sbin", from_debian),
     ("caddy", "usr/bin", from_debian),
@@ -16,6 +16,7 @@ const PROGRAMS: [(&str, &str, Fetch); 8] = [
     ("traefik", "traefik/bin", from_conda_forge),
     ("rclone", "rclone/bin", from_conda_forge),
     ("garage", "garage/bin", from_conda_forge),
+    ("actionlint", "actionlint/bin", from_conda_forge),
     ("cargo-deny", "cargo-deny/bin", from_conda_forge),
 ];
 

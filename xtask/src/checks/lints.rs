@@ -2,9 +2,10 @@
 
 use super::queue::Job;
 use crate::{
-    Outcome, PACKAGES_NEED, cargo, has_packages, npm, python_client, run_each, rust_tests::ALL_TARGETS, script_lints,
-    server_downloads, skips, step,
+    Outcome, PACKAGES_NEED, cargo, has_packages, npm, python_client, root, run_each, rust_tests::ALL_TARGETS,
+    script_lints, server_downloads, skips, step,
 };
+use std::process::Command;
 
 pub(super) fn jobs() -> Vec<Job> {
     vec![
@@ -14,6 +15,7 @@ pub(super) fn jobs() -> Vec<Job> {
         Job::function("lint/python-client", python_client::lint),
         Job::function("lint/page-types", page_types),
         Job::function("lint/licences", licences),
+        Job::function("lint/workflows", workflows),
     ]
 }
 
@@ -55,4 +57,11 @@ fn licences() -> Outcome {
             .args(["deny", "--log-level", "error", "check", "licenses", "bans", "sources"])
             .env("PATH", server_downloads::path()),
     )
+}
+
+fn workflows() -> Outcome {
+    if !server_downloads::provide("actionlint") {
+        return skips::skip("the workflows", "actionlint");
+    }
+    step("actionlint", Command::new("actionlint").current_dir(root()).env("PATH", server_downloads::path()))
 }

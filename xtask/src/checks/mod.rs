@@ -98,6 +98,16 @@ mod tests {
     use crate::local_cluster::{TempFolder, succeed};
     use std::{env, os::unix::fs::PermissionsExt as _, process::Command};
 
+    #[test]
+    fn the_hosted_jobs_take_every_group_of_checks() {
+        let workflow = include_str!("../../../.github/workflows/checks.yml");
+        let jobs = workflow.lines().filter_map(|line| line.strip_prefix("          - "));
+        let taken: Vec<_> = jobs.flat_map(str::split_whitespace).collect();
+        for group in catalogue::GROUPS.iter().chain(&["lint", cargo_test::NAME]) {
+            assert!(taken.contains(group), "add {group} to a job");
+        }
+    }
+
     /// Stands in for cargo and for a program with two tests. It records its calls. Clippy and one test fail.
     const CARGO: &str = r#"#!/bin/sh
 echo "$*" >> "$CARGO_CALLS"

@@ -1,7 +1,7 @@
 // Collects the components' licences and notices, with each text once.
 
 import { readFileSync, readdirSync, statSync } from "node:fs";
-import { join } from "node:path";
+import { join, sep } from "node:path";
 
 /** Subfolders count, because crates bring C libraries with licences of their own. */
 const NOTICE = /(^|\/)((un)?licen[cs]e|copying|copyright|notice)/i;
@@ -14,6 +14,7 @@ const read = (path) => readFileSync(path, "utf8").replaceAll("\r", "").trimEnd()
 
 function ownTexts({ folder }) {
   return readdirSync(folder, { recursive: true })
+    .map((path) => path.replaceAll(sep, "/"))
     .filter((path) => NOTICE.test(path) && !NOT_A_NOTICE.test(path) && !NOT_LINKED.test(path))
     .sort()
     .map((path) => join(folder, path))
