@@ -70,7 +70,7 @@ fn page() -> Result<Vec<Job>, String> {
             let mut node = Command::new("node");
             node.arg("--test-reporter=spec").arg(compiled.join(&file)).current_dir(root().join("web"));
             node.env("MICROTOME_BIN", target().join("debug/microtome"));
-            jobs.push(Job::command(format!("{group}/{name}"), node));
+            jobs.push(Job::command(format!("{group}/{name}"), &node));
         }
     }
     Ok(jobs)
@@ -91,7 +91,7 @@ fn python_scenarios(selection: &Selection) -> Result<Vec<Job>, String> {
         if selection.only_failed && has_run_to_its_end(&file) {
             command.arg("--last-failed");
         }
-        jobs.push(Job::command(format!("pytest/{file}"), command));
+        jobs.push(Job::command(format!("pytest/{file}"), &command));
     }
     Ok(jobs)
 }
@@ -118,7 +118,7 @@ fn rust_scenarios(group: &str, programs: &[TestProgram], selection: &Selection) 
     for test in program.list(&[])? {
         let name = format!("{group}/{test}");
         if !ignored.contains(&test) {
-            jobs.push(Job::command(name, rust_test(program, &test)));
+            jobs.push(Job::command(name, &rust_test(program, &test)));
         } else if selection.includes(&name) {
             skip(&test, "--ignored")?;
         }
@@ -132,7 +132,7 @@ fn ignored(programs: &[TestProgram]) -> Result<Vec<Job>, String> {
     for program in programs {
         // The comparison with OpenSlide starts the one that is left out.
         for test in program.list(&["--ignored", "--skip=export_generated_files"])? {
-            jobs.push(Job::command(format!("ignored/{}::{test}", program.name), rust_test(program, &test)));
+            jobs.push(Job::command(format!("ignored/{}::{test}", program.name), &rust_test(program, &test)));
         }
     }
     Ok(jobs)

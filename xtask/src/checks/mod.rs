@@ -122,7 +122,7 @@ esac
     /// Regression test: one new lint, or a machine without npm, kept all tests from running.
     #[test]
     fn a_failed_lint_and_missing_tools_leave_the_tests_running_and_only_failures_are_repeated() {
-        // The test starts itself again, with no other program in its `PATH`.
+        // The test starts itself again, with none of the tools in its `PATH`.
         if env::var_os("CARGO_CALLS").is_some() {
             for options in [vec![], vec!["--failed".to_owned()]] {
                 let failures = run(&options).unwrap_err();
@@ -138,6 +138,8 @@ esac
         let path = |name| folder.path().join(name);
         fs::write(path("cargo"), CARGO).unwrap();
         fs::set_permissions(path("cargo"), fs::Permissions::from_mode(0o700)).unwrap();
+        let link = r#"for program in sh setsid timeout; do ln -s "$(command -v $program)"; done"#;
+        succeed(Command::new("sh").args(["-ec", link]).current_dir(folder.path()), link).unwrap();
         let mut again = Command::new(env::current_exe().unwrap());
         again.envs([
             ("PATH", path("")),

@@ -1,20 +1,24 @@
 //! Runs checks of all languages under one limit, the longest first.
 
 use super::{log_file, record::Record};
-use crate::{Outcome, package::failed, run_each, skips};
+use crate::{Outcome, package::failed, root, run_each, skips};
 use std::{
     cmp::Reverse,
     env,
     fs::{self, File},
-    io, panic,
-    process::{Command, ExitStatus, Stdio},
+    panic,
+    process::{Command, Stdio},
     sync::mpsc,
     thread,
     time::{Duration, Instant},
 };
 
-/// Several times what the longest check takes on a slow machine.
-const HANGS_AFTER: Duration = Duration::from_mins(25);
+/// Gives a check a session of its own. Linux shares the cores fairly among sessions, so other checks cannot starve the
+/// analyses of this one, which run at low priority. Its servers end with it, also at Ctrl-C. The time limit is several
+/// times what the longest check takes on a slow machine.
+const SUPERVISOR: &str = r#"setsid timeout --verbose --kill-after=10s 25m "$@" &
+trap 'kill -KILL -$! 2> /dev/null' EXIT HUP INT TERM
+wait $!"#;
 
 /// A check that waits for its turn.
 pub(super) struct Job {
@@ -29,8 +33,8 @@ enum Work {
 }
 
 impl Job {
-    pub(super) fn command(name: String, command: Command) -> Self {
-        Self { name, work: Work::Command(Box::new(command)) }
+    pub(super) fn command(name: String, command: &Command) -> Self {
+        Self { name, work: Work::Command(Box::new(supervised(command))) }
     }
 
     pub(super) fn function(name: &str, function: fn() -> Outcome) -> Self {
@@ -86,7 +90,7 @@ fn run_with_log(name: &str, command: &mut Command) -> Outcome {
     let path = log_file(name);
     let log = File::create(&path).map_err(failed(&path))?;
     command.stdin(Stdio::null()).stdout(log.try_clone().map_err(failed(&path))?).stderr(log);
-    let reason = match status_in_time(command.env("SKIPPED_TESTS_FILE", skips::file())) {
+    let reason = match command.env("SKIPPED_TESTS_FILE", skips::file()).status() {
         Ok(status) if status.success() => return Ok(()),
         Ok(status) => status.to_string(),
         Err(error) => error.to_string(),
@@ -96,16 +100,10 @@ fn run_with_log(name: &str, command: &mut Command) -> Outcome {
     Err(format!("{reason}; see {}", path.display()))
 }
 
-fn status_in_time(command: &mut Command) -> io::Result<ExitStatus> {
-    let mut child = command.spawn()?;
-    let start = Instant::now();
-    while start.elapsed() < HANGS_AFTER {
-        if let Some(status) = child.try_wait()? {
-            return Ok(status);
-        }
-        thread::sleep(Duration::from_millis(100));
-    }
-    child.kill()?;
-    child.wait()?;
-    Err(io::Error::other(format!("killed after {} minutes", HANGS_AFTER.as_secs() / 60)))
+fn supervised(command: &Command) -> Command {
+    let mut shell = Command::new("sh");
+    shell.args(["-c", SUPERVISOR, "sh"]).arg(command.get_program()).args(command.get_args());
+    shell.envs(command.get_envs().filter_map(|(name, value)| Some((name, value?))));
+    shell.current_dir(command.get_current_dir().unwrap_or(root()));
+    shell
 }
