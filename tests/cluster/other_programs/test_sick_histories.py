@@ -1,11 +1,10 @@
-"""Makes parts sick in a seeded order. Every file stays readable, and "All is well" ends within a minute.
+"""Makes parts sick in a seeded order. Every file stays readable, and `status` names the part within a minute.
 
 MICROTOME_CHAOS_SEEDS chooses other orders. It gives nodes the secret, so that it also runs with version 0.7.0.
 """
 
 import os
 import random
-import time
 
 import pytest
 from other_services import Hook, Provider
@@ -27,28 +26,37 @@ class Ward(SickDisks):
     def node_environment(self, name):
         return self.environment | self.sick_disk_variables()
 
-    def is_all_well(self):
+    def status(self):
+        """Reads every file first."""
         for material, content in self.stored.items():
             assert self.at_node(f"/v1/materials/{material}/file").content == content
             assert self.request(f"/dzi/{material}_files/9/1_1.jpg", timeout=60).ok
-        time.sleep(1)
-        return "All is well" in self.run("status", check=False)
+        return self.run("status", check=False)
 
     def make_sick(self, part, choices):
+        """Returns the name by which `status` must tell of it."""
         if part == "disk":
-            self.sicken(choices.choice(["a", "b", "1"]), choices.choice([5_000, FOREVER_MS]))
-        elif part == "recipient":
+            disk = choices.choice(["a", "b", "1"])
+            self.sicken(disk, choices.choice([2_500, FOREVER_MS]))
+            return str((self.folder / disk).resolve())
+        if part == "recipient":
             self.hook.refusal = choices.choice([404, 429, 500]), "sick"
             self.run("run", "tissue", self.scan(), "--notify", self.hook.url)
-        elif choices.random() < 0.5:
+            return self.hook.address
+        if choices.random() < 0.5:
             self.provider.refusal = 503, "sick"
         else:
             self.provider.secret = "new"
+        return self.provider.address
 
     def heal(self):
         (self.folder / "sick").unlink(missing_ok=True)
         self.hook.refusal = self.provider.refusal = None
         self.provider.secret = "secret"
+
+
+def is_named(name, status):
+    return name in status and "All is well" not in status
 
 
 @pytest.mark.parametrize("seed", os.environ.get("MICROTOME_CHAOS_SEEDS", "1").split(","))
@@ -57,13 +65,11 @@ def test_a_sick_part_neither_hides_nor_takes_the_rest_down(tmp_path, seed):
     with Ward(tmp_path) as ward:
         ward.scan_until("ab", 1)
         for part in choices.sample(["disk", "recipient", "provider"], 3):
-            eventually(ward.is_all_well)
-            ward.make_sick(part, choices)
-            deadline = time.monotonic() + 60
-            while ward.is_all_well():
-                assert time.monotonic() < deadline, f"a sick {part} hides"
+            eventually(lambda: "All is well" in ward.status())
+            name = ward.make_sick(part, choices)
+            eventually(lambda name=name: is_named(name, ward.status()), timeout=60)
             (tmp_path / "new").write_text(part)
             ward.run("put", "new")
-            assert not ward.is_all_well(), f"a sick {part} hides again"
+            assert is_named(name, ward.status()), f"a sick {part} hides again"
             ward.heal()
-        eventually(ward.is_all_well)
+        eventually(lambda: "All is well" in ward.status())
