@@ -7,6 +7,7 @@ use axum::{
 };
 use microtome_proto::{
     Code, Problem,
+    internal::timer::Timer,
     limits::{CONTROL_BODY_LEN_MAX, CONTROL_BODY_WITHIN_S},
 };
 use serde::de::DeserializeOwned;
@@ -25,7 +26,8 @@ pub async fn read_body(body: Body) -> Result<Bytes, Problem> {
 /// # Errors
 /// `too_large` or `too_slow`.
 pub async fn read_long_body(body: Body, len_max: usize) -> Result<Bytes, Problem> {
-    read_with_timeout(Duration::from_secs(CONTROL_BODY_WITHIN_S), len_max, body).await
+    const WITHIN: Timer = Timer::from_secs(CONTROL_BODY_WITHIN_S).in_tests_of("slow_clients", 6);
+    read_with_timeout(WITHIN.get(), len_max, body).await
 }
 
 async fn read_with_timeout(time: Duration, len_max: usize, body: Body) -> Result<Bytes, Problem> {

@@ -27,6 +27,7 @@ use hyper_util::{
     server::graceful::{GracefulShutdown, Watcher},
     service::TowerToHyperService,
 };
+use microtome_proto::internal::timer::Timer;
 use rustix::net::{Shutdown, shutdown, sockopt::socket_acceptconn};
 use std::{
     convert::Infallible,
@@ -50,7 +51,7 @@ use tokio_util::sync::CancellationToken;
 /// Further connections wait in the kernel's backlog.
 const CONNECTIONS_MAX: usize = 20_000;
 /// Timeout for the TLS handshake and for a request's headers. Protects against slow clients.
-const HEADER_TIMEOUT: Duration = Duration::from_secs(20);
+const HEADER_TIMEOUT: Timer = Timer::from_secs(20).in_tests_of("slow_clients", 4);
 /// A connection's buffer grows to this while a body arrives quickly. Each read costs a system call and an acknowledgement.
 const BUFFER_LEN_MAX: usize = 256 << 10;
 /// `TCP_USER_TIMEOUT`. The kernel closes a connection whose client stops reading, which releases the response's memory.
@@ -204,7 +205,7 @@ async fn connection(
 ) -> Result<(), Box<dyn Error + Send + Sync>> {
     let stream = TcpStream::from_std(stream)?;
     let Some(tls) = tls else { return serve_http(Lingering::new(stream), dispatcher, watcher).await };
-    match stop.run_until_cancelled(timeout(HEADER_TIMEOUT, tls.open(stream))).await {
+    match stop.run_until_cancelled(timeout(HEADER_TIMEOUT.get(), tls.open(stream))).await {
         None => Ok(()),
         Some(opened) => match opened?? {
             AcceptedStream::Plain(stream) => serve_http(stream, dispatcher, watcher).await,
@@ -232,7 +233,7 @@ async fn serve_http(
     let (stream, handle) = SharedStream::new(ProblemRewriter::new(stream, dispatcher.parsed.clone()));
     let (stream, service) = (TokioIo::new(stream), service_fn(|request| dispatcher.dispatch(request, Some(&handle))));
     let mut builder = http1::Builder::new();
-    builder.timer(ReusableTimer::default()).header_read_timeout(HEADER_TIMEOUT);
+    builder.timer(ReusableTimer::default()).header_read_timeout(HEADER_TIMEOUT.get());
     builder.max_buf_size(BUFFER_LEN_MAX).max_header_size(HEAD_LEN_MAX);
     Ok(watcher.watch(builder.serve_connection(stream, service)).await?)
 }

@@ -2,7 +2,7 @@
 
 use crate::support::{
     clocks::Clocks,
-    harness::{Cluster, eventually, loopback, noise, token},
+    harness::{Cluster, eventually, noise, token, with_short_timers},
 };
 use microtome_proto::{
     MaterialId, NodeId,
@@ -76,7 +76,7 @@ async fn put_for_ten_minutes(cluster: &Cluster) -> MaterialId {
 
 #[tokio::test]
 async fn a_coordinator_whose_clock_jumps_ahead_deletes_nothing() {
-    let mut specs = loopback(3);
+    let mut specs = with_short_timers("clocks", 3);
     let Some(clocks) = Clocks::new(&mut specs) else { return };
     let cluster = Cluster::start_at(&specs[..1], &specs[1..], None).await;
     let id = put_for_ten_minutes(&cluster).await;
@@ -126,7 +126,7 @@ async fn no_repair_starts_for_a_node_in_maintenance() {
 /// The others reject its tokens until it adopts their time.
 #[tokio::test]
 async fn a_coordinator_whose_clock_is_an_hour_ahead_takes_part_in_a_new_cluster() {
-    let mut specs = loopback(3);
+    let mut specs = with_short_timers("clocks", 3);
     let Some(clocks) = Clocks::new(&mut specs) else { return };
     clocks.set(2, 3_600);
     let cluster = Cluster::start_at(&specs, &[], Some("a secret of some length")).await;
@@ -142,7 +142,7 @@ async fn a_coordinator_whose_clock_is_an_hour_ahead_takes_part_in_a_new_cluster(
 #[tokio::test]
 async fn a_node_whose_clock_is_two_minutes_behind_takes_part() {
     const SECRET: &str = "a secret of some length";
-    let mut specs = loopback(4);
+    let mut specs = with_short_timers("clocks", 4);
     let Some(clocks) = Clocks::new(&mut specs) else { return };
     clocks.set(3, -120);
     let cluster = Cluster::start_at(&specs[..1], &specs[1..], Some(SECRET)).await;

@@ -463,6 +463,15 @@ pub fn loopback(count: usize) -> Vec<ServerSpec> {
     (0..count).map(|_| spec(listen_on_free_port())).collect()
 }
 
+/// [`loopback`], with the short form of the product's timers of this subject.
+pub fn with_short_timers(subject: &str, count: usize) -> Vec<ServerSpec> {
+    let mut specs = loopback(count);
+    for spec in &mut specs {
+        spec.environment.push(("TEST_SHORT_TIMERS".to_owned(), subject.to_owned()));
+    }
+    specs
+}
+
 /// Sends a signal such as `STOP` or `CONT`.
 pub fn signal(process: u32, name: &str) {
     // The shell has `kill` built in. A minimal system has no such program.

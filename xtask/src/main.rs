@@ -34,7 +34,7 @@ cargo xtask test     the lints, 'cargo test' and all other checks; or those whos
                      --after-cargo-test leaves out that and the lints
 cargo xtask lint     the same as 'test lint'
 cargo xtask pytest   the scenarios in Python, with pytest's own arguments, such as: test_serve.py -k detached
-cargo xtask soak     the long forms: more chaos, histories and generated API calls; 10,000 idle connections
+cargo xtask soak     the long forms: more chaos, histories and generated API calls; the product's usual timers; 10,000 idle connections
 cargo xtask release-check
                      all that CI leaves out, or some of: upgrades api speed clients libraries slow soak debian cgroups wasm;
                      option: --program FILE
@@ -130,7 +130,6 @@ fn soak() -> Outcome {
                 .envs([("MICROTOME_CHAOS_SEEDS", "1,2,3,4"), ("MICROTOME_CHAOS_SECONDS", "60")]),
         )
     };
-    let connections = || step("idle connections", scenarios().arg("thousands_of_idle").env("MICROTOME_TEST_SOAK", "1"));
     let seeds = (1..=12).map(|seed| seed.to_string()).collect::<Vec<_>>().join(",");
     let histories =
         || step("access histories", scenarios().arg("access_histories").env("MICROTOME_HISTORY_SEEDS", &seeds));
@@ -156,7 +155,16 @@ fn soak() -> Outcome {
             pytest::after_build(&[])?.arg("test_source_histories.py").env("SOURCE_HISTORIES", "12"),
         )
     };
-    run_all(&[&chaos, &simulated, &histories, &arrivals, &sources, &connections, &|| openapi_conformance::check(&[])])
+    let usual_forms = || {
+        let mut checks = cargo();
+        checks.args(["xtask", "test", "cargo-test", "scenarios", "pytest", "page"]);
+        step(
+            "the long forms and the usual timers",
+            checks.env("MICROTOME_TEST_SOAK", "1").env("TEST_USUAL_TIMERS", "1"),
+        )
+    };
+    // The first also installs the tools.
+    run_all(&[&usual_forms, &chaos, &simulated, &histories, &arrivals, &sources, &|| openapi_conformance::check(&[])])
 }
 
 type Check<'a> = &'a dyn Fn() -> Outcome;

@@ -10,7 +10,8 @@ use crate::core::{
     state::reader::{StateError, TableReader as _},
 };
 use microtome_proto::{
-    CoordinatorId, NodeId, Timestamp, cluster::Coordinator, node::Lifecycle, time::CLOCK_TOLERANCE_MS,
+    CoordinatorId, NodeId, Timestamp, cluster::Coordinator, internal::timer::Timer, node::Lifecycle,
+    time::CLOCK_TOLERANCE_MS,
 };
 use reqwest::{Method, header::DATE};
 use std::{
@@ -20,7 +21,7 @@ use std::{
 use tokio::{task::JoinSet, time::timeout};
 
 /// Interval between clock comparisons.
-const MEASURE_INTERVAL: Duration = Duration::from_secs(10);
+const MEASURE_INTERVAL: Timer = Timer::from_secs(10).in_tests_of("clocks", 2);
 /// The interval while expiry is paused.
 const PAUSED_INTERVAL: Duration = Duration::from_secs(2);
 /// Request timeout. A measurement can be off by half of it.
@@ -208,7 +209,7 @@ impl Control {
             let measured = Instant::now();
             loop {
                 tokio::time::sleep(PAUSED_INTERVAL).await;
-                if measured.elapsed() >= MEASURE_INTERVAL || self.expiry_paused().is_some() {
+                if measured.elapsed() >= MEASURE_INTERVAL.get() || self.expiry_paused().is_some() {
                     break;
                 }
             }

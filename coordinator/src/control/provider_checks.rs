@@ -6,13 +6,14 @@ use crate::{
     core::background::records::{Failure, Job, JobKind, Severity},
     login::openid_connect::ProviderClient,
 };
+use microtome_proto::internal::timer::Timer;
 use std::time::{Duration, Instant};
 use tokio_util::sync::CancellationToken;
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
-const CHECK_INTERVAL: Duration = Duration::from_secs(15);
+const CHECK_INTERVAL: Timer = Timer::from_secs(15).in_tests_of("provider", 1);
 /// Trying the secret leaves a refused request in the provider's log.
-const SECRET_INTERVAL: Duration = Duration::from_secs(45);
+const SECRET_INTERVAL: Timer = Timer::from_secs(45).in_tests_of("provider", 3);
 
 pub(crate) fn keys_job(issuer: &str) -> Job {
     Job::new(JobKind::IdentityProvider, issuer, format!("Fetching the keys of the identity provider {issuer}"))
@@ -61,9 +62,9 @@ pub(super) async fn run(control: &Control, config: &Config, stop: &CancellationT
         }
         let was_failing = control.jobs.failure(&job).is_some();
         let tries_secret = was_failing || has_news || now >= next_secret;
-        next_check = now + CHECK_INTERVAL;
+        next_check = now + CHECK_INTERVAL.get();
         if tries_secret {
-            next_secret = now + SECRET_INTERVAL;
+            next_secret = now + SECRET_INTERVAL.get();
         }
         let is_failing = control.jobs.note(&job, Box::pin(check(login, tries_secret)).await).failure().is_some();
         // That explains the failed logins, and unlike them it ends without anybody's help.

@@ -121,7 +121,7 @@ async fn release_drained(node: &Node) -> bool {
         } else if !disk.layout.latency.hangs()
             && !store.layout.latency.hangs()
             && let Ok(Err(error)) =
-                timeout(HANG, blocking(move || data_folders::release(&disk, &store.identity, &store.blobs))).await
+                timeout(HANG.get(), blocking(move || data_folders::release(&disk, &store.identity, &store.blobs))).await
         {
             tracing::warn!(%error, "cannot release a drained data folder");
         }

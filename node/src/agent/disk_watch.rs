@@ -4,20 +4,21 @@ use crate::{
     replicas::{journal_flush, store::ReplicaStore},
     storage::{data_folders, disk::latency::Access, disk_set::Disk},
 };
+use microtome_proto::internal::timer::Timer;
 use std::{sync::Arc, time::Duration};
 use tokio::time::sleep;
 
 pub(super) const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 /// For reads, and for a node's only disk, which it cannot give up.
-const SAMPLE_INTERVAL: Duration = Duration::from_secs(5);
+const SAMPLE_INTERVAL: Timer = Timer::from_secs(5).in_tests_of("disks", 1);
 
 /// Runs until the node stops or gives the disk up.
 pub(super) async fn run(store: Arc<ReplicaStore>, disk: Arc<Disk>) {
-    let write_interval = || if store.blobs.disks().len() > 1 { CHECK_INTERVAL } else { SAMPLE_INTERVAL };
+    let write_interval = || if store.blobs.disks().len() > 1 { CHECK_INTERVAL } else { SAMPLE_INTERVAL.get() };
     let all = async {
         tokio::join!(
             repeat(&store, &disk, write_interval, check),
-            repeat(&store, &disk, || SAMPLE_INTERVAL, |_, disk| disk.blobs.sample_read()),
+            repeat(&store, &disk, || SAMPLE_INTERVAL.get(), |_, disk| disk.blobs.sample_read()),
             repeat(&store, &disk, || CHECK_INTERVAL, mirror_home),
             journal_flush::run(&disk),
         )

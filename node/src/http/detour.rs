@@ -9,7 +9,7 @@ use axum::{
     http::Uri,
     response::{IntoResponse as _, Response},
 };
-use microtome_proto::{Code, MaterialId, Problem};
+use microtome_proto::{Code, MaterialId, Problem, internal::timer::Timer};
 use std::{future::pending, time::Duration};
 use tokio::time::sleep;
 
@@ -18,7 +18,7 @@ const PARAMETER: &str = "slow=";
 /// Locations are cached for this long.
 const RETRY_DELAY: Duration = Duration::from_secs(1);
 /// Longer than Linux takes to reset a disk, because the upload has to begin again.
-const UPLOAD_PATIENCE: Duration = Duration::from_secs(60);
+const UPLOAD_PATIENCE: Timer = Timer::from_secs(60).in_tests_of("disks", 8);
 
 /// Returns the response of `local`, or a redirect if that waits for the disk and another node has the material.
 pub(super) async fn serve_or_redirect(
@@ -79,7 +79,7 @@ pub(super) async fn stuck_upload(node: &Node, id: &MaterialId) -> Problem {
     loop {
         sleep(LAG).await;
         if let Some(upload) = node.transfers.uploads.get(id)
-            && upload.disk_wait() >= UPLOAD_PATIENCE
+            && upload.disk_wait() >= UPLOAD_PATIENCE.get()
         {
             return Problem::new(Code::Gone, format!("the disk with the upload of {id} hangs: upload the file again"));
         }

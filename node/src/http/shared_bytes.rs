@@ -14,14 +14,14 @@ use axum::{
 use futures_util::{StreamExt as _, stream};
 use microtome_proto::{
     Code, MaterialId, Problem, Timestamp,
-    internal::{AccessKind, DetailedAccess, MaterialAccess, SharedMaterial, SharedPath, SlidePart},
+    internal::{AccessKind, DetailedAccess, MaterialAccess, SharedMaterial, SharedPath, SlidePart, timer::Timer},
     redaction::Redaction,
 };
 use microtome_server::{ClientIp, extract::Path};
-use std::{ops::Range, sync::Arc, time::Duration};
+use std::{ops::Range, sync::Arc};
 
 /// How often a running download checks that its share still works.
-const RECHECK_INTERVAL: Duration = Duration::from_secs(10);
+const RECHECK_INTERVAL: Timer = Timer::from_secs(10).in_tests_of("links", 1);
 
 /// Responds to a request's preconditions and range.
 pub(super) async fn respond(
@@ -111,7 +111,7 @@ pub(super) fn until_revoked<F: Future<Output = bool> + Send>(
 ) -> Body {
     let revoked = async move {
         loop {
-            tokio::time::sleep(RECHECK_INTERVAL).await;
+            tokio::time::sleep(RECHECK_INTERVAL.get()).await;
             let check = is_revoked();
             if check.await {
                 break;

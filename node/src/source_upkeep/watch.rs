@@ -120,7 +120,7 @@ impl Watch {
             let place = Arc::clone(&self.place);
             let mut probing = pin!(blocking(move || place.probe(&landmarks, &data)));
             let probed = loop {
-                match timeout(HANG, &mut probing).await {
+                match timeout(HANG.get(), &mut probing).await {
                     Ok(probed) => break probed.map_err(|error| reason(&error)),
                     Err(_) => self.note(Err("it does not answer".to_owned())),
                 }

@@ -76,7 +76,7 @@ pub(crate) fn ask_each<T: Send + 'static>(
     folders: &[PathBuf],
     ask: fn(&Path) -> T,
 ) -> impl Iterator<Item = (PathBuf, T)> + use<T> {
-    let deadline = Instant::now() + HANG;
+    let deadline = Instant::now() + HANG.get();
     let (sender, answers) = mpsc::channel();
     for folder in folders.iter().cloned() {
         let sender = sender.clone();

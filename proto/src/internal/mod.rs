@@ -58,6 +58,8 @@ mod server_health;
 mod share_links;
 #[doc(hidden)]
 pub mod sources;
+#[doc(hidden)]
+pub mod timer;
 mod upload_reservation;
 
 pub use crate::compat::internal::*;

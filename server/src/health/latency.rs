@@ -6,7 +6,7 @@
 //! | is *slow* | several operations have taken seconds | all readers do, new files avoid it, and `status` names it |
 //! | *hangs* | an operation has waited for [`HANG`] | it also gets no new work |
 
-use microtome_proto::internal::{Aged, DiskHealth};
+use microtome_proto::internal::{Aged, DiskHealth, timer::Timer};
 use parking_lot::Mutex;
 use std::{
     collections::BTreeMap,
@@ -22,7 +22,7 @@ use tokio::{sync::Semaphore, time::sleep};
 /// Leaves most of a second for asking another node.
 pub const LAG: Duration = Duration::from_millis(250);
 /// Longer than a disk needs to spin up.
-pub const HANG: Duration = Duration::from_secs(10);
+pub const HANG: Timer = Timer::from_secs(10).in_tests_of("disks", 5);
 /// For those who wait to hear that a disk lags.
 pub const POLL_INTERVAL: Duration = Duration::from_millis(50);
 const SLOW_READ: Duration = Duration::from_secs(1);
@@ -32,7 +32,7 @@ const SEEK: Duration = Duration::from_millis(30);
 /// A single slow operation may have woken the disk.
 const SLOW_COUNT: usize = 3;
 /// Slow operations are forgotten after this long without one.
-const MEMORY: Duration = Duration::from_secs(30);
+const MEMORY: Timer = Timer::from_secs(30).in_tests_of("disks", 10);
 /// Each waiting read holds a thread, which the other disks need too.
 const WAITING_MAX: usize = 128;
 const OWN_THREADS: usize = 32;
@@ -122,7 +122,7 @@ impl DiskLatency {
 
     /// See the table above.
     pub fn hangs(&self) -> bool {
-        self.longest_wait() >= HANG
+        self.longest_wait() >= HANG.get()
     }
 
     /// Whether it is slow or hangs.
@@ -193,7 +193,7 @@ impl History {
         match self.last_slow {
             // Those that have waited together, as in a process that was paused, count once.
             Some((_, ended)) if operation.since < ended => return,
-            Some((_, ended)) if now - ended < MEMORY => self.slow_count += 1,
+            Some((_, ended)) if now - ended < MEMORY.get() => self.slow_count += 1,
             _ => self.slow_count = 1,
         }
         self.last_slow = Some((operation, now));
@@ -206,12 +206,12 @@ impl History {
             Access::Test => "test",
         };
         if let Some(oldest) = self.waiting.values().next()
-            && now - oldest.since >= HANG
+            && now - oldest.since >= HANG.get()
         {
             return Some(format!("has not finished a {} in {} s", name(oldest.access), (now - oldest.since).as_secs()));
         }
         let (last, ended) = self.last_slow?;
-        if self.slow_count < SLOW_COUNT || now - ended >= MEMORY {
+        if self.slow_count < SLOW_COUNT || now - ended >= MEMORY.get() {
             return None;
         }
         Some(format!("is slow: a {} has taken {:.1} s", name(last.access), (ended - last.since).as_secs_f32()))
@@ -241,7 +241,7 @@ mod tests {
     fn a_disk_is_slow_until_it_has_been_quick_for_a_while() {
         let (history, now) = read(3, 1, |_| Duration::from_secs(5));
         assert_eq!(history.finding(now).unwrap(), "is slow: a read has taken 5.0 s");
-        assert_eq!(history.finding(now + MEMORY), None);
+        assert_eq!(history.finding(now + MEMORY.get()), None);
     }
 
     #[test]
@@ -255,6 +255,6 @@ mod tests {
     fn an_operation_counts_before_it_ends() {
         let (mut history, now) = read(1, 1, |_| SEEK);
         history.begin(Access::Write, now);
-        assert_eq!(history.finding(now + HANG).unwrap(), "has not finished a write in 10 s");
+        assert_eq!(history.finding(now + HANG.get()).unwrap(), "has not finished a write in 10 s");
     }
 }

@@ -1,7 +1,7 @@
 //! Share links: who may create them, what they show, and when they stop working.
 
-use super::{SECRET, call_api, new_user, start_with_auth};
-use crate::support::harness::{Cluster, eventually, noise, token};
+use super::{SECRET, call_api, new_user, start_with_auth, start_with_auth_at};
+use crate::support::harness::{Cluster, eventually, noise, token, with_short_timers};
 use reqwest::Response;
 use serde_json::{Value, json};
 use std::{fs, time::Duration};
@@ -154,7 +154,8 @@ async fn a_link_works_only_while_its_creator_may_share() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn revoking_a_link_ends_a_running_download() {
-    let cluster = start_with_auth(1, 1).await;
+    let specs = with_short_timers("links", 2);
+    let cluster = start_with_auth_at(&specs[..1], &specs[1..], "").await;
     let material = put(&cluster, "large", &vec![0; 64 << 20], &[]);
     let (id, url) = share(&cluster, &[&material]);
     let mut download = fetch(&format!("{url}large"), &[]).await;

@@ -1,18 +1,27 @@
 //! Scheduled batches.
 
 use crate::support::{
-    harness::{Cluster, eventually},
+    clocks::Clocks,
+    harness::{Cluster, eventually, loopback},
     slides,
 };
 use microtome_proto::{
     batch::{CreateBatch, CreateSchedule, Missed, Overlap},
     page::PageQuery,
+    token::now_s,
 };
 use std::collections::BTreeSet;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_schedule_fires_once_per_minute_across_a_leader_change() {
-    let mut cluster = Cluster::start(3, 1).await;
+    let mut specs = loopback(4);
+    let Some(clocks) = Clocks::new(&mut specs) else { return };
+    // The servers start shortly before the end of a minute.
+    let offset_s = 45 - (now_s() % 60) as i64;
+    for server in 0..specs.len() {
+        clocks.set(server, offset_s);
+    }
+    let mut cluster = Cluster::start_at(&specs[..3], &specs[3..], None).await;
     let (_, bytes) = slides::generate(cluster.dir.path(), 700, 500);
     let slide = cluster.put("nightly.svs", &bytes, 1).await;
     let request = CreateSchedule {

@@ -1,7 +1,7 @@
 //! Slow clients.
 
 use super::raw_http_client::{RawResponse, connect, read, request};
-use crate::support::harness::{Cluster, eventually, loopback, noise, token};
+use crate::support::harness::{Cluster, eventually, noise, token, with_short_timers};
 use std::time::{Duration, Instant};
 use test_servers::saw;
 use tokio::{
@@ -32,7 +32,8 @@ async fn send_slowly(url: &str, prefix: Vec<u8>) -> RawResponse {
 /// served meanwhile.
 #[tokio::test(flavor = "multi_thread")]
 async fn trickled_heads_and_bodies_time_out() {
-    let cluster = Cluster::start(3, 1).await;
+    let specs = with_short_timers("slow_clients", 4);
+    let cluster = Cluster::start_at(&specs[..3], &specs[3..], None).await;
     let head = b"GET /healthz HTTP/1.1\r\nhost: here\r\nx-slow: ".to_vec();
     let body = request("POST /v1/materials", "content-type: application/json\r\ncontent-length: 100000\r\n", "");
     let heads = [&cluster.coordinators[0], &cluster.nodes[0]].map(|server| send_slowly(&server.url, head.clone()));
@@ -55,7 +56,7 @@ async fn trickled_heads_and_bodies_time_out() {
 #[tokio::test(flavor = "multi_thread")]
 async fn trickled_handshakes_time_out() {
     let secret = "a secret for tests of the slow";
-    let specs = loopback(2);
+    let specs = with_short_timers("slow_clients", 2);
     let cluster = Cluster::start_at(&specs[..1], &specs[1..], Some(secret)).await;
     let servers = [&cluster.coordinators[0], &cluster.nodes[0]];
     // It claims to be a ClientHello of 512 bytes.
@@ -76,7 +77,8 @@ async fn trickled_handshakes_time_out() {
     let ((slow, silent), ()) = tokio::join!(slow, others);
     assert!(slow.iter().chain(&silent).all(|closed| closed.body.is_empty() && !closed.head.starts_with("HTTP")));
     let took = started.elapsed();
-    assert!(took >= Duration::from_secs(15), "{took:?}: moderately slow clients must not be dropped");
+    let least_s = if std::env::var_os("TEST_USUAL_TIMERS").is_some() { 15 } else { 3 };
+    assert!(took >= Duration::from_secs(least_s), "{took:?}: moderately slow clients must not be dropped");
 }
 
 /// Received bytes are kept, and a resuming client is not blocked.

@@ -5,6 +5,7 @@ import email
 import email.policy
 import hashlib
 import json
+import os
 import secrets
 import subprocess
 import threading
@@ -14,6 +15,9 @@ from socketserver import StreamRequestHandler
 from urllib.parse import parse_qsl, urlsplit
 
 import requests
+
+# Longer than the first pause that a coordinator would choose itself.
+RETRY_AFTER_S = 20 if "TEST_USUAL_TIMERS" in os.environ else 6
 
 
 class Service(ThreadingHTTPServer):
@@ -32,7 +36,7 @@ class JsonHandler(BaseHTTPRequestHandler):
         status, body = self.server.respond(self)
         self.send_response_only(status)
         if status == 429:
-            self.send_header("retry-after", "20")
+            self.send_header("retry-after", str(RETRY_AFTER_S))
         self.end_headers()
         self.wfile.write(json.dumps(body).encode())
 

@@ -15,6 +15,9 @@ eventually = functools.partial(waiting.eventually, tolerated=requests.Connection
 
 
 class Cluster:
+    # These only make the servers try or look sooner. See proto/src/internal/timer.rs.
+    short_timers = "messages,provider"
+
     def __init__(self, folder, settings="", nodes=1, **environment):
         self.folder, self.url, self.processes = folder, f"http://127.0.0.1:{free_port()}", {}
         self.ports = [(free_port(), free_port()) for _ in range(nodes)]
@@ -23,7 +26,7 @@ class Cluster:
         (folder / "cluster.toml").write_text(own + settings)
         self.environment = os.environ | environment | {
             "MICROTOME_CONFIG": str(folder / "cluster.toml"), "MICROTOME_SERVER": self.url, "MICROTOME_NODE_RESERVE": "16 MiB", "HOME": str(folder),
-            "MICROTOME_AUTH_SECRET": os.urandom(20).hex(),
+            "MICROTOME_AUTH_SECRET": os.urandom(20).hex(), "TEST_SHORT_TIMERS": self.short_timers,
         }
         self.token = self.environment["MICROTOME_TOKEN"] = self.run("cluster", "token")
 

@@ -13,6 +13,8 @@ FOREVER_MS = 10**9
 
 
 class SickDisks(Disks):
+    short_timers = f"{Disks.short_timers},disks"
+
     def __init__(self, folder, names, **more):
         source = Path(__file__).parents[2] / "support/sick_disk.c"
         subprocess.run(["cc", "-shared", "-fPIC", "-Wall", "-Werror", "-o", folder / "sick.so", source], check=True)

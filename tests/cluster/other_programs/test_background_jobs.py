@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 from node_rack import Rack
-from other_services import Hook, Mailbox
+from other_services import RETRY_AFTER_S, Hook, Mailbox
 from scanner_room import slide
 from servers import eventually
 from test_worklist import Department
@@ -63,7 +63,7 @@ def test_an_alert_and_its_end_keep_their_order_and_the_pause(office):
     office.start_node(0)
     for received in [lambda: office.mail.texts(OPS), lambda: map(str, office.slack.received)]:
         eventually(lambda: ["Resolved" in text for text in received() if "Node node-0" in text] == [False, True])  # noqa: B023
-    assert office.slack.times[1] - office.slack.times[0] >= 20
+    assert office.slack.times[1] - office.slack.times[0] >= RETRY_AFTER_S
 
 
 def test_the_message_of_a_run_names_its_slide_and_teams_gets_a_card(office):

@@ -24,6 +24,7 @@ def test_a_bucket(tmp_path, monkeypatch):
     monkeypatch.syspath_prepend(DOCS.parent / "bench/peers")
     monkeypatch.chdir(tmp_path)
     peers = importlib.import_module("local_servers")
+    monkeypatch.setattr(peers, "free_port", free_port)
     (tmp_path / "secret").write_text(peers.SECRET)
     with peers.garage(False) as s3:
         for file in save(tmp_path / "HE", *levels("HE")).iterdir():

@@ -49,7 +49,7 @@ def test_a_slow_disk_is_named_without_readers_and_serves_its_only_replicas(tmp_p
 
 @pytest.mark.parametrize(("sick", "sound"), ["ab", "ba"], ids=["the home", "another disk"])
 def test_a_node_goes_on_beside_a_disk_that_hangs(tmp_path, sick, sound):
-    with SickDisks(tmp_path, "ab", nodes=2, MICROTOME_NODE_DISK_TIMEOUT="15s") as cluster:
+    with SickDisks(tmp_path, "ab", nodes=2, MICROTOME_NODE_DISK_TIMEOUT="11s") as cluster:
         cluster.fill("ab")
         cluster.expect_only("ab")
         cluster.sicken(sick)

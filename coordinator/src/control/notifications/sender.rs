@@ -16,7 +16,7 @@ use crate::{
         notifications::{NotificationRecord, NotificationSubject},
     },
 };
-use microtome_proto::{Timestamp, token::Secret};
+use microtome_proto::{Timestamp, internal::timer::Timer, token::Secret};
 use microtome_server::external_requests::root_cause;
 use reqwest::{Response, StatusCode, Url, header::RETRY_AFTER};
 use std::{collections::BTreeMap, fmt::Display, sync::Arc, time::Duration};
@@ -28,8 +28,9 @@ const WEBHOOK_TIMEOUT: Duration = Duration::from_secs(20);
 pub(super) const MAIL_TIMEOUT: Duration = Duration::from_secs(15 * 60);
 /// Number of attempts before a notification is given up.
 pub(super) const TRIES_MAX: u32 = 30;
-/// Initial and maximum delay of the exponential backoff.
-const BACKOFF_MS: (u64, u64) = (15_000, 3_600_000);
+/// The delay after the first failure. It doubles with each further one.
+const BACKOFF: Timer = Timer::from_secs(15).in_tests_of("messages", 1);
+const BACKOFF_MAX_MS: u64 = 3_600_000;
 /// The longest `Retry-After` that is obeyed.
 pub(super) const PAUSE_MAX_MS: u64 = 86_400_000;
 
@@ -55,7 +56,7 @@ impl DeliveryError {
 }
 
 pub(super) fn retry_at(tries: u32, error: &DeliveryError) -> Timestamp {
-    let backoff_ms = BACKOFF_MS.0.saturating_mul(1 << tries.min(20)).min(BACKOFF_MS.1);
+    let backoff_ms = (BACKOFF.get().as_millis() as u64).saturating_mul(1 << tries.min(20)).min(BACKOFF_MAX_MS);
     Timestamp::now().plus_millis(backoff_ms).max(error.failure.retry_at.unwrap_or_default())
 }
 
