@@ -17,6 +17,8 @@ mod identities;
 mod pixels;
 mod replica_count;
 mod runs;
+mod stored_answers;
 mod stored_by_0_7;
+mod stored_by_0_8;
 mod upgrade;
 mod upload;

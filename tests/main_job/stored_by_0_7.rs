@@ -3,6 +3,7 @@
 
 use crate::{
     identities::assert_identities,
+    stored_answers::assert_kept,
     support::{
         clocks::Clocks,
         harness::{Cluster, ServerSpec, eventually, loopback},
@@ -139,23 +140,6 @@ impl Stored {
             (found["items"][0]["complete"] == true).then_some(())
         })
         .await;
-    }
-}
-
-/// Later versions may add fields. Only the node's address has changed.
-fn assert_kept(before: &Value, now: &Value, place: &str) {
-    match (before, now) {
-        (Value::Object(fields), Value::Object(_)) => {
-            for (name, value) in fields.iter().filter(|(name, _)| *name != "url") {
-                assert_kept(value, &now[name], &format!("{place}.{name}"));
-            }
-        }
-        (Value::Array(items), Value::Array(present)) if items.len() == present.len() => {
-            for (index, item) in items.iter().enumerate() {
-                assert_kept(item, &present[index], &format!("{place}[{index}]"));
-            }
-        }
-        _ => assert_eq!(before, now, "{place}"),
     }
 }
 
