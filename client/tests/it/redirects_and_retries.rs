@@ -16,6 +16,9 @@ use std::{
     time::{Duration, Instant},
 };
 
+/// For the tests that run into it.
+const SHORT_DEADLINE: Duration = Duration::from_secs(3);
+
 fn cluster(servers: &[&str]) -> Client {
     let servers = servers.iter().map(|server| (*server).to_owned()).collect();
     Client::new(servers, Some("secret-token".to_owned())).with_deadline(Duration::from_secs(10))
@@ -85,7 +88,7 @@ async fn a_redirect_loop_fails() {
         let here = format!("http://{}", request.header("host"));
         request.redirect(&here);
     });
-    let error = cluster(&[&fake.url]).material(&id()).await.unwrap_err();
+    let error = cluster(&[&fake.url]).with_deadline(SHORT_DEADLINE).material(&id()).await.unwrap_err();
     assert!(matches!(&error, ClientError::Protocol { what, .. } if what.contains("redirects")), "{error}");
 }
 
@@ -101,7 +104,7 @@ async fn an_attempt_cut_short_by_the_deadline_does_not_hide_an_earlier_error() {
             let _ = held.lock().unwrap().recv(); // No response until the test ends.
         }
     });
-    let error = cluster(&[&fake.url]).material(&id()).await.unwrap_err();
+    let error = cluster(&[&fake.url]).with_deadline(SHORT_DEADLINE).material(&id()).await.unwrap_err();
     assert_eq!(error.code(), Some(Code::NoLeader), "{error}");
     drop(hold);
 }
@@ -184,7 +187,7 @@ async fn refused_connections_fail_early_and_name_all_servers() {
 #[tokio::test]
 async fn dropped_connections_are_retried_until_the_deadline() {
     let fake = FakeServer::start(drop);
-    let cluster = cluster(&[&fake.url]).with_deadline(Duration::from_secs(10));
+    let cluster = cluster(&[&fake.url]).with_deadline(SHORT_DEADLINE);
     let error = cluster.material(&id()).await.unwrap_err();
     assert!(matches!(error, ClientError::Unreachable { .. }), "{error}");
     assert!(fake.requests().len() > 1);
