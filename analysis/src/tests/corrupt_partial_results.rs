@@ -64,10 +64,11 @@ fn corrupt_parts_never_panic() {
         state = state.wrapping_mul(1_664_525).wrapping_add(1_013_904_223);
         (state >> 8) as usize % below
     };
+    let rounds = test_requirements::quick_or_long(120, 400);
     for &analysis in Analysis::ALL {
         let good = &parts(analysis, &slide, 1)[0];
         let (mut accepted, mut rejected) = (0, 0);
-        for round in 0..400 {
+        for round in 0..rounds {
             let mut bytes = good.clone();
             // Half of the mutations hit the header, which holds counts and positions.
             let reach = if round % 2 == 0 { 120.min(bytes.len()) } else { bytes.len() };
@@ -86,6 +87,9 @@ fn corrupt_parts_never_panic() {
                 Err(error) => panic!("{error}"),
             }
         }
-        assert!(rejected > 100 && accepted + rejected == 400, "{analysis:?}: {accepted} taken, {rejected} refused");
+        assert!(
+            rejected > rounds / 4 && accepted + rejected == rounds,
+            "{analysis:?}: {accepted} taken, {rejected} refused"
+        );
     }
 }

@@ -136,7 +136,7 @@ mod tests {
 
     #[test]
     fn a_lost_node_is_repaired_with_minimal_copying() {
-        let size = ClusterSize { nodes: 60, materials: 20_000 };
+        let size = ClusterSize { nodes: 60, materials: test_requirements::quick_or_long(5_000, 20_000) };
         assert_efficient_repair(FailureScenario::Node, size, 1, 90.0);
         assert_efficient_repair(FailureScenario::Node, size, 2, 90.0);
     }

@@ -115,7 +115,7 @@ fn random_damage_causes_no_panic_hang_or_large_allocation() {
     for compression in [NONE, LZW, DEFLATE, JPEG, PACKBITS, ZSTD, WEBP, jpeg_2000] {
         let whole = full_featured_file(compression);
         read_everything(&whole).unwrap();
-        for round in 0..1500 {
+        for round in (0..1500).step_by(test_requirements::quick_or_long(5, 1)) {
             let mut bytes = whole.clone();
             // Change one byte systematically and up to two more at random.
             for change in 0..=round % 3 {

@@ -24,7 +24,7 @@ fn open_idle(count: usize, servers: &[&str]) -> Vec<TcpStream> {
 fn connections_per_server() -> usize {
     let limits = getrlimit(Resource::Nofile);
     setrlimit(Resource::Nofile, Rlimit { current: limits.maximum, maximum: limits.maximum }).unwrap();
-    let target = if std::env::var_os("MICROTOME_TEST_SOAK").is_some() { 10_000 } else { 2_000 };
+    let target = test_requirements::quick_or_long(2_000, 10_000);
     let limit = (limits.maximum.unwrap_or(1 << 20).saturating_sub(OWN_FILES) / 2).min(target);
     if limit < target {
         eprintln!(

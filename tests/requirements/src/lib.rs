@@ -44,3 +44,8 @@ pub fn require(is_met: bool, need: &str) -> bool {
 pub fn has_program(program: &str) -> bool {
     require(Command::new(program).arg("--version").output().is_ok(), program)
 }
+
+/// The size of a test: `long` in `cargo xtask soak`, and otherwise `quick`.
+pub fn quick_or_long<T>(quick: T, long: T) -> T {
+    if env::var_os("MICROTOME_TEST_SOAK").is_some() { long } else { quick }
+}

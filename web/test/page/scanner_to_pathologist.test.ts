@@ -26,7 +26,9 @@ import { saw, until } from "./waiting.ts";
 const SLIDE = makeTiff({ isTissue: isInL, mpp: 0.5 });
 const BARCODED = makeTiff({ isTissue: isInL, mpp: 0.5, barcode: "S26-99999-A2" });
 const BLURRED = makeTiff({ isTissue: (x, y) => Math.min(x, y) > 200 && Math.max(x, y) < 824, mpp: 0.5, isBlurred: true });
-const NUMBERS = Array.from({ length: 40 }, (_, at) => `S26-0${1200 + at}`);
+/** Each ten cases have every kind of doubt and defect once. */
+const TENS = process.env["MICROTOME_TEST_SOAK"] ? 4 : 1;
+const NUMBERS = Array.from({ length: 10 * TENS }, (_, at) => `S26-0${1200 + at}`);
 const NEEDS_A_CASE = "Needs a case";
 
 const cluster = new AuthCluster();
@@ -108,7 +110,7 @@ test("a rule is set by example, and files what is there already in one step", as
   await admin.locator("dd", { hasText: "Folder names" }).waitFor();
 });
 
-test("200 slides arrive three ways while a node dies, and none lands in a wrong case", async () => {
+test("slides arrive three ways while a node dies, and none lands in a wrong case", async () => {
   const hasDcmtk = !spawnSync("storescu", ["--version"]).error;
   if (!hasDcmtk) appendFileSync(process.env["SKIPPED_TESTS_FILE"] ?? "/dev/stderr", "storescu\tintake by C-STORE\n");
   for (const name of ["watched", "dicom"]) mkdirSync(join(folder, name));
@@ -131,7 +133,7 @@ test("200 slides arrive three ways while a node dies, and none lands in a wrong 
   };
   // It returns, because it may have the only copy of a new slide.
   const killNode = async (): Promise<void> => {
-    await until(async () => (await slides("q=S26")).total > 40);
+    await until(async () => (await slides("q=S26")).total > NUMBERS.length);
     await cluster.kill(others[0]!);
     await until(async () => (await cluster.call<Cluster>("GET", "/v1/cluster")).nodes_up === 2);
     await cluster.startNode("storage-2", others[0]);
@@ -145,9 +147,9 @@ test("200 slides arrive three ways while a node dies, and none lands in a wrong 
   for (const share of [0.25, 0.5, 0.75, 1]) await until(async () => (await cluster.call<FoundMaterialPage>("GET", "/v1/search/materials?limit=1&q=S26&in_case=true")).total >= share * expected.size);
   const { items, intake } = await slides("q=S26&in_case=true");
   assert.deepEqual(items.map((found) => [found.material.name.replace(/\..*/, ""), found.case_name]).sort(), [...expected].sort());
-  assert.equal((await cluster.call<FoundCasePage>("GET", "/v1/search/cases")).total, 4 + 40 + 1);
+  assert.equal((await cluster.call<FoundCasePage>("GET", "/v1/search/cases")).total, 4 + NUMBERS.length + 1);
   const having = (is: (one: SlideIntake) => unknown): number => Object.values(intake).filter(is).length;
-  assert.deepEqual([having((one) => !one.scan?.verdict), having((one) => one.rescan_of), having((one) => one.scan?.defects.some(({ kind }) => kind === "blurred"))], [0, 4, 4]);
+  assert.deepEqual([having((one) => !one.scan?.verdict), having((one) => one.rescan_of), having((one) => one.scan?.defects.some(({ kind }) => kind === "blurred"))], [0, TENS, TENS]);
 });
 
 test("an accession link leads through the provider's login to a sharp slide", async () => {

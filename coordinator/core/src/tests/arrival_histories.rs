@@ -259,7 +259,7 @@ fn steps() -> impl Strategy<Value = Vec<(Step, usize)>> {
 }
 
 proptest! {
-    #![proptest_config(histories(96))]
+    #![proptest_config(histories(32))]
 
     #[test]
     fn a_slide_stays_the_same_slide(steps in steps()) {

@@ -187,7 +187,7 @@ fn a_batch_that_came_equally_far_at_both_sites_lists_each_file_once() {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { max_shrink_iters: 0, ..histories(24) })]
+    #![proptest_config(ProptestConfig { max_shrink_iters: 0, ..histories(8) })]
 
     #[test]
     fn both_sites_end_with_the_same_records_and_no_new_file_is_lost(
