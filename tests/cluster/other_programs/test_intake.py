@@ -87,11 +87,9 @@ def test_in_doubt_a_person_decides(lab):
         "S26-00002_A1.svs": svs(macro=label("S26-00003")),
         "S26-00002_A2.svs": svs(properties="|MPP = 0.5|Barcode = C26-00002"),
         "relabelled.svs": svs(label=two),
-        "S26-120_A1.svs": svs(),
-        "S26-00002 S26-00003.svs": svs(),
     }
     found = [lab.send(name, content) for name, content in doubtful.items()]
-    assert [it["case"] for it in found] == ["Needs a case"] * 5
+    assert [it["case"] for it in found] == ["Needs a case"] * 3
     assert lab.send("s26_12 a1.svs", svs())["case"] == "Needs a case"
     filing = {"material": found[0]["id"], "accession": "S26-00003"}
     assert lab.by("outsider", "POST teams/t-1/intake/filings", **filing).status_code == 404

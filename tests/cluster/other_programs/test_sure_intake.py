@@ -66,7 +66,6 @@ def test_the_folder_and_every_barcode_are_heard(room):
         room.intake(room.filed("S26-00011")["id"])["doubt"]
         == "its name gives S26-00011, but its folder gives S26-00010"
     )
-    assert room.scan("S26-00012_A1.svs", "SLDS26-00013_A")["case"] == WAITING
     ventana = io.BytesIO()
     scan = b'<iScan Magnification="20" ScanRes="0.5" Barcode1D="S26-00012" Barcode2D="S26-00014"/>'
     with tifffile.TiffWriter(ventana) as tiff:
@@ -127,14 +126,6 @@ def test_a_rule_is_told_which_sources_and_characters_count(room):
     assert room.get("teams/t-1/intake") == rule
 
 
-def test_a_rescan_is_told_from_another_stain(room):
-    first = room.scan("S26-00040_A1_HE.svs", "S26-00040-A1")
-    assert "rescan_of" not in room.scan("S26-00040_A1_PAS.svs", "S26-00040-A1")
-    assert not any("rescan_of" in room.scan(f"S26-00040_01-0{block}-01_HE.svs") for block in (1, 2))
-    for ending in [" - 2026-12-01 10.15.30", "_Scan2"]:
-        assert room.scan(f"S26-00040_A1_HE{ending}.svs")["rescan_of"] == first["id"]
-
-
 def test_a_slide_in_doubt_is_marked_for_a_guest_and_left_out_of_a_link(room):
     room.scan("S26-00050_A1.svs")
     room.scan("S26-00050_A2.svs", "S26-00051", "--case", "S26-00050")
@@ -174,12 +165,6 @@ def test_announced_barcodes_file_their_slides_and_complete_the_case(room):
     room.announce("S26-00061", "7001").raise_for_status()
     assert room.intake(early["id"])["mismatch"]
     assert "announce_slides" in room.run("cluster", "audit", "--case", case, "--json")
-
-
-def test_a_name_stands_for_a_barcode_unless_the_slide_has_another(room):
-    room.announce("S26-00065", "70000003").raise_for_status()
-    assert room.scan("70000003.svs", "70008888")["case"] == WAITING
-    assert room.scan("70000003 - 2026-12-01 10.15.30.svs")["case"] == "S26-00065"
 
 
 def test_the_rule_of_a_members_other_team_can_contradict(room):

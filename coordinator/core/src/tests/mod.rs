@@ -20,6 +20,8 @@ mod failure_detection;
 mod fair_queue;
 mod inspections;
 mod intake_accuracy;
+mod intake_laboratory;
+mod intake_rules;
 mod invariants;
 mod inventory;
 mod joint_changes;
