@@ -13,11 +13,25 @@ use crate::support::{
 };
 use std::{fs, process::Command};
 
+/// These break nothing, so they share a cluster. The first two expect it to be empty.
+#[tokio::test(flavor = "multi_thread")]
+async fn one_cluster_withstands_bad_requests_and_files() {
+    let cluster = Cluster::start(1, 1).await;
+    headers_and_bodies::invalid_headers_are_rejected_by_name(&cluster).await;
+    names::names_never_become_paths_and_never_leave_their_header(&cluster).await;
+    names::names_that_are_too_long_or_control_a_terminal_are_refused(&cluster).await;
+    names::path_traversal_in_urls_is_rejected(&cluster).await;
+    names::invalid_node_registrations_are_rejected(&cluster).await;
+    headers_and_bodies::oversized_and_malformed_heads_get_a_problem_document(&cluster).await;
+    numbers::upload_offsets_and_lengths_are_enforced(&cluster).await;
+    numbers::ranges_images_and_pages_have_limits(&cluster).await;
+    broken_slides_are_kept_and_their_pixels_refused(&cluster).await;
+    a_truncated_slide_is_never_black(&cluster).await;
+}
+
 /// Non-slides, truncated slides and directory loops are stored and can be downloaded. Pixel requests get 422 with an
 /// error code, and the node keeps running.
-#[tokio::test(flavor = "multi_thread")]
-async fn broken_slides_are_kept_and_their_pixels_refused() {
-    let cluster = Cluster::start(1, 1).await;
+async fn broken_slides_are_kept_and_their_pixels_refused(cluster: &Cluster) {
     let (_, whole) = slides::generate(cluster.dir.path(), 1500, 1000);
     let mut looped = whole.clone();
     // The first directory's link to the next one points at itself.
@@ -60,9 +74,7 @@ fn first_directory(tiff: &[u8]) -> (u32, usize) {
 }
 
 /// In a truncated slide, existing tiles are served and missing tiles are rejected.
-#[tokio::test(flavor = "multi_thread")]
-async fn a_truncated_slide_is_never_black() {
-    let cluster = Cluster::start(1, 1).await;
+async fn a_truncated_slide_is_never_black(cluster: &Cluster) {
     let (slide, whole) = slides::generate(cluster.dir.path(), 1500, 1000);
     let material = cluster.put("cut.svs", &whole[..whole.len() / 2], 1).await;
     let level = &slide.levels()[0];

@@ -5,9 +5,7 @@ use crate::support::harness::Cluster;
 use microtome_proto::{limits::CONTROL_BODY_LEN_MAX, page::PageQuery, tus::format_metadata};
 
 /// Regression test: the HTTP library used to reject these with a bare status.
-#[tokio::test(flavor = "multi_thread")]
-async fn oversized_and_malformed_heads_get_a_problem_document() {
-    let cluster = Cluster::start(1, 1).await;
+pub(super) async fn oversized_and_malformed_heads_get_a_problem_document(cluster: &Cluster) {
     for server in [&cluster.coordinators[0], &cluster.nodes[0]] {
         let many: String = (0..101).map(|number| format!("x-{number}: 1\r\n")).collect();
         for (case, line, headers) in [
@@ -45,9 +43,7 @@ async fn oversized_and_malformed_heads_get_a_problem_document() {
 }
 
 /// Each header that Microtome reads has a format and a length limit.
-#[tokio::test(flavor = "multi_thread")]
-async fn invalid_headers_are_rejected_by_name() {
-    let cluster = Cluster::start(1, 1).await;
+pub(super) async fn invalid_headers_are_rejected_by_name(cluster: &Cluster) {
     let base = &cluster.coordinators[0].url;
     let pair = |key: &str, value: &str| format_metadata([(key, value)]);
     for (metadata, part) in [

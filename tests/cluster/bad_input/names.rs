@@ -27,9 +27,7 @@ const ACCEPTED: [&str; 16] = [
 ];
 
 /// Names round-trip, never become file names on disk, and are escaped correctly in `Content-Disposition`.
-#[tokio::test(flavor = "multi_thread")]
-async fn names_never_become_paths_and_never_leave_their_header() {
-    let cluster = Cluster::start(1, 1).await;
+pub(super) async fn names_never_become_paths_and_never_leave_their_header(cluster: &Cluster) {
     let base = &cluster.coordinators[0].url;
     for name in ACCEPTED {
         let material = cluster.put(name, b"x", 1).await;
@@ -81,9 +79,7 @@ fn assert_plain_names(server: &Server, folder: &Path) {
 }
 
 /// Checks material creation, renaming and run creation.
-#[tokio::test(flavor = "multi_thread")]
-async fn names_that_are_too_long_or_control_a_terminal_are_refused() {
-    let cluster = Cluster::start(1, 1).await;
+pub(super) async fn names_that_are_too_long_or_control_a_terminal_are_refused(cluster: &Cluster) {
     let base = &cluster.coordinators[0].url;
     let kept = cluster.put("kept", b"x", 1).await;
     let (long, wide) = ("x".repeat(4_000), "é".repeat(128));
@@ -103,9 +99,7 @@ async fn names_that_are_too_long_or_control_a_terminal_are_refused() {
 }
 
 /// Covers ids in URLs, in several encodings.
-#[tokio::test(flavor = "multi_thread")]
-async fn path_traversal_in_urls_is_rejected() {
-    let cluster = Cluster::start(1, 1).await;
+pub(super) async fn path_traversal_in_urls_is_rejected(cluster: &Cluster) {
     let kept = cluster.put("kept", b"x", 1).await;
     let long = "a".repeat(4_000);
     for server in [&cluster.coordinators[0], &cluster.nodes[0]] {
@@ -152,9 +146,7 @@ async fn path_traversal_in_urls_is_rejected() {
 }
 
 /// Without a secret, any local process can call the internal API.
-#[tokio::test(flavor = "multi_thread")]
-async fn invalid_node_registrations_are_rejected() {
-    let cluster = Cluster::start(1, 1).await;
+pub(super) async fn invalid_node_registrations_are_rejected(cluster: &Cluster) {
     let report: serde_json::Map<_, _> = [
         "disk_total",
         "disk_free",

@@ -63,9 +63,7 @@ async fn impossible_sizes_are_rejected_before_the_first_byte() {
 }
 
 /// PATCH headers are checked against the node's state.
-#[tokio::test(flavor = "multi_thread")]
-async fn upload_offsets_and_lengths_are_enforced() {
-    let cluster = Cluster::start(1, 1).await;
+pub(super) async fn upload_offsets_and_lengths_are_enforced(cluster: &Cluster) {
     let creation = cluster.http.post(format!("{}/v1/uploads", cluster.coordinators[0].url));
     let created = cluster.send(&creation.header("Tus-Resumable", "1.0.0").header("Upload-Defer-Length", 1)).await;
     let url = created.headers()["location"].to_str().unwrap().to_owned();
@@ -108,9 +106,7 @@ async fn upload_offsets_and_lengths_are_enforced() {
 }
 
 /// Absurd ranges, images and pages cost nothing.
-#[tokio::test(flavor = "multi_thread")]
-async fn ranges_images_and_pages_have_limits() {
-    let cluster = Cluster::start(1, 1).await;
+pub(super) async fn ranges_images_and_pages_have_limits(cluster: &Cluster) {
     let (_, bytes) = slides::generate(cluster.dir.path(), 1500, 1000);
     let id = cluster.put("drawn.svs", &bytes, 1).await.id;
     let (node, coordinator) = (&cluster.nodes[0].url, &cluster.coordinators[0].url);

@@ -22,7 +22,7 @@ class Cluster:
         self.folder, self.url, self.processes = folder, f"http://127.0.0.1:{free_port()}", {}
         self.ports = [(free_port(), free_port()) for _ in range(nodes)]
         self.has_dicom = "dicom" in settings
-        own = f'[cluster]\nheartbeat_ms = 200\npopulation = {nodes}\n[[coordinators]]\nid = 1\nurl = "{self.url}"\n[auth]\n'
+        own = f'[cluster]\nheartbeat_ms = 200\npopulation = {nodes or 1}\n[[coordinators]]\nid = 1\nurl = "{self.url}"\n[auth]\n'
         (folder / "cluster.toml").write_text(own + settings)
         self.environment = os.environ | environment | {
             "MICROTOME_CONFIG": str(folder / "cluster.toml"), "MICROTOME_SERVER": self.url, "MICROTOME_NODE_RESERVE": "16 MiB", "HOME": str(folder),

@@ -25,6 +25,13 @@ def site(tmp_path_factory):
         yield site.found()
 
 
+@pytest.fixture(scope="module")
+def shared(tmp_path_factory):
+    """For the tests that keep to a space of their own."""
+    with sites(tmp_path_factory, 1) as [site]:
+        yield site.found()
+
+
 def literal(value):
     return "'" + value.replace("'", "''") + "'" if isinstance(value, str) else str(value)
 
@@ -65,29 +72,29 @@ def test_random_filters_agree_with_sqlite(site):
         assert sorted(found) == sorted(expected), (user, text)
 
 
-def test_a_change_takes_the_right_to_rename_and_is_audited_without_values(site):
-    site.add_space("study", reader="writer", senior="manager")
-    material = site.scan("a.svs", "--space", "study")
+def test_a_change_takes_the_right_to_rename_and_is_audited_without_values(shared):
+    shared.add_space("changed", reader="writer", senior="manager")
+    material = shared.scan("a.svs", "--space", "changed")
     for user, entry, succeeds in ("reader", "a=b", False), ("senior", "goup-path=x", False), ("senior", "dx=ILC", True):
-        status, printed = site.says("materials", "set", material, "--metadata", entry, "--token", site.tokens[user])
+        status, printed = shared.says("materials", "set", material, "--metadata", entry, "--token", shared.tokens[user])
         assert (status == 0) == succeeds, printed
-    assert attributes(site, "study") == [{"dx": "ILC"}]
-    log = site.request("/v1/audit").text
+    assert attributes(shared, "changed") == [{"dx": "ILC"}]
+    log = shared.request("/v1/audit").text
     assert "set_attributes" in log
     assert "ILC" not in log
 
 
-def test_links_and_key_pairs_get_them_only_on_request(site):
-    site.scan("a.svs", "--space", "study", "--metadata", "batch=7")
-    attach(site, "study", "name,dx,Patient ID\na,ILC,00123\n")
+def test_links_and_key_pairs_get_them_only_on_request(shared):
+    shared.scan("a.svs", "--space", "linked", "--metadata", "batch=7")
+    attach(shared, "linked", "name,dx,Patient ID\na,ILC,00123\n")
     for flags, headers in ([], {"batch": "7"}), (["--attributes"], {"batch": "7", "dx": "ILC"}):
-        link = site.run("shares", "add", "study", *flags).rstrip("/")
+        link = shared.run("shares", "add", "linked", *flags).rstrip("/")
         assert ("00123" in requests.get(f"{link}/a.svs.attributes.json").text) == bool(flags)
-        pair = site.json("shares", "add-key", "study", *flags)
+        pair = shared.json("shares", "add-key", "linked", *flags)
         session = boto3.Session(pair["id"], pair["secret_key"], region_name="us-east-1")
-        head = session.client("s3", endpoint_url=site.url).head_object(Bucket="study", Key="a.svs")
+        head = session.client("s3", endpoint_url=shared.url).head_object(Bucket="linked", Key="a.svs")
         assert (head["Metadata"], head.get("MissingMeta", 0)) == (headers, len(flags))
-    assert site.says("shares", "add", "study", "--attributes", "--hide", "identifiers")[0] == 4
+    assert shared.says("shares", "add", "linked", "--attributes", "--hide", "identifiers")[0] == 4
 
 
 @pytest.mark.parametrize("scope", ["--all", "study"])
@@ -113,12 +120,12 @@ def test_they_return_with_a_recovered_file(site):
     assert (found["metadata"], set(found["attached"])) == (values, set(values))
 
 
-def test_they_stay_with_a_slide_that_intake_moves_to_its_case(site):
-    material = site.scan("unnamed.svs", "--space", "scans")
-    attach(site, "scans", "name,diagnosis\nunnamed,lobular\n")
-    site.run("materials", "rename", material, "S26-00007_A1.svs")
-    site.run("cases", "intake", "lab", "--file")
-    assert site.filed("S26-00007")["metadata"] == {"diagnosis": "lobular"}
-    assert select(site, "reader", filter="diagnosis = lobular and case = S26-00007")["total"] == 1
+def test_they_stay_with_a_slide_that_intake_moves_to_its_case(shared):
+    material = shared.scan("unnamed.svs", "--space", "scans")
+    attach(shared, "scans", "name,diagnosis\nunnamed,lobular\n")
+    shared.run("materials", "rename", material, "S26-00007_A1.svs")
+    shared.run("cases", "intake", "lab", "--file")
+    assert shared.filed("S26-00007")["metadata"] == {"diagnosis": "lobular"}
+    assert select(shared, "reader", filter="diagnosis = lobular and case = S26-00007")["total"] == 1
     for path in "selection", "spaces/scans/arrivals", f"materials/{material}":
-        assert "lobular" not in site.by("outsider", f"GET {path}").text
+        assert "lobular" not in shared.by("outsider", f"GET {path}").text

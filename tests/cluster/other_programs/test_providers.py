@@ -54,7 +54,8 @@ def test_people_log_in_both_ways_until_their_account_ends(tmp_path, source):
     provider = Provider(tmp_path)
     provider.habits = {habit}
     provider.person = person or provider.person
-    with Rack(tmp_path, provider.settings + settings, XDG_CONFIG_HOME=str(tmp_path / "own")) as cluster:
+    with Rack(tmp_path, provider.settings + settings, nodes=0, XDG_CONFIG_HOME=str(tmp_path / "own")) as cluster:
+        eventually(lambda: cluster.request("/v1/users").json().get("items"))
         assert "logged in as reader" in cluster.run("login")
         saved = "".join(path.read_text() for path in (tmp_path / "own").rglob("*") if path.is_file())
         tokens = [re.search(r'[^"]*device~\w+', saved)[0], token_of(provider.log_in(cluster))]

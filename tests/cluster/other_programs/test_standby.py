@@ -197,11 +197,10 @@ def test_a_second_site_with_copies_becomes_a_standby_without_sending_them_again(
     assert second.content(material) == slide("a.svs")
 
 
-def test_records_do_not_travel_unencrypted(pair):
-    first, second = pair
-    status, printed = first.says(
-        "cluster", "replicate", "--all", "--to", "http://annex.invalid", "--to-token", second.token
-    )
+def test_records_do_not_travel_unencrypted(tmp_path_factory):
+    with sites(tmp_path_factory, 1) as [site]:
+        target = ["--to", "http://annex.invalid", "--to-token", site.token]
+        status, printed = site.says("cluster", "replicate", "--all", *target)
     assert (status, "only over TLS" in printed) == (4, True)
 
 
