@@ -13,9 +13,8 @@ use std::{
     time::{Duration, Instant},
 };
 
-/// Gives a check a session of its own. Linux shares the cores fairly among sessions, so other checks cannot starve the
-/// analyses of this one, which run at low priority. Its servers end with it, also at Ctrl-C. The time limit is several
-/// times what the longest check takes on a slow machine.
+/// Gives a check a session of its own, so that its servers end with it, also at Ctrl-C. Linux also shares the cores
+/// fairly among sessions. The time limit is several times what the longest check takes on a slow machine.
 const SUPERVISOR: &str = r#"setsid timeout --verbose --kill-after=10s 25m "$@" &
 trap 'kill -KILL -$! 2> /dev/null' EXIT HUP INT TERM
 wait $!"#;
