@@ -13,7 +13,7 @@ import { screenshot, TIMEOUT_MS, waitForTissue } from "./canvas_and_tile_checks.
 import { Demo } from "./demo.ts";
 import { loadMask, rightmostPoint, waitForMaskInPlace } from "./mask_alignment.ts";
 import { newPackage, tickerPackage, withoutSandbox } from "./packages.ts";
-import { shapesPackage } from "./shapes_package.ts";
+import { SHAPES, shapesPackage } from "./shapes_package.ts";
 import { chooseFiles, showSidebar } from "./shared_steps.ts";
 import { ViewerPage } from "./viewer_page.ts";
 import { eventually } from "./waiting.ts";
@@ -249,7 +249,7 @@ test("a schedule is created, disabled and deleted", async () => {
   await card.waitFor({ state: "detached" });
 });
 
-test("an output of a million shapes is drawn and counted, but not stored", { skip }, async () => {
+test("an output of very many shapes is drawn and counted, but not stored", { skip }, async () => {
   const view = new ViewerPage(page);
   await openAnalyses("Pipelines");
   await chooseFiles(page, "Install a package", shapesPackage(folder));
@@ -257,10 +257,11 @@ test("an output of a million shapes is drawn and counted, but not stored", { ski
   await page.goto(`${demo.server}/view/${demo.material.id}#x=512&y=512&zoom=1`);
   await page.getByText("Other …").click();
   await (await fill("cells@0.1.0")).getByText("Start", { exact: true }).click();
-  // On a busy machine the whole takes longer than one timeout, so each tenth has its own.
+  // On a busy machine the whole takes longer than one timeout, so each step has its own.
   const counted = async (): Promise<number> => Number((await page.locator(".legend li").first().innerText()).replace(/\D/g, ""));
-  for (let least = 100_000; least < 1_000_000; least += 100_000) await eventually(async () => assert.ok((await counted()) >= least, `fewer than ${least}`));
-  await view.expectTexts(".legend li", ["1 000 000 shapes", "Tumor: 1 000 000"]);
+  for (let least = 100_000; least < SHAPES; least += 100_000) await eventually(async () => assert.ok((await counted()) >= least, `fewer than ${least}`));
+  const shown = SHAPES.toLocaleString("en").replaceAll(",", " ");
+  await view.expectTexts(".legend li", [`${shown} shapes`, `Tumor: ${shown}`]);
   for (const corner of [-180, 180]) await view.expectColour(".shape-overlay canvas:first-child", [200, 0, 0], [corner, corner]);
   await screenshot(page, "17-shapes");
   assert.match(view.address("overlay"), /\/outlines,80$/);

@@ -1,9 +1,13 @@
-// A test pipeline that takes one or two inputs, and writes a million red triangles that cover 600 × 375 pixels.
+// A test pipeline that takes one or two inputs, and writes many red triangles that cover 600 × 375 pixels.
 
 import { execFileSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { binary } from "./demo.ts";
+
+/** The quick form still has more than the 250,000 shapes that may be named or large. */
+const SCALE = process.env["MICROTOME_TEST_SOAK"] ? 1 : 1.6;
+export const SHAPES = Math.round(1_000_000 / SCALE ** 2);
 
 const MANIFEST = `name = "cells"
 version = "0.1.0"
@@ -16,9 +20,9 @@ outputs = [{ name = "outlines", file = "outlines.json", media_type = "applicatio
 
 const PROGRAM = `FEATURE = """{"type": "Feature", "geometry": {"type": "Polygon", "coordinates": [[[%g, %g], [%g, %g], [%g, %g]]]},
 "properties": {"classification": {"name": "Tumor", "color": [200, 0, 0]}}}"""
-corners = ((212 + at % 1600 * 0.375, 324 + at // 1600 * 0.6) for at in range(1_000_000))
+corners = ((212 + at % ${1600 / SCALE} * ${0.375 * SCALE}, 324 + at // ${1600 / SCALE} * ${0.6 * SCALE}) for at in range(${SHAPES}))
 with open("/outputs/outlines.json", "w") as file:
-    file.write("[%s]" % ",".join(FEATURE % (x, y, x + 2, y, x, y + 2) for x, y in corners))
+    file.write("[%s]" % ",".join(FEATURE % (x, y, x + ${2 * SCALE}, y, x, y + ${2 * SCALE}) for x, y in corners))
 `;
 
 export function shapesPackage(folder: string): string {
