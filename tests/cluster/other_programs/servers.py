@@ -34,7 +34,7 @@ class Cluster:
         with contextlib.ExitStack() as on_failure:
             on_failure.push(self)
             self.start("coordinator", "coordinators", "serve", "--id", "1")
-            eventually(lambda: requests.get(f"{self.url}/readyz").ok)
+            self.wait_until_ready("coordinator", self.url)
             for node in range(len(self.ports)):
                 self.start_node(node)
             on_failure.pop_all()
@@ -77,7 +77,14 @@ class Cluster:
     def start_node(self, node, **environment):
         http, dicom = (f"127.0.0.1:{port}" for port in self.ports[node])
         self.start(node, "nodes", "serve", "--name", f"node-{node}", "--listen", http, MICROTOME_DICOM_LISTEN=dicom * self.has_dicom, **environment)
-        eventually(lambda: requests.get(f"http://{http}/readyz").ok)
+        self.wait_until_ready(node, f"http://{http}")
+
+    def wait_until_ready(self, name, url):
+        def is_ready():
+            assert self.processes[name].poll() is None, (self.folder / f"{name}.log").read_text()[-3000:]
+            return requests.get(f"{url}/readyz").ok
+
+        eventually(is_ready)
 
     def kill(self, name):
         self.processes[name].kill()
