@@ -8,7 +8,7 @@ use crate::{
     python_client::{MYPY_ELSEWHERE, tool},
     root, run_all, run_each,
     skips::skip,
-    step,
+    step, target,
 };
 use std::{
     path::{Path, PathBuf},
@@ -83,7 +83,7 @@ fn ruff(arguments: &[&str], files: &[PathBuf]) -> Outcome {
     step(&format!("ruff {}", arguments[0]), tool("ruff")?.args(arguments).arg("--config=pyproject.toml").args(files))
 }
 
-/// Tests need no type annotations. Scripts are checked one by one and without a cache, because several may have the same name.
+/// Tests need no type annotations. Scripts are checked one by one, each with its own cache, because several may have the same name.
 fn mypy(checkout: &Path, files: &[PathBuf]) -> Outcome {
     // New code may call older modules, which have no annotations.
     const WITH_OLDER_MODULES: [&str; 2] = ["--follow-imports=silent", "--allow-untyped-calls"];
@@ -95,9 +95,10 @@ fn mypy(checkout: &Path, files: &[PathBuf]) -> Outcome {
         if !python::is_available() {
             return skip("mypy", python::NEED);
         }
+        let cache = target().join("python/cache/mypy-scripts").join(name);
         step(
             &format!("mypy {}", name.display()),
-            tool("mypy")?.args(MYPY_ELSEWHERE).args(WITH_OLDER_MODULES).arg("--cache-dir=/dev/null").arg(file),
+            tool("mypy")?.args(MYPY_ELSEWHERE).args(WITH_OLDER_MODULES).arg("--cache-dir").arg(cache).arg(file),
         )
     })
 }
