@@ -11,14 +11,15 @@ use microtome_proto::{
     page::PageQuery,
 };
 use serde_json::Value;
-use test_servers::saw;
+use test_requirements::quick_or_long;
+use test_servers::{Seen as _, saw};
 
 /// Analyses have a low priority, so on a busy machine the time limit holds for each run.
 async fn wait_for_batch(cluster: &Cluster, batch: &Batch) -> Batch {
     let mut done = 0;
     loop {
         let has_advanced = |batch: &Batch| batch.state != BatchState::Running || batch.runs.done > done;
-        let poll = || async { cluster.client.batch(&batch.id).await.ok().filter(has_advanced) };
+        let poll = || async { cluster.client.batch(&batch.id).await.seen().filter(has_advanced) };
         let now = eventually("the batch advances", poll).await;
         if now.state != BatchState::Running {
             return now;
@@ -27,9 +28,12 @@ async fn wait_for_batch(cluster: &Cluster, batch: &Batch) -> Batch {
     }
 }
 
-/// The 95 valid slides succeed, one notification covers the batch, and repeating the batch reuses all results.
+/// The valid slides succeed, one notification covers the batch, and repeating the batch reuses all results.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_batch_of_100_files_with_five_non_slides_completes() {
+async fn a_batch_with_some_files_that_are_no_slides_completes() {
+    let total = quick_or_long(20, 100);
+    let failed = total / 20;
+    let valid = total - failed;
     let (mail, hooks) = (Sink::smtp().await, Sink::webhook().await);
     let mut specs = loopback(3);
     let variables = [
@@ -42,7 +46,7 @@ async fn a_batch_of_100_files_with_five_non_slides_completes() {
     let cluster = Cluster::start_at(&specs[..1], &specs[1..], None).await;
     let (_, bytes) = slides::generate(cluster.dir.path(), 700, 500);
     let mut inputs = Vec::new();
-    for number in 0..100 {
+    for number in 0..total {
         let is_slide = number % 20 != 7;
         let bytes = if is_slide { &bytes[..] } else { b"no slide at all" };
         inputs.push(cluster.put(&format!("{number:03}.svs"), bytes, 1).await.id);
@@ -54,24 +58,24 @@ async fn a_batch_of_100_files_with_five_non_slides_completes() {
         ..CreateBatch::of("tissue", inputs.clone())
     };
     let batch = cluster.client.create_batch(&request).await.unwrap();
-    assert_eq!(batch.runs.total, 100);
+    assert_eq!(batch.runs.total, total);
     let done = wait_for_batch(&cluster, &batch).await;
-    assert_eq!((done.state, done.runs.done, done.runs.failed), (BatchState::Done, 95, 5), "{done:?}");
+    assert_eq!((done.state, done.runs.done, done.runs.failed), (BatchState::Done, valid, failed), "{done:?}");
     assert!(done.failures.iter().any(|failure| failure.name == "007.svs" && failure.reason.contains("slide")));
     let runs = cluster.client.batch_runs(&batch.id, &PageQuery { limit: Some(1000), cursor: None }).await.unwrap();
-    assert_eq!(runs.items.len(), 100);
+    assert_eq!(runs.items.len(), inputs.len());
 
     let email = eventually("an e-mail", || async { saw(mail.received()).into_iter().next() }).await;
     assert!(email.contains("ada@lab.example") && email.contains("007.svs"), "{email}");
     let payload = eventually("the webhook is called", || async { saw(hooks.received()).into_iter().next() }).await;
     let text = serde_json::from_str::<Value>(&payload).unwrap()["text"].clone();
-    assert!(text.as_str().unwrap().contains("95 of 100 done"), "what Slack and Teams show: {text}");
+    assert!(text.as_str().unwrap().contains(&format!("{valid} of {total} done")), "what Slack and Teams show: {text}");
     let Event::Batch(payload) = serde_json::from_str(&payload).unwrap() else { panic!("{payload}") };
     assert_eq!((payload.id, payload.runs), (batch.id, done.runs));
 
     // The repeat has nothing to do, and the first notification is not sent again.
     let again = wait_for_batch(&cluster, &cluster.client.create_batch(&request).await.unwrap()).await;
-    assert_eq!((again.runs.earlier, again.runs.done, again.runs.failed), (100, 95, 5));
+    assert_eq!((again.runs.earlier, again.runs.done, again.runs.failed), (total, valid, failed));
     eventually("one e-mail per batch", || async { (saw(mail.received().len()) == 2).then_some(()) }).await;
 
     // The operator restricts the recipients.

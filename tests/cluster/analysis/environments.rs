@@ -11,6 +11,7 @@ use crate::{
 use microtome_slide::synthetic::{self, Options};
 use serde_json::{Value, json};
 use std::{fs, path::PathBuf, process::Command};
+use test_requirements::quick_or_long;
 
 /// Creates a pipeline from a template and installs it. Returns what the installation has printed.
 fn install_template(cluster: &Cluster, template: &str, first_lines_of_manifest: &str) -> String {
@@ -33,7 +34,7 @@ fn resnet18() -> PathBuf {
     model
 }
 
-/// 20 slides, of which 2 are damaged, go through ResNet-18 and come out as a table and an RO-Crate.
+/// Slides, of which 2 are damaged, go through ResNet-18 and come out as a table and an RO-Crate.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_study_can_be_repeated_from_its_record() {
     if !has_sandbox() || !has_program("micromamba") || !has_python() {
@@ -42,11 +43,13 @@ async fn a_study_can_be_repeated_from_its_record() {
     let cluster = Cluster::start(1, 1).await;
     let folder = cluster.dir.path();
     fs::create_dir(folder.join("slides")).unwrap();
-    for seed in 0..20 {
+    let total = quick_or_long(5, 20);
+    let sound = total - 2;
+    for seed in 0..total {
         let path = folder.join(format!("slides/S26-{seed:02} HE.svs"));
         synthetic::write(&path, &Options { width: 1800, height: 1400, seed }, &mut |_| {}).unwrap();
-        if seed >= 18 {
-            fs::File::options().write(true).open(&path).unwrap().set_len(seed * 10).unwrap();
+        if seed >= sound {
+            fs::File::options().write(true).open(&path).unwrap().set_len(180 + (seed - sound) * 10).unwrap();
         }
     }
     assert!(cluster.command(&["put", "slides", "--space", "study", "--population", "1"]).status.success());
@@ -54,11 +57,14 @@ async fn a_study_can_be_repeated_from_its_record() {
     cluster.command_json(&["put", &model, "--space", "databases", "--key", "resnet/model.onnx", "--population", "1"]);
     assert!(install_template(&cluster, "onnx", "databases = ['resnet']").contains("installing requirements.txt"));
     let text = printed(&cluster, &["run", "onnx", "--space", "study", "--param", "tissue=0.1", "--follow"]);
-    assert!(text.contains("2 of 20 failed"), "{text}");
-    assert!(printed(&cluster, &["batches", "retry", "batch-1", "--follow"]).contains("2 of 20 failed"));
+    assert!(text.contains(&format!("2 of {total} failed")), "{text}");
+    assert!(printed(&cluster, &["batches", "retry", "batch-1", "--follow"]).contains(&format!("2 of {total} failed")));
 
     let rows = cluster.command_json(&["batches", "table", "batch-2"]);
-    assert!(rows.as_array().unwrap()[..18].iter().all(|row| row["result.tiles"].as_u64() > Some(0)), "{rows}");
+    assert!(
+        rows.as_array().unwrap()[..sound as usize].iter().all(|row| row["result.tiles"].as_u64() > Some(0)),
+        "{rows}"
+    );
     printed(&cluster, &["batches", "table", "batch-2", "--parquet", "study.parquet"]);
     printed(&cluster, &["batches", "get", "batch-2", "crate"]);
     let mut check =
