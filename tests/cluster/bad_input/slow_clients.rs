@@ -104,7 +104,8 @@ async fn a_trickled_upload_keeps_its_bytes_and_yields_to_a_newer_request() {
             if writing.write_all(&[byte]).await.is_err() {
                 break;
             }
-            tokio::time::sleep(PAUSE).await;
+            // The node takes a writer for stalled after one such pause, and a HEAD must come before the next byte.
+            tokio::time::sleep(3 * PAUSE).await;
         }
     });
     let offset = || async {
