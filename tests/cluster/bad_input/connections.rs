@@ -2,7 +2,7 @@
 
 use super::raw_http_client::address;
 use crate::support::{
-    harness::{Cluster, loopback, noise},
+    harness::{Cluster, noise, with_short_timers},
     slides,
 };
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
@@ -35,7 +35,7 @@ fn connections_per_server() -> usize {
     limit as usize
 }
 
-/// Idle connections use little memory and are eventually closed.
+/// Idle connections use little memory.
 #[tokio::test(flavor = "multi_thread")]
 async fn thousands_of_idle_connections_do_not_block_other_clients() {
     let cluster = Cluster::start(1, 1).await;
@@ -50,7 +50,7 @@ async fn thousands_of_idle_connections_do_not_block_other_clients() {
         let urls = [node.url.clone(), coordinator.url.clone()];
         move || open_idle(count, &[&urls[0], &urls[1]])
     });
-    let mut idle = idle.await.unwrap();
+    let _idle = idle.await.unwrap();
 
     // New connections, opened after the idle ones.
     let late = Cluster::fresh_http();
@@ -68,17 +68,13 @@ async fn thousands_of_idle_connections_do_not_block_other_clients() {
     for server in [node, coordinator] {
         assert!(!server.log().contains("cannot accept"), "{}", server.name);
     }
-    let last = idle.pop().unwrap();
-    last.set_nonblocking(true).unwrap();
-    let mut last = tokio::net::TcpStream::from_std(last).unwrap();
-    assert_eq!(last.read(&mut [0; 1]).await.unwrap(), 0, "an idle connection is closed");
 }
 
 /// A server uses half of its descriptors for connections and keeps the rest for its work. Further clients wait until an
 /// idle connection is closed.
 #[tokio::test(flavor = "multi_thread")]
 async fn clients_wait_at_the_connection_limit() {
-    let mut specs = loopback(2);
+    let mut specs = with_short_timers("slow_clients", 2);
     for spec in &mut specs {
         spec.prefix = ["sh", "-c", "ulimit -n 256; exec \"$0\" \"$@\""].map(str::to_owned).to_vec();
     }
@@ -91,7 +87,7 @@ async fn clients_wait_at_the_connection_limit() {
     let (first, second) = bytes.split_at(1 << 20);
     assert_eq!(cluster.patch(&url, 0, first.to_vec()).await.status(), 204);
 
-    let _idle = open_idle(300, &[&node.url, &coordinator.url]);
+    let mut idle = open_idle(300, &[&node.url, &coordinator.url]);
     // Uses the existing connection or waits for a new one.
     assert_eq!(cluster.patch(&url, first.len() as u64, second.to_vec()).await.status(), 204);
     let late = Cluster::fresh_http();
@@ -102,4 +98,8 @@ async fn clients_wait_at_the_connection_limit() {
     for server in [node, coordinator] {
         assert!(!server.log().contains("Too many open files"), "{}: {}", server.name, server.log());
     }
+    let last = idle.pop().unwrap();
+    last.set_nonblocking(true).unwrap();
+    let mut last = tokio::net::TcpStream::from_std(last).unwrap();
+    assert_eq!(last.read(&mut [0; 1]).await.unwrap(), 0, "an idle connection is closed");
 }
