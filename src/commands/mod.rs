@@ -43,6 +43,7 @@ use account::login;
 use clap::{Args, Parser, Subcommand};
 use materials::{daily_verbs, find, put, watch};
 use microtome_client::{Client, ClientError, Credentials, TlsConfig, check_address, transfer};
+use microtome_proto::internal::timer::Timer;
 use std::{
     path::PathBuf,
     sync::{Arc, PoisonError, RwLock},
@@ -50,7 +51,7 @@ use std::{
 };
 
 /// How long a command retries while the cluster is unavailable, for example during a leader election.
-const DEADLINE: Duration = Duration::from_secs(20);
+const DEADLINE: Timer = Timer::from_secs(20).in_tests_of("retries", 3);
 /// How long a command retries while all connections are refused.
 const REFUSED_MAX: Duration = Duration::from_secs(2);
 
@@ -209,7 +210,7 @@ impl Context {
         let tls = global.ca.as_deref().map_or_else(|| Ok(TlsConfig::by_machine()), TlsConfig::by_file)?;
         let token = global.token;
         let client = Client::encrypted(global.server, Arc::new(move || token.clone()), tls.clone());
-        let client = client.with_deadline(DEADLINE).with_refused_max(REFUSED_MAX);
+        let client = client.with_deadline(DEADLINE.get()).with_refused_max(REFUSED_MAX);
         Ok(Self { terminal: Terminal { json: global.json }, client, servers, tls, display: Arc::default() })
     }
 
@@ -221,7 +222,7 @@ impl Context {
         let current = Arc::clone(&token);
         let source = move || Some(current.read().unwrap_or_else(PoisonError::into_inner).clone());
         let client = Client::encrypted(self.servers.clone(), Arc::new(source), self.tls.clone());
-        let client = client.with_deadline(DEADLINE).with_refused_max(REFUSED_MAX);
+        let client = client.with_deadline(DEADLINE.get()).with_refused_max(REFUSED_MAX);
         let (refreshing, servers) = (client.clone(), self.servers.clone());
         // Long operations such as uploads outlive an access token.
         tokio::spawn(async move {

@@ -7,13 +7,14 @@ use crate::{
 use clap::Args;
 use microtome_proto::{
     Timestamp,
+    internal::timer::Timer,
     review::{EndReview, Review},
 };
 use std::time::{Duration, Instant};
 
 /// Maximum number of items shown per section.
 const SHOWN_MAX: usize = 20;
-const REPORT_WAIT: Duration = Duration::from_secs(20);
+const REPORT_WAIT: Timer = Timer::from_secs(20).in_tests_of("commands", 2);
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 #[derive(Debug, Args)]
@@ -33,9 +34,9 @@ pub(crate) async fn run(context: &Context, ReviewArgs { end, revoke, force }: Re
     let mut review = context.client.review().await?;
     // `recover` makes the nodes report again, and until then the review still lists the recovered files.
     if !force && lacks_reports(&review) {
-        note(&format!("waiting up to {} seconds for the nodes to report", REPORT_WAIT.as_secs()));
+        note(&format!("waiting up to {} seconds for the nodes to report", REPORT_WAIT.get().as_secs()));
         let start = Instant::now();
-        while lacks_reports(&review) && start.elapsed() < REPORT_WAIT {
+        while lacks_reports(&review) && start.elapsed() < REPORT_WAIT.get() {
             tokio::time::sleep(POLL_INTERVAL).await;
             review = context.client.review().await?;
         }

@@ -13,6 +13,7 @@ use microtome_client::{Client, fetch_all_pages, transfer::failure::NotFound};
 use microtome_proto::{
     NodeId,
     cluster::Healing,
+    internal::timer::Timer,
     node::{Availability, Drain, Lifecycle, Node},
     node_operation::{NodeOperationResult, Operation, OperationOptions},
     placement::{PlacementStatus, PlacementWork, WaitEnd},
@@ -24,7 +25,7 @@ use std::{
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// Time without progress after which the command checks why the operation has stalled.
-const STUCK_AFTER: Duration = Duration::from_secs(10);
+const STUCK_AFTER: Timer = Timer::from_secs(10).in_tests_of("commands", 2);
 
 /// Options shared by all node operations.
 #[derive(Debug, Args)]
@@ -128,7 +129,7 @@ async fn watch_drain(client: &Client, node: &NodeId, name: &str) -> anyhow::Resu
         let left = Some((drain.copies, drain.uploads, drain.runs, drain.bytes_left));
         if last != left {
             (last, changed) = (left, Instant::now());
-        } else if changed.elapsed() >= STUCK_AFTER {
+        } else if changed.elapsed() >= STUCK_AFTER.get() {
             if let Some(reasons) =
                 report_waits(client, |work| *work == PlacementWork::Drain(node.clone()), &mut reported).await?
             {
@@ -160,7 +161,7 @@ async fn wait_for_deletions(client: &Client, node: &NodeId, name: &str) -> anyho
             (last, changed) = (left, Instant::now());
         }
         // A failing disk may delete nothing, and must not hold up its replacement.
-        if availability == Availability::Down || changed.elapsed() >= STUCK_AFTER {
+        if availability == Availability::Down || changed.elapsed() >= STUCK_AFTER.get() {
             note(&format!("{name} has not deleted {left} moved replicas: erase its disk before you give it away"));
             return Ok(());
         }
@@ -201,7 +202,7 @@ async fn wait_until_repaired(client: &Client, name: &str) -> anyhow::Result<()> 
         let left = Some((healing.materials, healing.bytes_left));
         if last != left {
             (last, changed) = (left, Instant::now());
-        } else if changed.elapsed() >= STUCK_AFTER {
+        } else if changed.elapsed() >= STUCK_AFTER.get() {
             if let Some(reasons) = report_waits(client, |work| *work != PlacementWork::Spread, &mut reported).await? {
                 bail!(
                     "{} under-replicated, and repair has stalled. {reasons}",

@@ -5,6 +5,7 @@ import functools
 import json
 import os
 import subprocess
+from unittest import mock
 
 import requests
 import waiting
@@ -94,6 +95,11 @@ class Cluster:
         done = subprocess.run([os.environ["MICROTOME"], *map(str, words)], env=self.environment, cwd=self.folder, capture_output=True, text=True)
         assert done.returncode == 0 or not check, done.stderr
         return done.stdout.strip()
+
+    def run_impatiently(self, timers, *words):
+        """For a command that is expected to wait in vain, until the timers of this subject end."""
+        with mock.patch.dict(self.environment, TEST_SHORT_TIMERS=timers):
+            return self.run(*words, check=False)
 
     def json(self, *words):
         return json.loads(self.run(*words, "--json"))

@@ -155,7 +155,7 @@ def test_answers_say_what_was_understood(office):
     office.kill(0)
     office.restore("nightly")
     office.run("nodes", "rm", "n-1", "--force")
-    assert f"{material} 'a.svs': no replica" in office.run("cluster", "review", check=False)
+    assert f"{material} 'a.svs': no replica" in office.run_impatiently("commands", "cluster", "review")
 
 
 def test_a_schedule_whose_runs_no_node_takes_has_stopped(office):

@@ -92,8 +92,12 @@ def test_a_lost_disk_at_either_site_is_reported_and_refilled(pair):
 
     (second.folder / "0/materials" / material / "file").write_bytes(bytes(len(slide("a.svs"))))
     second.restart()
-    second.says("get", material, "-o", "damaged")
-    eventually(lambda: "1 file missing" in first.replicate(second, "--all --status"))
+
+    def status_after_a_read():
+        second.run_impatiently("retries", "get", material, "-o", "damaged")
+        return first.replicate(second, "--all --status")
+
+    eventually(lambda: "1 file missing" in status_after_a_read())
     first.replicate(second)
     assert second.content(material) == slide("a.svs")
 

@@ -127,6 +127,7 @@ async fn a_drain_names_the_uploads_that_it_waits_for() {
     let log = File::create(cluster.dir.path().join("drain.log")).unwrap();
     let mut waiting = cluster
         .program(&["drain", "node-1", "--wait", "--token", &token])
+        .env("TEST_SHORT_TIMERS", "commands")
         .stdout(Stdio::null())
         .stderr(log)
         .spawn()
