@@ -7,7 +7,11 @@ use crate::sources::{
     place::{Storage, is_change},
 };
 use microtome_client::transfer::folder_reading::{FolderItem, find_writer, names_open_for_writing};
-use microtome_proto::{Timestamp, internal::sources::ListedItem, limits::MATERIAL_SIZE_MAX};
+use microtome_proto::{
+    Timestamp,
+    internal::{sources::ListedItem, timer::Timer},
+    limits::MATERIAL_SIZE_MAX,
+};
 use microtome_slide::{Slide, SlideError, is_tiff_complete};
 use std::{collections::HashSet, ffi::OsString, io, path::Path, sync::Arc, time::Duration};
 
@@ -16,9 +20,9 @@ const YOUNG_MS: u64 = 3_600_000;
 /// The scan waits for this itself. Within the resolution of a file's times, a further change would go unnoticed.
 const QUIET_MS: u64 = 1_000;
 /// For a file whose format does not show that it is whole.
-const LOCAL_SETTLING_MS: u64 = 5_000;
+const LOCAL_SETTLING: Duration = Duration::from_secs(5);
 /// The programs that write to a share cannot be seen, and some set the size first.
-const DISTANT_SETTLING_MS: u64 = 30_000;
+const DISTANT_SETTLING: Timer = Timer::from_secs(30).in_tests_of("sources", 2);
 
 pub(super) enum Readiness {
     /// With the size of its material.
@@ -68,14 +72,14 @@ impl<'a> Examiner<'a> {
         std::thread::sleep(Duration::from_millis(QUIET_MS.saturating_sub(age_ms(item))));
         let file = Reading::direct(self.place).item(item, &[])?;
         let is_whole = if item.parts.is_none() { is_tiff_complete(&*file)? } else { None };
-        let settling_ms = match (is_whole, self.is_local) {
+        let settling = match (is_whole, self.is_local) {
             (Some(false), _) => return Ok(Readiness::Waits("it is a TIFF file that lacks its end".to_owned())),
-            (Some(true), true) => 0,
-            (None, true) => LOCAL_SETTLING_MS,
-            (_, false) => DISTANT_SETTLING_MS,
+            (Some(true), true) => Duration::ZERO,
+            (None, true) => LOCAL_SETTLING,
+            (_, false) => DISTANT_SETTLING.get(),
         };
-        if age_ms(item) < settling_ms {
-            return Ok(Readiness::Waits(format!("it has changed in the last {} s", settling_ms / 1_000)));
+        if Duration::from_millis(age_ms(item)) < settling {
+            return Ok(Readiness::Waits(format!("it has changed in the last {} s", settling.as_secs())));
         }
         let size = file.len();
         let Some(parts) = &item.parts else { return Ok(Readiness::Ready(size)) };

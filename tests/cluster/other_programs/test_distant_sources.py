@@ -25,6 +25,7 @@ def test_a_bucket(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     peers = importlib.import_module("local_servers")
     monkeypatch.setattr(peers, "free_port", free_port)
+    monkeypatch.setattr(Lab, "short_timers", "sources")
     (tmp_path / "secret").write_text(peers.SECRET)
     with peers.garage(False) as s3:
         for file in save(tmp_path / "HE", *levels("HE")).iterdir():
@@ -83,7 +84,8 @@ def mounted(port, folder):
             subprocess.run(["fusermount3", "-uz", folder], check=False)
 
 
-def test_a_share_that_hangs_and_is_unmounted(tmp_path):
+def test_a_share_that_hangs_and_is_unmounted(tmp_path, monkeypatch):
+    monkeypatch.setattr(Lab, "short_timers", "disks")
     port = free_port()
     with Lab(tmp_path, nodes=1) as lab:
         for seed in range(3):

@@ -48,7 +48,7 @@ def only_slide(url):
     return material["id"]
 
 
-def test_it_goes_on_where_it_was(tmp_path):
+def test_it_goes_on_where_it_was(tmp_path, monkeypatch):
     before = snapshot(tmp_path / "my slides")
     with serving("serve", "my slides", listen()) as url:
         material = only_slide(url)
@@ -58,6 +58,8 @@ def test_it_goes_on_where_it_was(tmp_path):
     assert snapshot(tmp_path / "my slides") == before
     (tmp_path / "my slides").rename("renamed")
     (tmp_path / ".local/share/microtome/server").rename("data")
+    # A node may move to another address once it counts as down at the former one.
+    monkeypatch.setenv("MICROTOME_CLUSTER_DOWN_AFTER_MS", "4000")
     with serving("serve", "renamed", "--data=data", listen()) as url:
         assert only_slide(url) == material
 

@@ -17,7 +17,7 @@ use crate::{
 };
 use microtome_proto::{
     Code, MaterialId, Problem, Timestamp,
-    internal::{ArchiveLayout, ArchiveProbe, ExpectedArchive},
+    internal::{ArchiveLayout, ArchiveProbe, ExpectedArchive, timer::Timer},
 };
 use reqwest::Method;
 use std::{
@@ -26,7 +26,7 @@ use std::{
 };
 
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
-const FOLDER_INTERVAL: Duration = Duration::from_secs(5);
+const FOLDER_INTERVAL: Timer = Timer::from_secs(5).in_tests_of("archives", 1);
 const BUCKET_INTERVAL: Duration = Duration::from_secs(60);
 const FAILING_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -97,7 +97,7 @@ impl ArchiveKeeper<'_> {
             turn += usize::from(good.is_some());
             due = Instant::now()
                 + good.map_or(FAILING_INTERVAL, |probe| {
-                    probe.scrub_every.min(if probe.has_bucket { BUCKET_INTERVAL } else { FOLDER_INTERVAL })
+                    probe.scrub_every.min(if probe.has_bucket { BUCKET_INTERVAL } else { FOLDER_INTERVAL.get() })
                 });
             self.record_probe(&policy.name, policy.layout, result);
         }
