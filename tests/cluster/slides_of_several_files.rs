@@ -139,15 +139,22 @@ async fn names(cluster: &Cluster) -> Vec<String> {
     names
 }
 
+/// The first expects an empty cluster, and the last changes the slide.
 #[tokio::test(flavor = "multi_thread")]
-async fn files_that_are_named_with_their_slide_are_sent_once() {
+async fn one_cluster_takes_and_returns_the_files_of_slides() {
     let cluster = Cluster::start(1, 1).await;
     write_mirax(cluster.dir.path());
+    files_that_are_named_with_their_slide_are_sent_once(&cluster).await;
+    the_slide_command_selects_and_returns_stored_values(&cluster);
+    downloads_and_exports_give_the_files(&cluster).await;
+}
+
+async fn files_that_are_named_with_their_slide_are_sent_once(cluster: &Cluster) {
     write_vmu(cluster.dir.path());
     let stored = cluster.command(&["put", "a", "a.mrxs", "b.ngr", "b.vmu", "b_map.ngr"]);
     assert!(stored.status.success(), "{stored:?}");
     assert!(cluster.command(&["put", "b.vmu", "--media-type", "text/plain"]).status.success());
-    assert_eq!(names(&cluster).await, ["a.mrxs.zip", "b.vmu", "b.vmu.zip"]);
+    assert_eq!(names(cluster).await, ["a.mrxs.zip", "b.vmu", "b.vmu.zip"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -181,11 +188,8 @@ async fn watch_waits_for_all_files_of_a_slide() {
     }
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn downloads_and_exports_give_the_files() {
-    let cluster = Cluster::start(1, 1).await;
+async fn downloads_and_exports_give_the_files(cluster: &Cluster) {
     let folder = cluster.dir.path();
-    write_mirax(folder);
     let put = || {
         cluster.command_json(&["put", "a.mrxs", "--space", "lab", "--key", "scans/"])["id"].as_str().unwrap().to_owned()
     };
@@ -225,10 +229,7 @@ async fn downloads_and_exports_give_the_files() {
     assert!(!exported.exists());
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn the_slide_command_selects_and_returns_stored_values() {
-    let cluster = Cluster::start(1, 0).await;
-    write_mirax(cluster.dir.path());
+fn the_slide_command_selects_and_returns_stored_values(cluster: &Cluster) {
     let region = |flags: &[&str]| {
         cluster.command(&[&["slide", "region", "a.mrxs", "0", "0", "0", "32", "32", "-o-"], flags].concat())
     };

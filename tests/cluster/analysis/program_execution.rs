@@ -141,38 +141,39 @@ async fn a_program_outlives_its_node() {
     assert!(logs.is_ok(), "the log of the successful attempt");
 }
 
-/// Covers pipelines that take no inputs and pipelines with optional inputs.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_run_may_have_no_input() {
+async fn one_cluster_gives_programs_their_inputs() {
     if !has_sandbox() {
         return;
     }
     let cluster = Cluster::start(1, 1).await;
+    a_run_may_have_no_input(&cluster).await;
+    metadata_reach_the_program(&cluster).await;
+    a_program_gets_the_same_regions_as_other_clients(&cluster).await;
+}
+
+/// Covers pipelines that take no inputs and pipelines with optional inputs.
+async fn a_run_may_have_no_input(cluster: &Cluster) {
     let script = "ls /inputs; echo made > /outputs/made.txt";
     for (name, inputs) in [("fetches", "[inputs]\nmin = 0\nmax = 0\n"), ("may-fetch", "[inputs]\nmin = 0\n")] {
-        let name = install(&cluster, name, script, inputs);
-        let run = wait_for_end(&cluster, &submit(&cluster, &CreateRun::of(&name, Vec::new())).await.id).await;
+        let name = install(cluster, name, script, inputs);
+        let run = wait_for_end(cluster, &submit(cluster, &CreateRun::of(&name, Vec::new())).await.id).await;
         assert_eq!((run.state, run.outputs.len()), (RunState::Done, 1), "{run:?}");
-        assert_eq!(log(&cluster, &run.id, false).await, "run.json\n");
+        assert_eq!(log(cluster, &run.id, false).await, "run.json\n");
         let output = cluster.client.material(&run.outputs[0].material).await.unwrap();
         assert_eq!(output.name, "made.txt");
     }
 }
 
 /// Input metadata is passed in `run.json`.
-#[tokio::test(flavor = "multi_thread")]
-async fn metadata_reach_the_program() {
-    if !has_sandbox() {
-        return;
-    }
-    let cluster = Cluster::start(1, 1).await;
+async fn metadata_reach_the_program(cluster: &Cluster) {
     fs::write(cluster.dir.path().join("notes.txt"), "some notes").unwrap();
     let stored = cluster.command_json(&["put", "notes.txt", "--metadata", "batch=1903", "--metadata", "stain=H&E"]);
-    let name = install(&cluster, "tells", "cat /inputs/run.json", "");
+    let name = install(cluster, "tells", "cat /inputs/run.json", "");
     let input = stored["id"].as_str().unwrap().parse().unwrap();
-    let run = wait_for_end(&cluster, &submit(&cluster, &CreateRun::of(&name, vec![input])).await.id).await;
+    let run = wait_for_end(cluster, &submit(cluster, &CreateRun::of(&name, vec![input])).await.id).await;
     assert_eq!(run.state, RunState::Done, "{run:?}");
-    let description: Value = serde_json::from_str(&log(&cluster, &run.id, false).await).unwrap();
+    let description: Value = serde_json::from_str(&log(cluster, &run.id, false).await).unwrap();
     assert_eq!(description["inputs"][0]["metadata"], json!({"batch": "1903", "stain": "H&E"}), "{description}");
 }
 
@@ -241,19 +242,17 @@ async fn programs_have_the_hosts_and_secrets_that_were_granted() {
     }
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn a_program_gets_the_same_regions_as_other_clients() {
-    if !has_sandbox() || !super::has_program("curl") {
+async fn a_program_gets_the_same_regions_as_other_clients(cluster: &Cluster) {
+    if !super::has_program("curl") {
         return;
     }
-    let cluster = Cluster::start(1, 1).await;
     let slide = cluster.put("a.svs", &crate::support::slides::generate(cluster.dir.path(), 700, 500).1, 1).await.id;
     let path = format!("/regions/{slide}?at=0,0;300,200&mpp=1&w=8&h=8&format=npy&z=0");
     let get = "curl -s -H \"Authorization: Bearer $MICROTOME_TOKEN\" --unix-socket $MICROTOME_API";
     let script =
         format!("{get} 'http://node{path}' > /outputs/pixels; {get} 'http://node{}'", path.replace("z=0", "z=3"));
-    let name = install(&cluster, "regions", &script, "");
-    let run = wait_for_end(&cluster, &submit(&cluster, &CreateRun::of(&name, vec![slide])).await.id).await;
+    let name = install(cluster, "regions", &script, "");
+    let run = wait_for_end(cluster, &submit(cluster, &CreateRun::of(&name, vec![slide])).await.id).await;
     let server = &cluster.coordinators[0].url;
     let written = cluster.get(&format!("{server}/v1/materials/{}/file", run.outputs[0].material)).await;
     assert_eq!(written, cluster.get(&format!("{server}{path}")).await);

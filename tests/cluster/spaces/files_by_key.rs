@@ -129,17 +129,24 @@ async fn check_unusual_keys(cluster: &Cluster) {
     assert_eq!(named.items.iter().map(|file| file.key.as_str()).collect::<Vec<_>>(), ["...", "a b?#", "中文/ש.txt"]);
 }
 
-/// Applies if the client sends no specific media type.
+/// The first expects an empty space.
 #[tokio::test(flavor = "multi_thread")]
-async fn the_media_type_is_inferred_from_the_name() {
+async fn one_cluster_takes_interrupted_untyped_and_repeated_files() {
     let cluster = Cluster::start(1, 1).await;
+    an_interrupted_put_changes_nothing(&cluster).await;
+    the_media_type_is_inferred_from_the_name(&cluster).await;
+    an_existing_file_is_not_sent_again(&cluster);
+}
+
+/// Applies if the client sends no specific media type.
+async fn the_media_type_is_inferred_from_the_name(cluster: &Cluster) {
     for (key, sent, media_type) in [
         ("P/6/9107.PDF", None, "application/pdf"),
         ("aps_all.csv", Some("application/x-www-form-urlencoded"), "text/csv"),
         ("cells.geojson", Some("application/json"), "application/json"),
         ("README", None, "application/octet-stream"),
     ] {
-        let url = address(&cluster, 0, "lab", key);
+        let url = address(cluster, 0, "lab", key);
         let sent = sent.map(|sent| (header::CONTENT_TYPE, HeaderValue::from_static(sent)));
         let request = cluster.http.put(&url).headers(sent.into_iter().collect()).body(key);
         assert_eq!(cluster.send(&request).await.status(), 201, "{key}");
@@ -194,12 +201,10 @@ async fn preconditions_are_evaluated_when_the_upload_completes() {
 }
 
 /// A PUT cannot be resumed, so its partial data is discarded.
-#[tokio::test(flavor = "multi_thread")]
-async fn an_interrupted_put_changes_nothing() {
-    let cluster = Cluster::start(1, 1).await;
-    let url = address(&cluster, 0, "lab", "a");
-    assert_eq!(put(&cluster, &url, b"whole").await.status(), 201);
-    let request = build_request(&cluster, Method::PUT, &url, None).body(chunked(&noise(500_000, 1), true));
+async fn an_interrupted_put_changes_nothing(cluster: &Cluster) {
+    let url = address(cluster, 0, "lab", "a");
+    assert_eq!(put(cluster, &url, b"whole").await.status(), 201);
+    let request = build_request(cluster, Method::PUT, &url, None).body(chunked(&noise(500_000, 1), true));
     assert!(request.send().await.is_err());
     eventually("the interrupted upload is deleted", || async {
         let all = cluster.client.materials_in("lab", &PageQuery::default()).await.seen()?.items;
@@ -209,9 +214,7 @@ async fn an_interrupted_put_changes_nothing() {
     assert_eq!(cluster.get(&url).await, b"whole");
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn an_existing_file_is_not_sent_again() {
-    let cluster = Cluster::start(1, 1).await;
+fn an_existing_file_is_not_sent_again(cluster: &Cluster) {
     std::fs::write(cluster.dir.path().join("a.txt"), noise(200_000, 3)).unwrap();
     let first = cluster.command_json(&["put", "a.txt", "--space", "lab", "--once"]);
     let again = cluster.command(&["put", "a.txt", "--space", "lab", "--once", "--json"]);
