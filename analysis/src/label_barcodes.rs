@@ -89,7 +89,44 @@ fn turned(picture: &GrayImage, degrees: f32, scale: f32) -> GrayImage {
     let [across, down] = [width * cos + height * sin, width * sin + height * cos].map(|side| side * scale + MARGIN);
     GrayImage::from_fn(across as u32, down as u32, |x, y| {
         let (x, y) = ((x as f32 - across / 2.0) / scale, (y as f32 - down / 2.0) / scale);
-        imageops::interpolate_bilinear(picture, x * cos + y * sin + width / 2.0, y * cos - x * sin + height / 2.0)
-            .unwrap_or(Luma([255]))
+        Luma([brightness_at(picture, x * cos + y * sin + width / 2.0, y * cos - x * sin + height / 2.0)])
     })
+}
+
+/// Interpolates between four pixels, and is white outside the picture. The generic `imageops::interpolate_bilinear`
+/// takes as long as the search for the codes.
+fn brightness_at(picture: &GrayImage, x: f32, y: f32) -> u8 {
+    let is_inside = |at: f32, len: u32| at >= 0.0 && at <= len as f32 - 1.0;
+    if !is_inside(x, picture.width()) || !is_inside(y, picture.height()) {
+        return u8::MAX;
+    }
+    let left = x as u32;
+    let top = y as u32;
+    let right = (left + 1).min(picture.width() - 1);
+    let bottom = (top + 1).min(picture.height() - 1);
+    let pixel = |column: u32, row: u32| f32::from(picture.as_raw()[(row * picture.width() + column) as usize]);
+    let mix = |from: f32, to: f32, share: f32| from + (to - from) * share;
+    let above = mix(pixel(left, top), pixel(right, top), x - left as f32);
+    let below = mix(pixel(left, bottom), pixel(right, bottom), x - left as f32);
+    (mix(above, below, y - top as f32) + 0.5) as u8
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn brightness_is_that_of_the_image_library_also_at_the_edges() {
+        for (width, height) in [(7, 5), (1, 1), (0, 0)] {
+            let picture = GrayImage::from_fn(width, height, |x, y| Luma([(x * 97 + y * y * 53) as u8]));
+            // Eighths are exact, so both round alike.
+            let places = || (-9_i8..65).map(|eighths| f32::from(eighths) / 8.0);
+            for x in places() {
+                for y in places() {
+                    let expected = imageops::interpolate_bilinear(&picture, x, y).unwrap_or(Luma([u8::MAX]));
+                    assert_eq!(brightness_at(&picture, x, y), expected[0], "at {x}, {y} of {width} × {height}");
+                }
+            }
+        }
+    }
 }
