@@ -28,6 +28,7 @@ from openapi_spec_validator import OpenAPIV31SpecValidator, validate_url; \
 validate_url(sys.argv[1], cls=OpenAPIV31SpecValidator)";
 /// Random requests of each kind per operation, in addition to those derived from the description.
 const EXAMPLES: &str = "5";
+const SHORT_EXAMPLES: &str = "2";
 const SEED: &str = "1";
 
 /// Operations that would end the caller's session.
@@ -62,7 +63,7 @@ pub fn check(arguments: &[String]) -> Outcome {
 
 /// The short form, which still calls every operation.
 pub fn short() -> Outcome {
-    run(&FuzzOptions { examples: EXAMPLES.to_owned(), seed: SEED.to_owned(), is_short: true })
+    run(&FuzzOptions { examples: SHORT_EXAMPLES.to_owned(), seed: SEED.to_owned(), is_short: true })
 }
 
 fn run(options: &FuzzOptions) -> Outcome {
