@@ -15,6 +15,13 @@ from ports import free_port
 eventually = functools.partial(waiting.eventually, tolerated=requests.ConnectionError)
 
 
+def quick_session():
+    """For thousands of requests in a row. It keeps its connections, and does not look for a proxy each time."""
+    session = requests.Session()
+    session.trust_env = False
+    return session
+
+
 class Cluster:
     # These only make the servers try or look sooner. See proto/src/internal/timer.rs.
     short_timers = "messages,provider"
@@ -104,8 +111,8 @@ class Cluster:
     def json(self, *words):
         return json.loads(self.run(*words, "--json"))
 
-    def request(self, path, method="GET", token=None, **more):
-        return requests.request(method, self.url + path, headers={"Authorization": f"Bearer {token or self.token}"}, **more)
+    def request(self, path, method="GET", token=None, session=requests, **more):
+        return session.request(method, self.url + path, headers={"Authorization": f"Bearer {token or self.token}"}, **more)
 
     def files(self, space, prefix=""):
         return self.request(f"/v1/spaces/{space}/files", params={"prefix": prefix}).json()["items"]

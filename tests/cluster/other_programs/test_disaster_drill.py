@@ -9,7 +9,7 @@ from pathlib import Path
 import boto3
 import requests
 from scanner_room import levels, slide
-from servers import eventually
+from servers import eventually, quick_session
 from test_dicom_in import commit, send
 from two_sites import PEOPLE, sites
 
@@ -78,7 +78,9 @@ def read_a_case(site, number):
 
 def everything(site, paths):
     site.log_in()
-    return {(user, path): site.shows(user, path, OWN_FIELDS) for user in [*PEOPLE, "administrator"] for path in paths}
+    users = [*PEOPLE, "administrator"]
+    with quick_session() as session:
+        return {(user, path): site.shows(user, path, OWN_FIELDS, session) for user in users for path in paths}
 
 
 def assert_shows(site, expected):

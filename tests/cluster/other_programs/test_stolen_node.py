@@ -15,7 +15,7 @@ import pytest
 import requests
 from botocore.config import Config
 from node_rack import Rack
-from servers import eventually
+from servers import eventually, quick_session
 from test_dicom_in import SENDER
 
 ROOT = Path(__file__).parents[3]
@@ -37,7 +37,8 @@ MODEL = {
 
 def ask(url, token, method="GET", body=None):
     headers = {"Authorization": f"Bearer {token}"} if token else {}
-    return requests.request(method, url, headers=headers, json=body, allow_redirects=False, stream=True, timeout=60)
+    with quick_session() as session:
+        return session.request(method, url, headers=headers, json=body, allow_redirects=False, stream=True, timeout=60)
 
 
 def server_token(secret):

@@ -105,10 +105,10 @@ class Site(ScannerRoom):
         listed = self.get(template.split("/")[2])
         return [it.get("id") or it["name"] for it in (listed["items"] if isinstance(listed, dict) else listed)]
 
-    def shows(self, user, path, left_out):
+    def shows(self, user, path, left_out, session):
         def answer():
             # On a busy machine a server may ask for patience, which says nothing about what the site has.
-            response = self.request(path, token=self.tokens.get(user))
+            response = self.request(path, token=self.tokens.get(user), session=session)
             return [] if response.status_code in (429, 503) else [response]
 
         [response] = eventually(answer)
