@@ -15,6 +15,7 @@ import { loadMask, rightmostPoint, waitForMaskInPlace } from "./mask_alignment.t
 import { newPackage, tickerPackage, withoutSandbox } from "./packages.ts";
 import { SHAPES, shapesPackage } from "./shapes_package.ts";
 import { chooseFiles, showSidebar } from "./shared_steps.ts";
+import { smallSyntheticSlide } from "./synthetic_slide.ts";
 import { ViewerPage } from "./viewer_page.ts";
 import { eventually } from "./waiting.ts";
 
@@ -29,7 +30,7 @@ const errors: string[] = [];
 
 before(async () => {
   browser = await launchBrowser();
-  demo = await Demo.start();
+  demo = await Demo.start(smallSyntheticSlide());
   folder = mkdtempSync(join(tmpdir(), "microtome-packages-"));
   page = await newPage();
 });
@@ -92,7 +93,7 @@ test("an overlay is aligned with the slide", async () => {
   ]);
   await loadMask(page, mask);
   const edge = await rightmostPoint(page, slide);
-  for (const view of [`#x=${slide.width / 2}&y=${slide.height / 2}&zoom=0.06`, `#x=${edge.x}&y=${edge.y}&zoom=1`]) {
+  for (const view of [`#x=${slide.width / 2}&y=${slide.height / 2}&zoom=0.15`, `#x=${edge.x}&y=${edge.y}&zoom=1`]) {
     await page.evaluate((there) => (location.hash = there), view);
     await waitForMaskInPlace(page, CANVAS, slide, "#101014");
   }

@@ -27,11 +27,18 @@ export class Demo {
     private readonly folder: string,
   ) {}
 
-  static async start(): Promise<Demo> {
+  /** With a slide of its own, it starts much sooner and has no sample cases. */
+  static async start(slide?: Uint8Array): Promise<Demo> {
     const folder = mkdtempSync(join(tmpdir(), "microtome-page-"));
     const ports = (): Promise<number[]> => Promise.all([reservePort(), reservePort(), reservePort()]);
     writeFileSync(join(folder, "ports.json"), JSON.stringify({ version: 1, coordinators: await ports(), nodes: await ports() }));
-    const program = spawn(binary(), ["demo", "--json", "--data", folder], { stdio: ["ignore", "pipe", "inherit"] });
+    const words = ["demo", "--json", "--data", folder];
+    if (slide) {
+      const file = join(folder, "synthetic.svs");
+      writeFileSync(file, slide);
+      words.push("--slide", file);
+    }
+    const program = spawn(binary(), words, { stdio: ["ignore", "pipe", "inherit"] });
     try {
       const { viewer, server, material } = await announcement(program);
       return new Demo(viewer, server, material, program, folder);

@@ -13,12 +13,15 @@ import { launchBrowser } from "./browser.ts";
 import { binary, Demo } from "./demo.ts";
 import { TIMEOUT_MS, screenshot, waitForTissue } from "./canvas_and_tile_checks.ts";
 import { writeMirax } from "./mirax_generator.ts";
+import { smallSyntheticSlide } from "./synthetic_slide.ts";
 import { UppyPage } from "./uppy_server.ts";
 import { until } from "./waiting.ts";
 
 const CANVAS = ".canvas .openseadragon-canvas canvas";
 /** Slow enough for the test to act during an upload. */
 const SLOW_BYTES_PER_S = 1_500_000;
+/** The slide is filled up to this length, so that a slow upload lasts. */
+const SLIDE_LEN = 20_000_000;
 /** Length and hash of a file that is larger than a node's sync interval. */
 const LONG_LEN = 200_000_000;
 const LONG_BLAKE3 = "f070720013f02716854577cdb08983879e4fab5692a3401d5258ba9573afd5fd";
@@ -36,12 +39,11 @@ const errors: string[] = [];
 
 before(async () => {
   browser = await launchBrowser();
-  demo = await Demo.start();
+  const slide = Buffer.concat([smallSyntheticSlide()], SLIDE_LEN);
+  demo = await Demo.start(slide);
   folder = mkdtempSync(join(tmpdir(), "microtome-files-"));
   file = join(folder, "Präparat 2.svs");
-  const holder = demo.material.replicas.find((replica) => replica.state === "verified");
-  const original = await fetch(`${holder?.url}/v1/materials/${demo.material.id}/file`);
-  writeFileSync(file, new Uint8Array(await original.arrayBuffer()));
+  writeFileSync(file, slide);
   const context = await browser.newContext({ viewport: { width: 1440, height: 900 } });
   context.setDefaultTimeout(TIMEOUT_MS);
   page = await context.newPage();

@@ -10,6 +10,7 @@ import { launchBrowser } from "./browser.ts";
 import { screenshot, TileLog, tilesInView, TIMEOUT_MS, waitForTissue } from "./canvas_and_tile_checks.ts";
 import { Demo } from "./demo.ts";
 import { showSidebar } from "./shared_steps.ts";
+import { smallSyntheticSlide } from "./synthetic_slide.ts";
 import { ViewerPage } from "./viewer_page.ts";
 import { eventually } from "./waiting.ts";
 
@@ -266,8 +267,7 @@ test("without teams, the home page shows the slides with their labels", async ()
 test("the page's token never appears in node URLs", async () => {
   const cluster = new AuthCluster();
   try {
-    const file = await fetch(`${demo.server}/v1/materials/${demo.material.id}/file`);
-    await cluster.start(new Uint8Array(await file.arrayBuffer()));
+    await cluster.start(smallSyntheticSlide());
     const other = await page.context().newPage();
     other.on("pageerror", (error) => errors.push(String(error)));
     const seenTokens = new Set<string>();

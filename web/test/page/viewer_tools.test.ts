@@ -14,6 +14,7 @@ import { mapPoint, parseAlignment } from "../../app/viewer/compare/alignment.ts"
 import { launchBrowser } from "./browser.ts";
 import { Demo, binary } from "./demo.ts";
 import { showSidebar } from "./shared_steps.ts";
+import { smallSyntheticSlide } from "./synthetic_slide.ts";
 import { GLASS, TISSUE, type TestSlide, isInL, isInTurnedL, linearProfile, makeTiff } from "./tiled_slide_generator.ts";
 import { MAIN, ANNOTATIONS, SECOND, ViewerPage, assertNear } from "./viewer_page.ts";
 import { TIMEOUT_MS, TileLog, screenshot, waitForTissue } from "./canvas_and_tile_checks.ts";
@@ -39,7 +40,7 @@ let view: ViewerPage;
 
 before(async () => {
   browser = await launchBrowser();
-  demo = await Demo.start();
+  demo = await Demo.start(smallSyntheticSlide());
   const env = { ...process.env, XDG_STATE_HOME: folder, XDG_CONFIG_HOME: folder };
   const uploads = Object.entries(SLIDES).map(async ([name, slide]) => {
     const file = join(folder, `${name}.tif`);

@@ -3,7 +3,7 @@
 
 use super::{queue::Job, selection::Selection};
 use crate::{
-    Outcome, PACKAGES_NEED, has_packages, iiif_validation,
+    Outcome, PACKAGES_NEED, cargo, has_packages, iiif_validation,
     local_cluster::succeed,
     npm, openapi_conformance, openslide_comparison,
     package::{self, failed},
@@ -62,6 +62,10 @@ fn page() -> Result<Vec<Job>, String> {
         return Ok(Vec::new());
     }
     step("build of the page's tests", npm().args(["run", "--silent", "compile-tests"]))?;
+    step(
+        "build of the slide generator",
+        cargo().args(["build", "--workspace", "--example", "synthetic_slide", "--locked"]),
+    )?;
     let mut jobs = Vec::new();
     for (folder, group) in [("page", "page"), ("unit", "page/unit")] {
         let compiled = root().join("web/node_modules/.cache/microtome/test").join(folder);
