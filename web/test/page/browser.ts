@@ -21,13 +21,28 @@ export async function launchBrowser(hasWebGl = false): Promise<Browser> {
   for (const find of [fromEnvironment, unpacked, installed]) {
     try {
       const executablePath = await find();
-      if (executablePath) return await chromium.launch({ executablePath, args, timeout: 120_000 });
+      if (executablePath) return withStillSpinners(await chromium.launch({ executablePath, args, timeout: 120_000 }));
     } catch (error) {
       reasons.push(String(error).split("\n").slice(0, 3).join(" "));
     }
   }
   const why = reasons.join("; ") || "none was found";
   throw new Error(`no browser could be started (${why}): install Debian's chromium, or set CHROMIUM_PATH`);
+}
+
+/** Without a GPU, a spinner takes CPU time from the servers that the page is waiting for. */
+function withStillSpinners(browser: Browser): Browser {
+  const newContext = browser.newContext.bind(browser);
+  browser.newContext = async (options) => {
+    const context = await newContext(options);
+    await context.addInitScript(() => {
+      const sheet = new CSSStyleSheet();
+      sheet.replaceSync(".spinner, .bar.unknown > span { animation: none !important }");
+      document.adoptedStyleSheets.push(sheet);
+    });
+    return context;
+  };
+  return browser;
 }
 
 async function fromEnvironment(): Promise<string | undefined> {
