@@ -77,9 +77,7 @@ fn main() -> ExitCode {
         eprintln!("{USAGE}");
         return ExitCode::from(2);
     }
-    let allowed_skips =
-        || env::args_os().skip_while(|argument| argument != "--allowed-skips").nth(1).map(PathBuf::from);
-    match run_all(&[&skips::clear, &run, &|| skips::report(allowed_skips())]) {
+    match run_all(&[&skips::clear, &run, &skips::report]) {
         Ok(()) => {
             let verdict = if skips::any() { "good, except for what was skipped" } else { "all good" };
             eprintln!("\n{task}: {verdict}");

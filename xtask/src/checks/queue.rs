@@ -41,10 +41,11 @@ impl Job {
     }
 
     fn run(&mut self) -> Outcome {
-        match &mut self.work {
+        let skipped = log_file(&self.name).with_extension("skips");
+        skips::watch(&skipped, skips::allowed_file().as_deref(), || match &mut self.work {
             Work::Command(command) => run_with_log(&self.name, command),
             Work::Function(function) => panic::catch_unwind(*function).unwrap_or(Err("it has panicked".to_owned())),
-        }
+        })
     }
 }
 

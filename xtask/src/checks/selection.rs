@@ -24,7 +24,7 @@ impl Selection {
             match option.as_str() {
                 "--failed" => selection.only_failed = true,
                 "--after-cargo-test" => selection.is_after_cargo_test = true,
-                // `main` reads it.
+                // `skips` reads it.
                 "--allowed-skips" => {
                     if !options.next().is_some_and(|file| Path::new(file).is_file()) {
                         return Err("--allowed-skips needs a file that exists".to_owned());
