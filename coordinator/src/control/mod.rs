@@ -200,7 +200,7 @@ impl Control {
         self.inventory_lock.write().await
     }
 
-    /// Records a replica report, which makes inventory pages that the node listed earlier stale.
+    /// Records a replica report or a reservation, which makes inventory pages that the node listed earlier stale.
     pub(crate) async fn invalidate_inventory(&self, node: &NodeId) {
         let _guard = self.inventory_lock.read().await;
         self.observe(|observed| observed.replica_reported(node));

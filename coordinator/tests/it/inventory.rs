@@ -1,6 +1,6 @@
 //! Reconciliation of node inventories with the cluster state.
 
-use crate::common::{FakeNode, SeedState, Server, code, created_on, http, post_as_server, report, send};
+use crate::common::{FakeNode, SeedState, Server, code, created_on, eventually, http, post_as_server, report, send};
 use microtome_proto::{
     NodeId, Timestamp,
     internal::{Heartbeat, HeartbeatResponse, Incoming, InventoryResponse},
@@ -32,6 +32,36 @@ async fn an_inventory_that_is_older_than_a_report_is_rejected() {
     assert_eq!(submit().await.status(), StatusCode::OK);
     assert_eq!(code(submit().await).await, "conflict");
     server.stop().await;
+}
+
+/// Regression test: a node restarted while an upload was assigned to it, and listed its uploads just before the
+/// reservation. That list ended the upload, and `put` failed with "there is no material".
+#[tokio::test(flavor = "multi_thread")]
+async fn an_inventory_that_is_older_than_a_reservation_costs_no_upload() {
+    for list_arrives_first in [true, false] {
+        let mut server = Server::alone().await;
+        let node = FakeNode::join(&server, "a node").await;
+        let report_nothing = async |count: u64| {
+            let page = json!({ "held": [], "last": true, "incoming": [], "count": count });
+            let url = format!("{}/internal/v1/nodes/{}/inventory", server.url, node.id);
+            send(http().post(url).json(&page)).await.status()
+        };
+        let gate = node.reservation_gate.lock().await;
+        let listing = async {
+            eventually("a reservation", || async { node.reserved.lock().unwrap().pop() }).await;
+            let count = node.begin_inventory(&server).await.count;
+            if list_arrives_first {
+                assert_eq!(report_nothing(count).await, StatusCode::OK);
+            }
+            drop(gate);
+            count
+        };
+        let (material, count) = tokio::join!(created_on(&node, &server, "slide", "key"), listing);
+        assert_eq!(report_nothing(count).await, StatusCode::CONFLICT);
+        let kept: Material = server.get(&format!("/v1/materials/{}", material.id)).await;
+        assert_eq!(kept.replicas.len(), 1, "{kept:?}");
+        server.stop().await;
+    }
 }
 
 /// Regression test: after a crash between recording an upload and reserving space, the upload was pending forever.

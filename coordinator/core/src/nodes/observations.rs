@@ -328,11 +328,16 @@ impl Observations {
         }
     }
 
-    /// Invalidates the inventory in progress after a replica report. The node has to start again.
+    /// Invalidates the inventory in progress after a replica report or a reservation. The node has to start again.
     pub fn replica_reported(&mut self, node: &NodeId) {
         if let Some(count) = self.inventories.get_mut(node) {
             *count = count.wrapping_add(1);
         }
+    }
+
+    /// Returns whether the node has begun an inventory that is not reconciled yet.
+    pub fn is_taking_inventory(&self, node: &NodeId) -> bool {
+        self.inventories.contains_key(node)
     }
 
     /// Returns whether the inventory with this number is still valid.

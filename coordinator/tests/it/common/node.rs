@@ -34,6 +34,8 @@ pub struct FakeNode {
     pub url: String,
     pub instance: String,
     pub reserved: Arc<Mutex<Vec<Reserve>>>,
+    /// Reservations get no response while this is locked.
+    pub reservation_gate: Arc<tokio::sync::Mutex<()>>,
     held: Mutex<BTreeMap<MaterialId, InventoryEntry>>,
     /// Unknown replicas, sorted by material id.
     pub unknown: Arc<Mutex<Vec<UnknownCopy>>>,
@@ -59,8 +61,11 @@ impl FakeNode {
         let (reservations, scripted) = (Arc::clone(&reserved), Arc::clone(&response));
         let notifications = watch::Sender::new(0);
         let counted = notifications.clone();
+        let reservation_gate = Arc::new(tokio::sync::Mutex::new(()));
+        let gate = Arc::clone(&reservation_gate);
         let reserve = post(move |axum::Json(reserve): axum::Json<Reserve>| async move {
             reservations.lock().unwrap().push(reserve);
+            drop(gate.lock().await);
             scripted.lock().unwrap().clone()
         });
         let orders_due = post(move || async move {
@@ -93,7 +98,19 @@ impl FakeNode {
         };
         let registered: Registered = post_as_server(coordinator, "/internal/v1/nodes", &register).await;
         let (id, held) = (registered.node, Mutex::default());
-        let node = Self { id, url, instance, reserved, held, unknown, page_requests, notifications, response, server };
+        let node = Self {
+            id,
+            url,
+            instance,
+            reserved,
+            reservation_gate,
+            held,
+            unknown,
+            page_requests,
+            notifications,
+            response,
+            server,
+        };
         node.inventory(coordinator).await;
         node
     }
