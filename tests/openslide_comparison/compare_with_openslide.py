@@ -15,6 +15,7 @@ levels, properties, associated images and Deep Zoom geometry must match.
 """
 
 import argparse
+import dataclasses
 import glob
 import json
 import os
@@ -38,6 +39,12 @@ BY_TWO_MAX = 0.00001
 OPENSLIDE_ONLY = {"openslide.quickhash-1"}
 #: Vendors whose slides are retiled by one or both readers, so tile sizes are not comparable.
 RETILED = {"hamamatsu", "leica", "mirax", "trestle", "ventana"}
+#: For --short. Writing JPEG 2000 is slow, and so is the lossless decoder in a build without optimisation.
+SHORT_FORMS = {
+    "j2k-rgb": {"size": (1100, 740)},
+    "j2k-ycbcr": {"size": (1100, 740)},
+    "j2k-rgb-lossless": {"size": (384, 320), "tile": (128, 128)},
+}
 #: Generated files of other vendors, with the largest difference that is allowed in any sample of any level.
 VENDOR_FILES = {
     "argos.avs": 1, "huron.tif": 1, "dicom.zip": 1, "sakura.svslide": 1, "vms.zip": 2, "vmu.zip": 0, "zeiss-plain.czi": 0,
@@ -319,8 +326,10 @@ def others(folder):
         yield name, path, False
 
 
-def generated(folder, wanted):
+def generated(folder, wanted, is_short):
     for kind in slides.kinds():
+        if is_short:
+            kind = dataclasses.replace(kind, **SHORT_FORMS.get(kind.name, {}))
         if wanted(kind.name):
             path = os.path.join(folder, kind.name + (".svs" if kind.aperio else ".tif"))
             slides.write(kind, path, zlib.crc32(kind.name.encode()))
@@ -342,7 +351,7 @@ def main():
     wanted = lambda name: options.only in name
     disagreeing, total = [], 0
     with tempfile.TemporaryDirectory() as folder:
-        sources = [generated(folder, wanted)]
+        sources = [generated(folder, wanted, options.short)]
         if options.tool and not options.short:
             sources.append(mosaics(options.tool, folder, wanted))
         sources += [(item for item in others(also) if wanted(item[0])) for also in options.also]

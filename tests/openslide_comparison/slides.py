@@ -59,10 +59,9 @@ def kinds():
     yield Kind("deflate-predictor", DEFLATE, predictor=True, big=True)
     yield Kind("lzw", LZW, tile=(128, 128))
     yield Kind("lzw-predictor", LZW, predictor=True, tile=(512, 256))
-    # Small, because writing JPEG 2000 is slow, and so is the lossless decoder in a build without optimisation.
-    yield Kind("j2k-rgb", J2K_RGB, tile=(240, 240), size=(1100, 740))
-    yield Kind("j2k-ycbcr", J2K_YCBCR, tile=(240, 240), size=(1100, 740))
-    yield Kind("j2k-rgb-lossless", J2K_RGB, quality=0, tile=(128, 128), size=(384, 320), big=True)
+    yield Kind("j2k-rgb", J2K_RGB, tile=(240, 240), size=(2300, 1700))
+    yield Kind("j2k-ycbcr", J2K_YCBCR, tile=(240, 240), size=(2300, 1700))
+    yield Kind("j2k-rgb-lossless", J2K_RGB, quality=0, tile=(256, 256), big=True)
     generic = dict(aperio=False, levels=(1, 2, 4, 8))
     yield Kind("generic-jpeg-ycbcr-420", JPEG, chroma="420", **generic)
     yield Kind("generic-jpeg-grey", JPEG, form="grey", **generic)
