@@ -109,7 +109,9 @@ fn is_well(status: &AlertsWithEvidence) -> bool {
 #[tokio::test(flavor = "multi_thread")]
 async fn each_fault_raises_its_alert_which_ends_with_it() {
     let scratch = tempfile::tempdir().unwrap();
-    let (mut specs, mut disks, mut folders) = (with_short_timers("archives", 4), Vec::new(), Vec::new());
+    let mut specs = with_short_timers("archives", 4);
+    let mut disks = Vec::new();
+    let mut folders = Vec::new();
     for nth in 0..=specs.len() {
         let disk = scratch.path().join(nth.to_string());
         fs::create_dir(&disk).unwrap();
