@@ -18,17 +18,26 @@ const MAY_USE: &[(&str, &[&str])] = &[
     ("microtome-analysis", &["microtome-annotation", "microtome-slide"]),
     ("microtome-wasm", &["microtome-proto"]),
     ("microtome-pipeline", &["microtome-proto", "microtome-wasm"]),
-    ("microtome-client", &["microtome-proto", "microtome-slide"]),
+    ("microtome-calls", &["microtome-proto"]),
+    ("microtome-client", &["microtome-calls", "microtome-proto", "microtome-slide"]),
     ("microtome-server", &["microtome-proto"]),
     ("microtome-core", &["microtome-proto"]),
     (
         "microtome-coordinator",
-        &["microtome-annotation", "microtome-core", "microtome-proto", "microtome-server", "microtome-sheet"],
+        &[
+            "microtome-annotation",
+            "microtome-calls",
+            "microtome-core",
+            "microtome-proto",
+            "microtome-server",
+            "microtome-sheet",
+        ],
     ),
     (
         "microtome-node",
         &[
             "microtome-proto",
+            "microtome-calls",
             "microtome-client",
             "microtome-server",
             "microtome-slide",
@@ -41,6 +50,7 @@ const MAY_USE: &[(&str, &[&str])] = &[
         "microtome",
         &[
             "microtome-proto",
+            "microtome-calls",
             "microtome-slide",
             "microtome-client",
             "microtome-coordinator",

@@ -45,6 +45,8 @@
 mod access_and_location;
 mod access_reports;
 mod archive;
+#[doc(hidden)]
+pub mod calls;
 mod combined_calls;
 mod heartbeat;
 mod inspection;
