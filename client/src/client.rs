@@ -7,7 +7,11 @@ use crate::{
     tls,
     ways::Ways,
 };
-use microtome_proto::{internal::relay, proxy};
+use microtome_calls::{CallLog, diagnose, names::Resolver};
+use microtome_proto::{
+    internal::{calls::CallFailure, relay},
+    proxy,
+};
 use reqwest::{
     Url,
     header::{HeaderMap, HeaderName, HeaderValue},
@@ -32,6 +36,8 @@ pub struct Client {
     pub(crate) deadline: Duration,
     /// Set on a node, whose own token is only for the coordinators.
     to_nodes: Option<ToNodes>,
+    /// Set on a node.
+    pub(crate) call_log: Option<Arc<CallLog>>,
     pub(crate) refused_max: Duration,
     pub(crate) trace_parent: fn() -> Option<HeaderValue>,
 }
@@ -96,6 +102,7 @@ impl Client {
             shared: Arc::new(shared),
             deadline: DEADLINE,
             to_nodes: None,
+            call_log: None,
             refused_max: DEADLINE,
             trace_parent: || None,
         }
@@ -148,10 +155,22 @@ impl Client {
         }
     }
 
+    /// Has the way to a server tried anew, after a request to it has got no response.
     pub(crate) fn forget_way(&self, server: &str) {
+        if let Some(call_log) = &self.call_log {
+            call_log.suspect(server);
+        }
         if let Some(ways) = &self.shared.ways {
             ways.forget(server);
         }
+    }
+
+    /// Returns why this computer cannot call a server directly, if so. Sends no token.
+    #[doc(hidden)]
+    pub async fn try_direct_call(&self, server: &str) -> Option<CallFailure> {
+        let url = self.address(&format!("{server}/healthz")).ok()?;
+        let request = self.shared.http.as_ref().ok()?.get(url).timeout(CONNECT_TIMEOUT);
+        request.send().await.err().map(|error| diagnose(&error))
     }
 
     pub(crate) fn is_listed(&self, url: &Url) -> bool {
@@ -185,7 +204,11 @@ impl Client {
 
     /// Returns the known servers in the order in which they are tried.
     pub fn servers(&self) -> Vec<String> {
-        self.shared.servers.in_order()
+        let mut servers = self.shared.servers.in_order();
+        if let Some(call_log) = &self.call_log {
+            servers.sort_by_cached_key(|server| call_log.has_failed(server));
+        }
+        servers
     }
 
     /// Replaces the server list, keeping the given order. An empty list is ignored.
@@ -215,7 +238,14 @@ impl Client {
         Self { to_nodes: Some(ToNodes { http: http_client(tls, true), token: Arc::new(|| None) }), ..self.clone() }
     }
 
-    /// Sets the token for those servers.
+    /// Returns a client that notes the servers that do not respond, and tries them last until they do.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_call_log(&self, call_log: Arc<CallLog>) -> Self {
+        Self { call_log: Some(call_log), ..self.clone() }
+    }
+
+    /// Sets the token for servers outside its list.
     #[doc(hidden)]
     #[must_use]
     pub fn with_token_for_nodes(&self, token: TokenSource) -> Self {
@@ -259,6 +289,7 @@ fn http_builder(tls: rustls::ClientConfig, is_server: bool) -> reqwest::ClientBu
     let addresses = HeaderValue::from_static(if is_server { proxy::INTERNAL } else { relay::DIRECT });
     reqwest::Client::builder()
         .tls_backend_preconfigured(tls)
+        .dns_resolver(Resolver)
         .http1_only()
         .redirect(reqwest::redirect::Policy::none())
         .connect_timeout(CONNECT_TIMEOUT)

@@ -1,7 +1,8 @@
 //! Client errors. Each message names the server or file and suggests a remedy.
 
 use crate::{server_addresses::port_hint, upload_source::WrongHash};
-use microtome_proto::{Code, Problem};
+use microtome_calls::diagnose;
+use microtome_proto::{Code, Problem, internal::calls::CallFailure};
 use std::{io, path::Path};
 
 /// A call failed.
@@ -12,9 +13,8 @@ pub enum ClientError {
     Problem(Problem),
     /// No server responded before the deadline.
     #[error(
-        "no response from {servers}: {cause}{}. Start the server, or specify a running one with --server or \
-         MICROTOME_SERVER",
-        port_hint(.servers)
+        "no response from {servers}: {cause}{}. {}, or specify a running one with --server or MICROTOME_SERVER",
+        port_hint(.servers), reach_remedy(.cause)
     )]
     Unreachable {
         /// The addresses that were tried.
@@ -136,6 +136,16 @@ impl From<ClientError> for Problem {
     }
 }
 
+fn reach_remedy(cause: &str) -> &'static str {
+    if cause.contains("lookup") {
+        "Check the name, and this computer's name servers"
+    } else if cause.contains("timed out") || cause.contains("route") || cause.contains("unreachable") {
+        "Check that the server runs and that no firewall blocks its port"
+    } else {
+        "Start the server"
+    }
+}
+
 fn trust_remedy(cause: &str) -> &'static str {
     if cause.contains("not valid for name") {
         "Use one of its names, or have an administrator add this one to 'names' under [tls], or to the certificate"
@@ -185,6 +195,9 @@ pub(crate) fn tls_error(server: &str, error: &reqwest::Error) -> Option<ClientEr
 
 /// Describes why a request or response failed.
 pub(crate) fn cause(error: &reqwest::Error) -> String {
+    if diagnose(error) == CallFailure::Lookup {
+        return CallFailure::Lookup.to_string();
+    }
     if error.is_timeout() { "timed out".to_owned() } else { innermost(error).to_string() }
 }
 

@@ -11,8 +11,10 @@ use crate::{
 };
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
+use microtome_calls::{diagnose, names::LookupFailed};
 use microtome_proto::{
     Code, Problem,
+    internal::calls::CallFailure,
     page::{Page, PageQuery},
     text::percent_encoded,
 };
@@ -24,7 +26,6 @@ use reqwest::{
 use serde::{Serialize, de::DeserializeOwned};
 use std::{
     fmt::Display,
-    io,
     time::{Duration, Instant},
 };
 
@@ -70,7 +71,7 @@ pub(crate) struct CallResponse {
 struct FailedAttempt {
     error: ClientError,
     retryable: bool,
-    /// The connection was refused or the TLS handshake failed, so the request was never sent.
+    /// The name has no address, the connection was refused or the TLS handshake failed, so the request was never sent.
     refused: bool,
     /// Retry delay requested by the server.
     wait: Duration,
@@ -206,8 +207,10 @@ impl Client {
                 }
                 tracing::debug!(%server, path = call.path, error = %failure.error, "retrying");
                 // Why the user's own address fails says more than a remembered one that this computer may never reach.
-                let is_aside = call.at.is_none() && self.is_stand_in(server) && failure.error.code().is_none();
-                all_refused &= failure.refused || is_aside;
+                let code = failure.error.code();
+                let is_no_news = code.is_none() || last.as_ref().is_some_and(|last| last.error.code() == code);
+                let is_aside = call.at.is_none() && self.is_stand_in(server) && is_no_news;
+                all_refused &= failure.refused || (is_aside && code.is_none());
                 // An earlier error is more informative than an attempt that ran out of time.
                 if last.is_none() || !(failure.hit_deadline || is_aside) {
                     last = Some(failure);
@@ -461,9 +464,7 @@ impl FailedAttempt {
         if let Some(failure) = tls_error(server, error) {
             return Self { retryable: true, refused: first_hop, ..Self::permanent(failure) };
         }
-        let refused = innermost(error)
-            .downcast_ref::<io::Error>()
-            .is_some_and(|error| error.kind() == io::ErrorKind::ConnectionRefused);
+        let refused = innermost(error).is::<LookupFailed>() || diagnose(error) == CallFailure::Refused;
         Self {
             error: ClientError::Unreachable { servers: server.to_owned(), cause: cause(error) },
             retryable: !error.is_builder(),
