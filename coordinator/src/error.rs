@@ -38,8 +38,8 @@ pub enum CoordinatorError {
     NotInitialised(String),
     /// This coordinator is a member of the raft group, but its data folder is empty.
     #[error(
-        "the data folder is empty, but coordinator {0} is already a member of the cluster: restore its folder, or \
-         give this coordinator an id that was never used"
+        "the data folder is empty, but coordinator {0} is already a member of the cluster: restore its folder, \
+         start it at the address that it had, or give this coordinator an id that was never used"
     )]
     LostFolder(CoordinatorId),
     /// The leader has another entry in the place of one that was applied here.

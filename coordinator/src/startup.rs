@@ -144,6 +144,7 @@ async fn run_unboxed(
     let result = tokio::select! {
         () = stop.cancelled() => Ok(()),
         result = join_and_monitor(&group) => result,
+        never = Box::pin(group.call_peers()) => match never {},
     };
     // Transfer leadership while the server still accepts raft messages.
     group.stop().await;

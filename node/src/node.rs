@@ -11,6 +11,7 @@ use crate::{
     storage::read_activity::ReadActivity,
     transfers::Transfers,
 };
+use microtome_calls::CallLog;
 use microtome_proto::{
     Extended, Problem,
     internal::{
@@ -58,6 +59,10 @@ pub(crate) struct Node {
     pub(crate) grants: GrantCache,
     pub(crate) other_hosts: OtherHosts,
     pub(crate) standing: Mutex<Standing>,
+    /// Why the last call to the coordinators has failed, while it is not registered.
+    pub(crate) obstacle: Mutex<Option<String>>,
+    /// The servers that have not responded to it.
+    pub(crate) calls: Arc<CallLog>,
     /// Verifies tokens.
     pub(crate) auth: Auth,
     pub(crate) tls: Tls,

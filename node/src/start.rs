@@ -35,6 +35,7 @@ use crate::{
     transfers::{Transfers, clone::Clones, upload::Uploads, upload_check::UploadChecker},
 };
 use futures_util::future::{BoxFuture, join_all};
+use microtome_calls::CallLog;
 use microtome_client::{BandwidthLimit, Client, TlsConfig};
 use microtome_proto::{internal::node_credentials::UNPROTECTED_LABEL, protocol::PROTOCOL};
 use microtome_server::{
@@ -252,8 +253,11 @@ pub(crate) fn open(
         Some(credential) => Some(credential.pass.0.clone()),
         None => tokens.server_token(&name),
     });
+    let calls = CallLog::new(tls_for(Peer::Server)?, tls.encrypts());
+    let calls = calls.map_err(|error| NodeError::Config(error.to_string()))?;
     let client = Client::encrypted(config.coordinators.clone(), tokens, tls_config)
         .with_trace_parent(trace_parent)
+        .with_call_log(Arc::clone(&calls))
         .with_nodes_apart(tls_for(Peer::Server)?);
     let store = Arc::new(ReplicaStore {
         tickets: Tickets::new(&auth),
@@ -310,6 +314,8 @@ pub(crate) fn open(
         requests_active: Arc::default(),
         started: Instant::now(),
         standing: Mutex::default(),
+        obstacle: Mutex::default(),
+        calls,
         store,
     });
     Clones::restore(&node.transfers, clones);

@@ -17,11 +17,11 @@ pub const FILE_SYSTEM_LABEL: &str = "file_system";
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Availability {
-    /// Its heartbeats arrive.
+    /// Its heartbeats arrive, and it can be called.
     Up,
-    /// No recent heartbeat. Nothing new is placed on it, but nothing is moved yet.
+    /// No recent heartbeat, or most coordinators cannot call it. Nothing new is placed on it, but nothing is moved yet.
     Unreachable,
-    /// No heartbeat for longer than `down_after`. Its replicas no longer count.
+    /// Unreachable for longer than `down_after`. Its replicas no longer count.
     Down,
 }
 

@@ -181,7 +181,7 @@ codes! {
         "Use the alternative that the message names.";
     /// No coordinator is currently the leader.
     NoLeader = "no_leader", 503, "The cluster has no leader",
-        "Retry in a moment. If this persists, start the missing coordinators: more than half must be running.";
+        "Retry in a moment. If this persists, check the coordinators and the network: more than half must run and reach each other.";
     /// The upload's connection stopped sending data. The status is not 408, which tus clients treat as fatal.
     UploadIdle = "upload_idle", 503, "The upload has stalled",
         "The data received so far is kept. Get the offset with HEAD and resume from there.";
@@ -190,7 +190,7 @@ codes! {
         "Upgrade the older coordinators, or remove those that do not come back ('microtome coordinators').";
     /// None of the nodes that hold the material is reachable.
     Unavailable = "unavailable", 503, "No node that holds the material is reachable",
-        "Start the nodes that hold it ('microtome materials show ID' lists them), then retry. If its copies are lost or damaged, send the file again.";
+        "'microtome materials show ID' lists its nodes, and 'microtome status' says what is wrong with them. If its copies are lost or damaged, send the file again.";
     /// The material was archived. The request has started to restore it.
     Restoring = "restoring", 503, "The material is being restored from its archive",
         "Retry later. 'microtome materials unarchive ID' waits and shows the progress.";

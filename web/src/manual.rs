@@ -56,6 +56,7 @@ const PAGES: &[(&str, &str)] = pages![
     "moving/pirus.md",
     "moving/regovar.md",
     "networks.md",
+    "network-faults.md",
     "nodes.md",
     "operations.md",
     "performance.md",

@@ -29,6 +29,7 @@ pub mod attributes;
 pub mod audit;
 pub mod background;
 pub mod batches;
+pub mod calls;
 pub mod cluster;
 pub mod command;
 pub mod compat;

@@ -9,6 +9,7 @@ pub(crate) mod alerts;
 pub(crate) mod archives;
 pub(crate) mod audit_log;
 mod availability_log;
+mod call_rounds;
 mod clock_skew;
 mod cluster_init;
 mod concatenation;
@@ -211,9 +212,13 @@ impl Control {
         self.wake.notify_one();
     }
 
-    /// Plans and proposes while this coordinator leads, and compares clocks, until `stop`.
+    /// Plans and proposes while this coordinator leads, and compares clocks and calls the nodes, until `stop`.
     pub(crate) async fn run(self: Arc<Self>, stop: CancellationToken) {
-        tokio::join!(stop.run_until_cancelled(self.compare_clocks()), self.plan_rounds(&stop));
+        tokio::join!(
+            stop.run_until_cancelled(self.compare_clocks()),
+            stop.run_until_cancelled(self.call_nodes()),
+            self.plan_rounds(&stop)
+        );
     }
 
     async fn plan_rounds(self: &Arc<Self>, stop: &CancellationToken) {

@@ -343,13 +343,13 @@ impl Control {
         &self,
         material: &MaterialId,
         received: u64,
-        unanswered: Duration,
         preference: &NodePreference,
     ) -> Result<UploadPlace, Problem> {
         let Some(here) = self.assigned(material)? else { return Ok(UploadPlace::Unchanged) };
+        let failed = self.group.peers().node_calls.failure_now(&here.url).await;
         let now_ms = self.now_ms();
-        let silence_ms = self.observe(|observed| observed.silence_ms(&here.node, now_ms, self.timing()));
-        let absence = Duration::from_millis(silence_ms).max(unanswered);
+        let absence_ms = self.observe(|observed| observed.absence_ms(&here.node, now_ms, self.timing()));
+        let absence = Duration::from_millis(absence_ms.max(failed.as_ref().map_or(0, |failed| failed.first_age_ms)));
         if absence < Duration::from_millis(self.timing().unreachable_after_ms) {
             return Ok(UploadPlace::Unchanged);
         }
@@ -360,12 +360,11 @@ impl Control {
         let mut others = self.candidates(UploadRequirements { size, part_from: None, preference })??;
         others.retain(|other| other.node != here.node);
         if others.is_empty() {
-            let detail = format!(
-                "only {} may take the upload, and it does not answer the leading coordinator: check its certificate \
-                 and its firewall",
-                here.url
-            );
-            return Err(Problem::new(Code::Conflict, detail));
+            let cause = match failed {
+                Some(failed) => self.group.describe_failure(&here.url, &failed.failure),
+                None => "'microtome status' says what is wrong with it".to_owned(),
+            };
+            return Err(Problem::new(Code::Conflict, format!("only {} may take the upload, and {cause}", here.url)));
         }
         tracing::info!(%material, node = %here.node, "an upload leaves its absent node");
         self.move_to_any(material, here.generation, others).await?;
@@ -403,6 +402,10 @@ pub(super) fn placement_error(reason: NoCandidate, size: u64) -> Problem {
         NoCandidate::NoNodeUp => {
             Problem::new(Code::NotReady, "no storage node is reachable: start one with 'microtome nodes serve'")
         }
+        NoCandidate::Uncallable => Problem::new(
+            Code::NotReady,
+            "the storage nodes run, but the network cuts them off: 'microtome status' names the calls that fail",
+        ),
         NoCandidate::InventoryPending => {
             Problem::new(Code::NotReady, "a storage node has just started or is still reporting its inventory")
         }

@@ -2,6 +2,7 @@
 
 use super::{Control, placement::UploadAssignment};
 use axum::http::{HeaderValue, StatusCode};
+use microtome_calls::diagnose;
 use microtome_proto::{
     Code, MaterialId, NodeId, Problem,
     internal::{CombinedCalls, Reserve, SIZE_DEFERRED},
@@ -14,6 +15,8 @@ use serde::Serialize;
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 const RESERVE_TIMEOUT: Duration = Duration::from_secs(10);
+/// Test calls in a row that a node may miss meanwhile.
+const MISSES_MAX: u32 = 2;
 
 /// On success, the time at which an idle upload expires.
 type ReserveResult = Result<Option<HeaderValue>, ReserveError>;
@@ -120,11 +123,15 @@ impl Control {
         body: &(impl Serialize + Sync),
     ) -> Result<reqwest::Response, ReserveError> {
         let url = format!("{}/internal/v1/uploads{path_end}", assigned.url);
-        let request = self.group.peers().call(reqwest::Method::POST, &url);
-        request.json(body).timeout(RESERVE_TIMEOUT).send().await.map_err(|error| {
-            let reason = if error.is_timeout() { "timed out".to_owned() } else { error.to_string() };
-            let detail = format!("{} at {}: {reason}", assigned.node, assigned.url);
-            ReserveError::Unreachable(Problem::new(Code::Unavailable, detail))
-        })
+        let request = self.group.peers().call(reqwest::Method::POST, &url).json(body).timeout(RESERVE_TIMEOUT);
+        let calls = &self.group.peers().node_calls;
+        let failure = match calls.while_answering(&assigned.url, MISSES_MAX, request.send()).await {
+            Ok(Ok(response)) => return Ok(response),
+            Ok(Err(error)) => diagnose(&error),
+            Err(failed) => failed.failure,
+        };
+        calls.suspect(&assigned.url);
+        let detail = format!("{} at {}: {failure}", assigned.node, assigned.url);
+        Err(ReserveError::Unreachable(Problem::new(Code::Unavailable, detail)))
     }
 }

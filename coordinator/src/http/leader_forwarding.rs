@@ -84,7 +84,7 @@ async fn find_leader_and_forward(app: &super::App, request: Request, next: Next)
     loop {
         match &leader {
             Leader::Local => return handle_locally(app, Request::from_parts(parts, Body::from(body)), next).await,
-            Leader::Unknown => return no_leader().into_response(),
+            Leader::Unknown => return no_leader(app).into_response(),
             Leader::Other(_, url) => {
                 let forwarded = tokio::select! {
                     forwarded = forward(app, url, &parts, body.clone()) => forwarded,
@@ -101,7 +101,7 @@ async fn find_leader_and_forward(app: &super::App, request: Request, next: Next)
                     return no_response().into_response();
                 }
                 if Instant::now() + RETRY_DELAY >= deadline {
-                    return no_leader().into_response();
+                    return no_leader(app).into_response();
                 }
                 let until = Instant::now() + RETRY_DELAY;
                 leader = app.group.leader_after(&leader, until).await;
@@ -127,7 +127,7 @@ pub(super) async fn forward_stream(State(app): Shared, request: Request, next: N
     let leader = app.group.leader_after(&Leader::Unknown, Instant::now() + LEADER_TIMEOUT).await;
     match leader {
         Leader::Local => handle_locally(&app, request, next).await,
-        Leader::Unknown => no_leader().into_response(),
+        Leader::Unknown => no_leader(&app).into_response(),
         Leader::Other(..) if was_forwarded(request.headers()) => {
             Problem::new(Code::NoLeader, "this coordinator is no longer the leader").into_response()
         }
@@ -151,7 +151,7 @@ pub(super) async fn forward_stream(State(app): Shared, request: Request, next: N
                     *response.headers_mut() = headers;
                     response
                 }
-                Ok(Err(_)) | Err(_) => no_leader().into_response(),
+                Ok(Err(_)) | Err(_) => no_leader(&app).into_response(),
             }
         }
     }
@@ -256,11 +256,11 @@ fn end_to_end(headers: &HeaderMap) -> HeaderMap {
     kept
 }
 
-fn no_leader() -> Problem {
-    Problem::new(
-        Code::NoLeader,
-        "there is no leader: an election is in progress, or too few coordinators are running for a majority",
-    )
+/// Anybody is told which calls fail, because nobody can log in without a leader.
+fn no_leader(app: &super::App) -> Problem {
+    let reason =
+        "this coordinator reaches no leader: an election is in progress, or too few coordinators reach each other";
+    Problem::new(Code::NoLeader, app.group.with_calls(reason))
 }
 
 /// On a forwarded request, the coordinator that the client contacted: its internal URL, a space, and the URL that the

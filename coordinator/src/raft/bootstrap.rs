@@ -1,4 +1,4 @@
-//! Forms the raft group, and keeps out a coordinator that has lost its disk.
+//! Forms the raft group, and keeps a coordinator that has lost its disk from voting.
 //!
 //! A coordinator that has never been a member first queries the others:
 //! - If all respond and none is a member, it initialises the group with the configured membership, which is the same
@@ -6,15 +6,15 @@
 //! - If one is unreachable, it waits. That one may have the cluster state, and a majority of empty folders would create
 //!   a second cluster.
 //! - If a group exists, it waits to be contacted. But if the group already knows it, it has lost votes and acknowledged
-//!   entries with its folder, and must not rejoin.
+//!   entries with its folder. At its known address it is refilled. Elsewhere it may be a second one with that id, and stops.
 //!
 //! Only a leader to which it has acknowledged entries can detect that. One elected after the loss lets it in.
 //!
-//! A coordinator whose store was damaged knows of its loss. It waits for a leader that has a majority without it, and then
-//! [catches up](super::catch_up).
+//! A coordinator that is refilled, also after its store was damaged, waits for a leader that has a majority without it. It
+//! then [catches up](super::catch_up).
 
 use super::{RaftGroup, types::LogId};
-use crate::CoordinatorError;
+use crate::{CoordinatorError, core::calls::CallReport};
 use microtome_proto::{ClusterId, CoordinatorId, protocol};
 use openraft::{
     BasicNode,
@@ -22,7 +22,7 @@ use openraft::{
     errors::{InitializeError, RaftError},
 };
 use serde::{Deserialize, Serialize};
-use std::{collections::BTreeMap, time::Duration};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(150);
 const RESPONSE_TIMEOUT: Duration = Duration::from_millis(700);
@@ -55,12 +55,22 @@ pub(crate) struct RaftStatus {
     /// The last entry that it has applied. Protocols 6 and 7 do not say.
     #[serde(default)]
     applied: Option<LogId>,
+    /// Its own setting. Version 0.8.0 sends none of the fields from here on.
+    #[serde(default)]
+    pub(super) url: Option<String>,
+    /// Where it calls the caller.
+    #[serde(default)]
+    caller_url: Option<String>,
+    #[serde(default)]
+    pub(super) calls: Option<CallReport>,
 }
 
 impl RaftGroup {
     /// Returns this coordinator's status with respect to `caller`.
     pub(crate) async fn status(&self, caller: CoordinatorId) -> RaftStatus {
         let is_member = self.raft().is_initialized().await.unwrap_or(false);
+        let calls = self.call_report();
+        let caller_url = self.other_coordinators().remove(&caller);
         let metrics = self.raft().metrics();
         let metrics = metrics.borrow_watched();
         // Until it has committed an entry in its own term, a leader does not know which earlier entries are committed.
@@ -77,6 +87,9 @@ impl RaftGroup {
             protocol: self.peers().protocol,
             lineage: self.lineage().flatten(),
             applied: metrics.last_applied,
+            url: Some(self.peers().own_url()),
+            caller_url,
+            calls: Some(calls),
         }
     }
 
@@ -107,7 +120,7 @@ impl RaftGroup {
                     self.start_participating();
                     return Ok(());
                 }
-                BootstrapAction::Lost => return Err(CoordinatorError::LostFolder(self.id())),
+                BootstrapAction::Lost => return self.refill_lost_folder(&statuses).await,
                 BootstrapAction::Wait => {
                     if warned_at.elapsed() > WARN_INTERVAL {
                         warned_at = tokio::time::Instant::now();
@@ -129,6 +142,19 @@ impl RaftGroup {
             Ok(()) | Err(RaftError::APIError(InitializeError::NotAllowed(_))) => Ok(()),
             Err(error) => Err(stopped(error.to_string())),
         }
+    }
+
+    async fn refill_lost_folder(&self, statuses: &BTreeMap<CoordinatorId, RaftStatus>) -> Result<(), CoordinatorError> {
+        let own_url = Some(self.peers().own_url());
+        if !statuses.values().any(|status| status.leads && status.caller_url == own_url) {
+            return Err(CoordinatorError::LostFolder(self.id()));
+        }
+        tracing::warn!("the data folder is empty, and the other coordinators will refill it");
+        let folder = Arc::clone(&self.folder);
+        let marked = tokio::task::spawn_blocking(move || folder.mark_refilling()).await;
+        marked.map_err(|error| CoordinatorError::Stopped(error.to_string()))??;
+        self.wait_for_confirmed_leader().await;
+        Ok(())
     }
 
     async fn wait_for_confirmed_leader(&self) {
@@ -153,7 +179,7 @@ impl RaftGroup {
     }
 
     /// Whether the other has the same cluster and lineage, as far as this coordinator knows its own.
-    fn shares_history(&self, other: &RaftStatus) -> bool {
+    pub(super) fn shares_history(&self, other: &RaftStatus) -> bool {
         self.peers().cluster().is_none_or(|own| Some(own) == other.cluster)
             && self.lineage().is_none_or(|own| own == other.lineage)
     }
@@ -171,7 +197,7 @@ impl RaftGroup {
     async fn fetch_statuses(&self, confirm: bool) -> BTreeMap<CoordinatorId, RaftStatus> {
         let mut members = self.folder.peers();
         members.extend(self.peers().configured().clone());
-        members.extend(self.coordinators().into_iter().map(|member| (member.id, member.url)));
+        members.extend(self.other_coordinators());
         let others = members.iter().filter(|(id, _)| **id != self.id());
         let requests = others.map(|(id, url)| async move {
             let url = format!("{url}/internal/v1/raft/standing?of={}&confirm={confirm}", self.id());
@@ -305,12 +331,15 @@ mod tests {
                 protocol: 1,
                 lineage: None,
                 applied: None,
+                url: None,
+                caller_url: None,
+                calls: None,
             },
         )
     }
 
     #[test]
-    fn a_group_is_initialised_once_and_a_lost_folder_is_rejected() {
+    fn a_group_is_initialised_once_and_a_lost_folder_is_recognised() {
         let decide = |statuses: &[(u64, RaftStatus)]| decide(1, 3, &statuses.iter().cloned().collect());
         assert_eq!(decide(&[]), BootstrapAction::Wait);
         let empty = |id| status(id, false, false, false, false);

@@ -7,6 +7,7 @@ use super::{
     leader_failure::LEASE,
     log::RaftLog,
     network::Peers,
+    peer_calls::PeerCalls,
     silence_detector::SilenceDetector,
     state_machine::StateMachine,
     types::{TypeConfig, Vote},
@@ -68,14 +69,16 @@ pub(crate) enum RaftUnavailable {
     #[error("this coordinator is not the leader")]
     NotLeader,
     /// This coordinator is the leader but has no quorum.
-    #[error("a majority of the coordinators cannot be reached")]
-    NoMajority,
+    #[error("{0}")]
+    NoMajority(String),
     /// The write may have been committed, or may still be.
     #[error("the write was not confirmed in time: it may or may not have taken effect")]
     Unconfirmed,
     /// A candidate or a former leader lacks committed entries.
     #[error("a coordinator that lacks committed entries cannot lead")]
     Behind,
+    #[error("most coordinators cannot call coordinator {0}, so it cannot lead")]
+    Uncallable(CoordinatorId),
     /// Raft has stopped.
     #[error("this coordinator has stopped: {0}")]
     Stopped(String),
@@ -111,6 +114,7 @@ pub(crate) struct RaftGroup {
     /// Time of the last message from a leader.
     last_leader_contact: Mutex<Option<Instant>>,
     pub(super) silence: Mutex<SilenceDetector>,
+    pub(super) peer_calls: Mutex<PeerCalls>,
     /// Signalled when the leader may have failed.
     pub(super) leader_suspected: Notify,
     pub(super) settings: RaftSettings,
@@ -144,6 +148,7 @@ impl RaftGroup {
             last_leader_contact: Mutex::default(),
             leader_suspected: Notify::new(),
             silence: Mutex::default(),
+            peer_calls: Mutex::default(),
             settings,
             stopped: CancellationToken::new(),
             commit_seconds: duration_histogram(),
@@ -247,11 +252,11 @@ impl RaftGroup {
     async fn ensure(&self, option: LinearizerOption) -> Result<(), RaftUnavailable> {
         let ensured =
             timeout(READ_TIMEOUT, self.raft.ensure_linearizable(option.with_wait_timeout(READ_TIMEOUT))).await;
-        match ensured.map_err(|_| RaftUnavailable::NoMajority)? {
+        let no_majority =
+            || RaftUnavailable::NoMajority(self.with_calls("a majority of the coordinators cannot be reached"));
+        match ensured.map_err(|_| no_majority())? {
             Ok(_) => Ok(()),
-            Err(RaftError::APIError(openraft::errors::LinearizableReadError::QuorumNotEnough(_))) => {
-                Err(RaftUnavailable::NoMajority)
-            }
+            Err(RaftError::APIError(openraft::errors::LinearizableReadError::QuorumNotEnough(_))) => Err(no_majority()),
             Err(RaftError::APIError(_)) => Err(RaftUnavailable::NotLeader),
             Err(RaftError::Fatal(fatal)) => Err(stopped(&fatal)),
         }
@@ -311,6 +316,7 @@ impl RaftGroup {
         &self,
         message: AppendEntriesRequest<TypeConfig>,
     ) -> RpcResult<AppendEntriesResponse<TypeConfig>> {
+        self.check_callable(&message.vote)?;
         self.check_leader(&message)?;
         *self.last_leader_contact.lock() = Some(Instant::now());
         self.silence.lock().message(message.vote.leader_id.term);
@@ -334,6 +340,7 @@ impl RaftGroup {
 
     /// Handles a vote request.
     pub(crate) async fn vote(&self, message: VoteRequest<TypeConfig>) -> RpcResult<VoteResponse<TypeConfig>> {
+        self.check_callable(&message.vote)?;
         self.check_candidate_log(message.last_log_id)?;
         self.raft.vote(message).await.map_err(|error| RaftUnavailable::Stopped(error.to_string()))
     }
@@ -341,6 +348,7 @@ impl RaftGroup {
     /// Handles a pre-vote request.
     pub(crate) async fn pre_vote(&self, message: VoteRequest<TypeConfig>) -> RpcResult<VoteResponse<TypeConfig>> {
         self.release_failed_leader().await;
+        self.check_callable(&message.vote)?;
         self.check_candidate_log(message.last_log_id)?;
         self.raft.pre_vote(message).await.map_err(|error| RaftUnavailable::Stopped(error.to_string()))
     }
@@ -359,12 +367,14 @@ impl RaftGroup {
     /// Returns the reason if this coordinator currently sees no quorum.
     pub(crate) fn no_quorum_reason(&self) -> Option<&'static str> {
         match self.leader() {
-            Leader::Unknown => Some("there is no leader: more than half of the coordinators must be running"),
+            Leader::Unknown => {
+                Some("there is no leader: more than half of the coordinators must run and reach each other")
+            }
             Leader::Local if self.is_confirmed(self.contact_timeout()) => None,
             Leader::Local => Some("this coordinator is the leader, but cannot reach a majority of the coordinators"),
             Leader::Other(..) if self.leader_silence().is_some_and(|silence| silence < self.contact_timeout()) => None,
             Leader::Other(..) => {
-                Some("lost contact with the leader: more than half of the coordinators must be running")
+                Some("lost contact with the leader: more than half of the coordinators must run and reach each other")
             }
         }
     }

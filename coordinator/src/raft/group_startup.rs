@@ -120,6 +120,7 @@ pub(crate) async fn open(
     })
     .await;
     let store = opened.map_err(|error| CoordinatorError::Stopped(error.to_string()))??;
+    peers.addresses.set_stored(folder.peers());
     let settings = settings.for_disk(store.log.measure_write().await?);
     let (applied, watched) = watch::channel(0);
     let machine =

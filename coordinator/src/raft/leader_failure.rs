@@ -8,6 +8,7 @@ use super::{
     Leader, RaftGroup,
     silence_detector::{SILENT_TICKS_MIN, TICK},
 };
+use microtome_calls::names;
 use openraft::{async_runtime::watch::WatchReceiver as _, raft::TransferLeaderRequest};
 use std::{convert::Infallible, io::ErrorKind, time::Duration};
 use tokio::{
@@ -91,7 +92,12 @@ impl RaftGroup {
 
 async fn refuses_connections(url: &str) -> bool {
     let Ok(url) = reqwest::Url::parse(url) else { return false };
-    let Some((host, port)) = url.host_str().zip(url.port_or_known_default()) else { return false };
-    let connected = timeout(CONNECT_TIMEOUT, TcpStream::connect(format!("{host}:{port}"))).await;
+    let Some(port) = url.port_or_known_default() else { return false };
+    let mut addresses = match url.domain() {
+        Some(name) => names::last_addresses(name),
+        None => url.socket_addrs(|| None).unwrap_or_default(),
+    };
+    addresses.iter_mut().for_each(|address| address.set_port(port));
+    let connected = timeout(CONNECT_TIMEOUT, TcpStream::connect(&addresses[..])).await;
     matches!(connected, Ok(Err(error)) if error.kind() == ErrorKind::ConnectionRefused)
 }

@@ -6,7 +6,10 @@
 //! A coordinator is removed only while a majority of the others responds. Otherwise the change would stay half done.
 
 use super::{RaftGroup, bootstrap::RaftStatus, types::TypeConfig};
-use microtome_proto::{Code, CoordinatorId, Problem, cluster::Coordinator, limits::COORDINATORS_MAX};
+use microtome_calls::{diagnose, names};
+use microtome_proto::{
+    Code, CoordinatorId, Problem, cluster::Coordinator, internal::calls::CallFailure, limits::COORDINATORS_MAX,
+};
 use openraft::{
     BasicNode, ChangeMembers, RaftMetrics,
     async_runtime::watch::WatchReceiver as _,
@@ -16,6 +19,7 @@ use std::{collections::BTreeSet, time::Duration};
 use tokio::time::timeout;
 
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(2);
+const LOOKUP_TIMEOUT: Duration = Duration::from_secs(11);
 /// Timeout for a learner to catch up, and for a membership change to commit.
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(15);
 
@@ -140,10 +144,16 @@ impl RaftGroup {
 
     /// Checks that an empty coordinator with this id is running at `url`.
     async fn check_candidate(&self, id: CoordinatorId, url: &str) -> Result<(), Problem> {
+        // The call itself would not wait for a slow name server.
+        if let Some(name) = reqwest::Url::parse(url).ok().as_ref().and_then(reqwest::Url::domain) {
+            let _ = timeout(LOOKUP_TIMEOUT, names::resolve(name)).await;
+        }
         let status = self.fetch_status(id, url).await.map_err(|error| {
-            let detail =
-                format!("no coordinator is reachable at {url}: start it first, on a new data folder ({error})");
-            Problem::new(Code::Conflict, detail)
+            let failure = match error.status() {
+                Some(status) => CallFailure::WrongAnswer(format!("it answers with {status}")),
+                None => diagnose(&error),
+            };
+            Problem::new(Code::Conflict, self.describe_failure(url, &failure))
         })?;
         if status.id != id {
             Err(Problem::new(Code::Conflict, format!("coordinator {} is running at {url}, not {id}", status.id)))
@@ -173,7 +183,7 @@ fn join(members: &[RaftMember], id: CoordinatorId, url: &str) -> Result<JoinStep
     }
     match members.iter().find(|member| member.coordinator.id == id) {
         Some(member) if member.coordinator.url != url => conflict(format!(
-            "coordinator {id} is at {}: remove it first, or choose an id that has never been used",
+            "coordinator {id} is at {}: choose an id that has never been used. To move that one, change its own 'url'",
             member.coordinator.url
         )),
         Some(member) => Ok(if member.is_voter { JoinStep::Nothing } else { JoinStep::Vote }),

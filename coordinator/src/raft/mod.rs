@@ -3,18 +3,20 @@
 //! It contains the storage adapters, the network layer and leader tracking. It must not interpret commands, which is
 //! the core's job.
 
+mod addresses;
 pub(crate) mod append_stream;
 pub(crate) mod bootstrap;
+mod call_reports;
 mod catch_up;
 mod group;
 mod group_startup;
 pub(crate) mod initial_snapshot;
 mod leader;
 mod leader_failure;
-mod limited_resolver;
 mod log;
 mod members;
 pub(crate) mod network;
+mod peer_calls;
 mod quorum_recovery;
 mod recent_entries;
 mod silence_detector;

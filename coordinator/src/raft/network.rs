@@ -3,13 +3,14 @@
 //! [stream](super::append_stream) where they can.
 
 use super::{
+    addresses::Addresses,
     append_stream::StreamSlot,
-    limited_resolver::LimitedResolver,
     types::{TypeConfig, Vote},
 };
 use crate::store::snapshot_format::Snapshot;
 use bytes::Bytes;
 use futures_util::{Stream, StreamExt as _, future::BoxFuture, stream::BoxStream};
+use microtome_calls::{CallLog, names::Resolver, test_caller};
 use microtome_proto::{ClusterId, CoordinatorId, protocol};
 use microtome_server::{Auth, Tls, tls::Peer};
 use openraft::{
@@ -57,8 +58,8 @@ type RpcFailure = RPCError<TypeConfig>;
 /// URLs of the coordinators, and the HTTP client for calls to other servers.
 pub(crate) struct Peers {
     pub(crate) id: CoordinatorId,
-    /// Configured URLs. They take precedence over those in the log.
-    urls: BTreeMap<CoordinatorId, String>,
+    pub(super) addresses: Addresses,
+    pub(crate) node_calls: Arc<CallLog>,
     cluster: Mutex<Option<ClusterId>>,
     /// See [`FoundingRecord::lineage`](crate::core::cluster::create_or_restore::FoundingRecord::lineage); none while it is not known.
     lineage: OnceLock<Option<String>>,
@@ -67,8 +68,8 @@ pub(crate) struct Peers {
     auth: Auth,
     tls: Tls,
     http: Pools,
-    /// Apart from `http`, so that raft messages never wait for the lookups of nodes.
-    polling_http: Pools,
+    /// For [test calls](super::peer_calls) to coordinators.
+    unpooled: reqwest::Client,
 }
 
 /// A client for each kind of peer, so that a connection is never reused for one that it was not verified for.
@@ -79,9 +80,10 @@ struct Pools {
 }
 
 impl Pools {
-    fn new(tls: &Tls, builder: impl Fn() -> reqwest::ClientBuilder) -> Result<Self, String> {
+    fn new(tls: &Tls) -> Result<Self, String> {
         let client = |peer| {
-            builder()
+            reqwest::Client::builder()
+                .dns_resolver(Resolver)
                 .tls_backend_preconfigured(tls.client_config(peer).map_err(|error| error.to_string())?)
                 .http1_only()
                 .no_proxy()
@@ -116,29 +118,36 @@ impl Peers {
         auth: Auth,
         tls: Tls,
     ) -> Result<Self, String> {
-        let http = Pools::new(&tls, reqwest::Client::builder)?;
-        let polling_http = Pools::new(&tls, || reqwest::Client::builder().dns_resolver(LimitedResolver::default()))?;
+        let http = Pools::new(&tls)?;
+        let config = |peer| tls.client_config(peer).map_err(|error| error.to_string());
+        let unpooled = test_caller(config(Peer::Coordinator)?).map_err(|error| error.to_string())?;
+        let node_calls = CallLog::new(config(Peer::Server)?, tls.encrypts()).map_err(|error| error.to_string())?;
         Ok(Self {
             id,
-            urls,
+            addresses: Addresses::new(urls),
+            node_calls,
             cluster: Mutex::new(cluster),
             lineage: OnceLock::new(),
             protocol,
             auth,
             tls,
             http,
-            polling_http,
+            unpooled,
         })
     }
 
     /// Returns the configured coordinators, including this one.
     pub(crate) fn configured(&self) -> &BTreeMap<CoordinatorId, String> {
-        &self.urls
+        self.addresses.configured()
     }
 
-    /// Returns a coordinator's URL from the configuration, or else from the log.
+    /// Returns where a coordinator is called. `node` has its address in the log.
     pub(crate) fn url(&self, id: CoordinatorId, node: Option<&BasicNode>) -> Option<String> {
-        self.urls.get(&id).cloned().or_else(|| node.map(|node| node.addr.clone()))
+        self.addresses.current(id, node.map(|node| node.addr.as_str()))
+    }
+
+    pub(super) fn own_url(&self) -> String {
+        self.url(self.id, None).unwrap_or_default()
     }
 
     pub(crate) fn cluster(&self) -> Option<ClusterId> {
@@ -199,15 +208,23 @@ impl Peers {
 
     /// Like [`call`](Self::call), for a GET that is sent to all servers.
     pub(crate) fn poll(&self, peer: Peer, url: &str) -> reqwest::RequestBuilder {
-        self.with_token(peer, url, self.polling_http.of(peer).get(&*self.tls.request_url(url)))
+        self.with_token(peer, url, self.http.of(peer).get(&*self.tls.request_url(url)))
     }
 
     /// Builds a request to another coordinator, with the raft headers.
     pub(crate) fn request(&self, method: reqwest::Method, url: &str, target: CoordinatorId) -> reqwest::RequestBuilder {
-        let request = self
-            .call_coordinator(method, url)
-            .header(TO, target)
-            .header(PROTOCOL, protocol::for_handshake(self.protocol));
+        self.with_raft_headers(self.call_coordinator(method, url), target)
+    }
+
+    /// Builds a test call to another coordinator, which tells it this one's URL.
+    pub(super) fn introduce(&self, url: &str, target: CoordinatorId) -> reqwest::RequestBuilder {
+        let request = self.unpooled.get(&*self.tls.request_url(url));
+        let request = request.query(&[("of", self.id.to_string()), ("url", self.own_url())]);
+        self.with_raft_headers(self.with_token(Peer::Coordinator, url, request), target)
+    }
+
+    fn with_raft_headers(&self, request: reqwest::RequestBuilder, target: CoordinatorId) -> reqwest::RequestBuilder {
+        let request = request.header(TO, target).header(PROTOCOL, protocol::for_handshake(self.protocol));
         let request = match self.lineage() {
             Some(Some(lineage)) => request.header(LINEAGE, lineage),
             _ => request,
@@ -225,8 +242,7 @@ impl RaftNetworkFactory<TypeConfig> for Network {
     type Network = PeerConnection;
 
     async fn new_client(&mut self, target: CoordinatorId, node: &BasicNode) -> PeerConnection {
-        let url = self.0.url(target, Some(node)).unwrap_or_default();
-        PeerConnection { peers: Arc::clone(&self.0), target, url, stream: StreamSlot::default() }
+        PeerConnection { peers: Arc::clone(&self.0), target, node: node.clone(), stream: StreamSlot::default() }
     }
 }
 
@@ -234,11 +250,16 @@ impl RaftNetworkFactory<TypeConfig> for Network {
 pub(crate) struct PeerConnection {
     peers: Arc<Peers>,
     target: CoordinatorId,
-    url: String,
+    node: BasicNode,
     stream: StreamSlot,
 }
 
 impl PeerConnection {
+    /// It may change at any time.
+    fn url(&self) -> String {
+        self.peers.url(self.target, Some(&self.node)).unwrap_or_default()
+    }
+
     async fn call<T: DeserializeOwned>(
         &self,
         action: RPCTypes,
@@ -246,7 +267,7 @@ impl PeerConnection {
         message: &impl Serialize,
         timeout: Duration,
     ) -> Result<T, RpcFailure> {
-        let url = format!("{}/internal/v1/raft/{path}", self.url);
+        let url = format!("{}/internal/v1/raft/{path}", self.url());
         let request = self.peers.request(reqwest::Method::POST, &url, self.target).json(message);
         self.send(action, request, timeout).await
     }
@@ -262,7 +283,7 @@ impl PeerConnection {
         if !status.is_success() {
             let text = response.text().await.unwrap_or_default();
             return Err(
-                Unreachable::<TypeConfig>::from_string(format!("{} returned {status}: {text}", self.url)).into()
+                Unreachable::<TypeConfig>::from_string(format!("{} returned {status}: {text}", self.url())).into()
             );
         }
         response.json().await.map_err(|error| self.failure(action, &error, timeout))
@@ -291,8 +312,11 @@ impl RaftNetworkV2<TypeConfig> for PeerConnection {
         let timeout = if is_heartbeat { option.soft_ttl() } else { option.soft_ttl().max(APPEND_TIMEOUT_MIN) };
         let (action, target) = (RPCTypes::AppendEntries, self.target);
         let requests = || {
-            let (peers, url) = (Arc::clone(&self.peers), format!("{}/internal/v1/raft/stream", self.url));
-            move || peers.request(reqwest::Method::POST, &url, target)
+            let (peers, node) = (Arc::clone(&self.peers), self.node.clone());
+            move || {
+                let url = peers.url(target, Some(&node)).unwrap_or_default();
+                peers.request(reqwest::Method::POST, &format!("{url}/internal/v1/raft/stream"), target)
+            }
         };
         if let Some(stream) = self.stream.take(requests) {
             let exchanged = tokio::time::timeout(timeout, stream.exchange(&message)).await;
@@ -339,7 +363,7 @@ impl RaftNetworkV2<TypeConfig> for PeerConnection {
         cancel: impl Future<Output = ReplicationClosed> + OptionalSend + 'static,
         option: RPCOption,
     ) -> Result<SnapshotResponse<TypeConfig>, StreamingError<TypeConfig>> {
-        let url = format!("{}/internal/v1/raft/snapshot", self.url);
+        let url = format!("{}/internal/v1/raft/snapshot", self.url());
         let vote = serde_json::to_string(&vote).map_err(|error| NetworkError::<TypeConfig>::new(&error))?;
         let request = self
             .peers

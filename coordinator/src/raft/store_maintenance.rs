@@ -32,12 +32,10 @@ impl RaftGroup {
     }
 
     async fn mark_up_to_date(&self) -> Result<(), CoordinatorError> {
-        let peers = self
-            .coordinators()
-            .into_iter()
-            .filter(|member| member.id != self.id())
-            .map(|member| (member.id, member.url))
-            .collect();
+        let members = self.coordinators().into_iter().filter(|member| member.id != self.id());
+        let addresses = &self.peers().addresses;
+        let peers =
+            members.map(|member| (member.id, addresses.last_working(member.id).unwrap_or(member.url))).collect();
         if self.folder.is_refilling() {
             self.log.flush().await.map_err(|error| StoreError::io(&self.folder.log(), error))?;
             tracing::info!("the store is refilled");

@@ -166,6 +166,11 @@ impl DataFolder {
         Ok((folder, lock))
     }
 
+    /// Begins the refill of a folder that has no store to move aside.
+    pub(crate) fn mark_refilling(&self) -> Result<(), StoreError> {
+        self.update(|identity| identity.is_refilling = true)
+    }
+
     pub(crate) fn is_refilling(&self) -> bool {
         self.identity.lock().is_refilling
     }

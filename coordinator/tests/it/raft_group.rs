@@ -180,20 +180,29 @@ async fn a_minority_reports_that_it_is_unavailable() {
     server.stop().await;
 }
 
-/// A coordinator that rejoined with an empty disk could vote twice in one term, and would lack entries that it had
-/// acknowledged.
+/// In Kubernetes, a coordinator that has lost its volume cannot get another id.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_coordinator_that_lost_its_folder_cannot_rejoin() {
+async fn a_coordinator_that_lost_its_folder_is_refilled_only_at_its_own_address() {
     // The leader must not change, because a new one would not know what the wiped coordinator had acknowledged.
     let calm = RaftSettings { election_ms_min: 5_000, election_ms_max: 8_000, ..RaftSettings::default() };
     let mut cluster = Cluster::start(3, calm, |_| ()).await;
     let wiped = (cluster.leader().await + 1) % 3;
     cluster.servers[wiped].stop().await;
     std::fs::remove_dir_all(&cluster.servers[wiped].config.data_dir).unwrap();
+    let mut elsewhere = cluster.servers[wiped].config.clone();
+    elsewhere.listen = format!("127.0.0.1:{}", free_port());
+    elsewhere.coordinators.insert(elsewhere.id, format!("http://{}", elsewhere.listen));
+    elsewhere.data_dir.set_extension("elsewhere");
+    assert!(matches!(Server::start(elsewhere).await.unwrap().ended().await, CoordinatorError::LostFolder(_)));
+
+    let node = FakeNode::join(&cluster.servers[cluster.leader().await], "node a").await;
     cluster.servers[wiped].restart().await.unwrap();
-    assert!(matches!(cluster.servers[wiped].ended().await, CoordinatorError::LostFolder(_)));
+    cluster.servers[wiped].ready().await;
+    // From now on there is no majority without it.
+    let leader = cluster.leader().await;
+    cluster.servers[leader].stop().await;
     let page: Page<Node> = cluster.servers[cluster.leader().await].get("/v1/nodes").await;
-    assert!(page.items.is_empty());
+    assert_eq!(page.items[0].id, node.id);
     cluster.stop().await;
 }
 

@@ -44,6 +44,7 @@ impl StatsReporter {
         let disks = self.node.store.blobs.disks();
         let mut news =
             NodeNews { has_sick_disk: disks.iter().any(|disk| disk.layout.latency.is_sick()), ..NodeNews::default() };
+        news.failed_calls = self.node.calls.failed_calls();
         if disks.len() > 1 {
             news.file_size_max = disks.iter().filter(|disk| !disk.is_draining()).map(|disk| disk.space.room()).max();
         }

@@ -19,6 +19,7 @@ mod restore_witness;
 
 use crate::{error::NodeError, node::Node, spawn_helpers::blocking};
 use heartbeat_stats::StatsReporter;
+use microtome_calls::CallLog;
 use microtome_client::ClientError;
 use microtome_proto::{
     Code, Extended, Generation, MaterialId, NodeId, Problem, Timestamp,
@@ -33,6 +34,7 @@ use orders::OrderDispatcher;
 use restore_witness::RestoreWitness;
 use std::{
     collections::BTreeMap,
+    convert::Infallible,
     io,
     sync::{Arc, atomic::Ordering},
     time::Duration,
@@ -113,7 +115,9 @@ impl Agent {
     /// - [`NodeError::Folder`] if the node id cannot be stored.
     pub(crate) async fn run(mut self) -> Result<(), NodeError> {
         let stop = self.node.store.stop.clone();
+        let calls = Arc::clone(&self.node.calls);
         tokio::select! {
+            never = retry_failed_calls(&calls) => match never {},
             () = stop.cancelled() => Ok(()),
             failed = self.run_loop() => failed,
         }
@@ -356,9 +360,14 @@ impl Agent {
     /// Updates the coordinator list, leader first. Configured addresses stay, because the advertised ones may not be
     /// reachable from this node. Storing the list is best effort, so that a node with a full disk keeps working.
     async fn update_coordinators(&mut self, coordinators: &[String]) {
-        let configured = &self.info.coordinators;
-        let all = coordinators.iter().chain(configured.iter().filter(|url| !coordinators.contains(url)));
-        self.node.store.client.set_servers(all.cloned());
+        let client = &self.node.store.client;
+        let mut all: Vec<_> = coordinators.iter().chain(&self.info.coordinators).cloned().collect();
+        // If this node cannot call the leader, it stays with the coordinator that has just passed its call on.
+        let last_used = client.servers().into_iter().next();
+        if let Some(others) = all.get_mut(1..) {
+            others.sort_by_key(|url| Some(url) != last_used.as_ref());
+        }
+        client.set_servers(all);
         if !self.node.store.identity.coordinators_differ(coordinators) {
             return;
         }
@@ -382,6 +391,10 @@ impl Agent {
     fn log_failure(&mut self, error: &ClientError) {
         let is_refused = error.code() == Some(Code::Unauthorized) || matches!(error, ClientError::Untrusted { .. });
         *self.node.standing.lock() = if is_refused { Standing::Refused } else { Standing::Unknown };
+        *self.node.obstacle.lock() = Some(match error {
+            ClientError::Problem(problem) => problem.detail.clone(),
+            _ => error.to_string(),
+        });
         // The operator who tries another key must hear what is wrong with that one.
         let rejection = error.code().map(|code| if is_refused { error.to_string() } else { code.to_string() });
         if self.reached == Some(false) && self.last_rejection == rejection {
@@ -396,8 +409,16 @@ impl Agent {
                 let way_out = &problem.way_out;
                 tracing::warn!("the coordinators at {servers} rejected this node: {problem}. {way_out} Trying again");
             }
-            _ => tracing::warn!("cannot reach any coordinator at {servers}; trying again"),
+            _ => tracing::warn!(%error, "cannot reach any coordinator at {servers}; trying again"),
         }
+    }
+}
+
+/// Keeps calling the servers that have not responded, so that the leader hears when they do again.
+async fn retry_failed_calls(calls: &Arc<CallLog>) -> Infallible {
+    loop {
+        tokio::time::sleep(Duration::from_secs(1)).await;
+        calls.start_round(&calls.troubled());
     }
 }
 

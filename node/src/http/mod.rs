@@ -28,24 +28,27 @@ pub(crate) use redirect::redirect_to_replica;
 use crate::{node::Node, runs::package_documents};
 use active_requests::ActiveRequest;
 use axum::{
-    Router,
+    Extension, Router,
     extract::{Request, State},
     http::{StatusCode, header},
     middleware::Next,
     response::{IntoResponse as _, Response},
     routing::{any, get, post},
 };
+use microtome_calls::names;
+
 use microtome_proto::{
     Extended, Problem,
     internal::{
         HealthReport, NodeIdentity, SHARE_ROUTE,
-        node_credentials::{IdentityAdditions, key_hash},
+        calls::CallHealth,
+        node_credentials::{IdentityAdditions, Standing, key_hash},
         relay,
     },
     proxy,
 };
 use microtome_server::{
-    ClientAddresses, Scheme, middleware, original_client,
+    ClientAddresses, ClientIp, Scheme, middleware, original_client,
     routes::{Ready, Routes, assemble, not_found},
 };
 use std::sync::{Arc, atomic::AtomicU32};
@@ -138,18 +141,28 @@ async fn mark(State(node): State<Arc<Node>>) -> Response {
 }
 
 /// Lets a coordinator verify that the registered address reaches this process.
-async fn identity(State(node): State<Arc<Node>>) -> axum::Json<Extended<NodeIdentity, IdentityAdditions>> {
+async fn identity(
+    State(node): State<Arc<Node>>,
+    Extension(ClientIp(caller)): Extension<ClientIp>,
+) -> axum::Json<Extended<NodeIdentity, IdentityAdditions>> {
     let identity = &node.store.identity;
-    let added =
-        IdentityAdditions { key_hash: identity.key().map(|key| key_hash(&key.0)), standing: *node.standing.lock() };
+    let standing = *node.standing.lock();
+    let tells_obstacle = caller.is_loopback() && standing != Standing::Registered;
+    let added = IdentityAdditions {
+        key_hash: identity.key().map(|key| key_hash(&key.0)),
+        standing,
+        obstacle: if tells_obstacle { node.obstacle.lock().clone() } else { None },
+    };
     axum::Json(Extended::new(identity.to_response(), added))
 }
 
-async fn health(State(node): State<Arc<Node>>) -> axum::Json<HealthReport> {
-    axum::Json(HealthReport {
+async fn health(State(node): State<Arc<Node>>) -> axum::Json<Extended<HealthReport, CallHealth>> {
+    let report = HealthReport {
         dicom: node.dicom.backlog(),
         ..crate::health::report(&node.health, &node.transfers, &node.tls).await
-    })
+    };
+    let calls = CallHealth { failed_calls: node.calls.failed_calls(), troubled_names: names::troubled() };
+    axum::Json(Extended::new(report, calls))
 }
 
 /// Triggers an immediate heartbeat to fetch new orders.

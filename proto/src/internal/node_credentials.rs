@@ -91,13 +91,15 @@ pub struct ServerUrls {
 }
 
 /// What a node adds to its heartbeat since protocol 9.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct NodeNews {
     pub has_sick_disk: bool,
     /// On a node with several disks, the size of the largest file that one of them has room for.
     pub file_size_max: Option<u64>,
     pub wants_urls: bool,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub failed_calls: Vec<super::calls::FailedCall>,
 }
 
 /// The later fields of [`NodeIdentity`](super::NodeIdentity).
@@ -108,6 +110,9 @@ pub struct IdentityAdditions {
     pub key_hash: Option<String>,
     /// How its last registration ended.
     pub standing: Standing,
+    /// Why its last call to the coordinators has failed. Only its own machine is told.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub obstacle: Option<String>,
 }
 
 /// Where a running node stands with its cluster.

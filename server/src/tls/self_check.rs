@@ -37,8 +37,8 @@ pub fn check_own_certificate(settings: &Settings, auth: &token::Settings, url: &
         let remedy = if error == Error::InvalidCertificate(CertificateError::UnknownIssuer) {
             UNKNOWN_ISSUER_REMEDY
         } else {
-            "Get a valid certificate that also has the host of that address, or put this one on a reverse proxy. Do \
-             not change a coordinator's 'url' instead: the others would go on calling the old one"
+            "Get a valid certificate that has the host of that address, or change this server's 'url' to a name that the \
+             certificate has"
         };
         let file = files.certificate.display();
         return Err(TlsError(format!(

@@ -152,7 +152,9 @@ async fn a_node_with_a_wrong_url_is_rejected_with_the_cause() {
     let cluster = Cluster::start(1, 1).await;
     let [listen, unused] = [(); 2].map(|()| loopback(1).remove(0).address);
     let (listen, unused) = (listen.as_str(), format!("http://{unused}"));
-    for (url, cause) in [(cluster.nodes[0].url.clone(), "the node n-1 responded"), (unused, "nothing listens there")] {
+    for (url, cause) in
+        [(cluster.nodes[0].url.clone(), "the node n-1 responded"), (unused, "the connection is refused")]
+    {
         let wrong = ExtraServer::start(&cluster, "wrong", &["--listen", listen, "--url", &url]);
         wrong.wait_for_log(&format!("the coordinator called {url}, and {cause}")).await;
         assert_eq!(nodes(&cluster).await.len(), 1);

@@ -12,7 +12,7 @@ use microtome_proto::{
     alert::{Alert, AlertKind, AlertState},
     cluster::{Coordinator, Healing},
     evidence::{Evidence, EvidenceState},
-    internal::HealthReport,
+    internal::{HealthReport, calls::CallHealth},
 };
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -30,6 +30,8 @@ pub struct AlertInputs<'a> {
     /// By server, such as `node n-1`.
     pub health: &'a BTreeMap<String, LastHealth>,
     pub active: &'a BTreeMap<String, Alert>,
+    /// See [`AlertDelays::gone`].
+    pub gone: &'a BTreeSet<String>,
     pub jobs: &'a [JobRecord],
 }
 
@@ -39,6 +41,7 @@ pub struct LastHealth {
     /// Whether it is the response to the latest request.
     pub is_current: bool,
     pub report: HealthReport,
+    pub calls: CallHealth,
 }
 
 impl LastHealth {
@@ -82,19 +85,24 @@ impl AlertInputs<'_> {
         Alert { kind, subject, summary, remedy, since: self.at, state: AlertState::Pending }
     }
 
+    /// An alert whose problem is already gone does not count, or another fault would bring its old text back.
     pub(super) fn active_alert(&self, topic: &str, subject: &str) -> Option<&Alert> {
-        self.active.get(&alert_key_of(topic, subject))
+        let key = alert_key_of(topic, subject);
+        if self.gone.contains(&key) { None } else { self.active.get(&key) }
     }
 
     /// Returns the active alerts about servers that do not respond. Their end cannot be seen.
     fn of_silent_servers(&self, evidence: &[Evidence]) -> impl Iterator<Item = &Alert> {
-        let is_silent =
-            |item: &&Evidence| matches!(&*item.topic, "node" | "coordinator") && item.state != EvidenceState::Good;
+        let is_silent = |item: &&Evidence| {
+            matches!(&*item.topic, "node" | "coordinator")
+                && item.state != EvidenceState::Good
+                && !self.health.get(&item.subject).is_some_and(|health| health.is_current)
+        };
         let silent: BTreeSet<_> = evidence.iter().filter(is_silent).map(|item| item.subject.as_str()).collect();
         self.active.values().filter(move |alert| {
             let server = alert.subject.split_once(" of ").map_or(&*alert.subject, |(_, server)| server);
             let server = server.split_once(" /").map_or(server, |(server, _folder)| server);
-            alert.kind != AlertKind::NodeDown && silent.contains(server)
+            alert.kind != AlertKind::NodeDown && silent.contains(server) && !self.gone.contains(&alert_key(alert))
         })
     }
 }
@@ -126,7 +134,7 @@ fn kind_and_subject(topic: &str, subject: &str) -> (AlertKind, String) {
         "clock" => own(AlertKind::ClockSkew),
         "backup" => own(AlertKind::BackupTooOld),
         "source" => borrowed(AlertKind::ArchiveFailing),
-        "log" => borrowed(AlertKind::CoordinatorDown),
+        "log" | "lookups" => borrowed(AlertKind::CoordinatorDown),
         "scrub" | "descriptions" => borrowed(AlertKind::DamagedReplicas),
         "recipient" | "schedule" | "installation" | "upkeep" => borrowed(AlertKind::UploadCheckFailing),
         "disk" => borrowed(AlertKind::DiskUsage),

@@ -5,7 +5,7 @@ use microtome_proto::{
     Timestamp,
     alert::{Alert, AlertKind, AlertState},
 };
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// A problem is remembered until it has been gone for this many delays.
 const MEMORY_DELAYS: u64 = 10;
@@ -20,6 +20,8 @@ pub struct AlertDelays(BTreeMap<String, Course>);
 #[derive(Debug)]
 struct Course {
     since: Timestamp,
+    /// When it last came back after a pause.
+    returned_at: Option<Timestamp>,
     is_present: bool,
     /// When it last began or went.
     changed_ms: u64,
@@ -33,6 +35,11 @@ struct Course {
 }
 
 impl AlertDelays {
+    /// Returns the keys of the problems that were gone at the last check.
+    pub fn gone(&self) -> BTreeSet<String> {
+        self.0.iter().filter(|(_, course)| !course.is_present).map(|(key, _)| key.clone()).collect()
+    }
+
     /// Compares the current problems with the active alerts. Returns all alerts to show, and the commands that are due.
     pub(crate) fn compare(
         &mut self,
@@ -47,6 +54,9 @@ impl AlertDelays {
         let mut commands = Vec::new();
         for mut problem in problems {
             let key = alert_key(&problem);
+            if let Some(paused) = earlier.get_mut(&key).filter(|course| !course.is_present) {
+                paused.returned_at = Some(problem.since);
+            }
             let mut course = earlier.remove(&key).unwrap_or_else(|| Course::new(problem.since, now_ms));
             course.see(problem.since, now_ms);
             if let Some(stored) = active.remove(&key) {
@@ -62,6 +72,7 @@ impl AlertDelays {
                     commands.push(AlertCommand::Begin { alert, to: to.to_vec() });
                 }
             }
+            problem.since = course.returned_at.unwrap_or(problem.since);
             alerts.push(problem);
             self.0.insert(key, course);
         }
@@ -86,6 +97,7 @@ impl Course {
     const fn new(since: Timestamp, now_ms: u64) -> Self {
         Self {
             since,
+            returned_at: None,
             is_present: false,
             changed_ms: now_ms,
             earlier_ms: 0,

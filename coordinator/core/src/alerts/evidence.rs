@@ -31,6 +31,7 @@ impl AlertInputs<'_> {
             self.at,
         )?);
         evidence.extend(self.snapshot.observations.unsigned.evidence(self.at));
+        evidence.extend(self.of_lookups(&statuses));
         evidence.extend(self.of_servers(&statuses)?);
         evidence.sort_by_key(|item| item.state);
         Ok(evidence)

@@ -11,6 +11,7 @@ mod dependency_evidence;
 mod disk_evidence;
 pub mod disk_forecast;
 pub mod evidence;
+mod network_evidence;
 pub mod records;
 mod replica_evidence;
 mod secret_evidence;

@@ -23,9 +23,11 @@ impl AlertInputs<'_> {
         let (check, active) = (Check::new("replicas", "", self.at), self.active_alert("replicas", ""));
         // Replicas on an unreachable node still count, so the figures cannot show that the problem has ended.
         if let Some(active) = active
-            && statuses.iter().any(|(_, status)| status.counts() && !status.is_up())
+            && let Some((id, _)) = statuses.iter().find(|(_, status)| status.counts() && !status.is_up())
         {
-            return check.failed(&active.summary, &active.remedy);
+            let remedy =
+                format!("Whether that still holds is not known while {} is unreachable.", statuses.name_and_id(id));
+            return check.failed(&active.summary, &remedy);
         }
         let Healing { materials, copies, waiting, .. } = *self.healing;
         if materials == 0 {

@@ -1,4 +1,4 @@
-//! Evidence about each server: it responds, follows the log, and has a sound disk with room.
+//! Evidence about each server: it follows the log, and has a sound disk with room.
 
 use super::{
     check::Check,
@@ -7,20 +7,13 @@ use super::{
     disk_forecast::time_until_full,
     settings::DAY_S,
 };
-use crate::{
-    nodes::status::NodeStatuses,
-    placement::room::{NodeRoom, Room},
-    state::reader::StateError,
-};
-use microtome_proto::{
-    cluster::Coordinator, evidence::Evidence, node::Availability, time::CLOCK_TOLERANCE_MS, wording::period,
-};
+use crate::{nodes::status::NodeStatuses, placement::room::Room, state::reader::StateError};
+use microtome_proto::{evidence::Evidence, time::CLOCK_TOLERANCE_MS, wording::period};
 use std::time::Duration;
 
 /// A disk alert ends this many percentage points below its threshold.
 const DISK_MARGIN_PERCENT: u64 = 2;
 const FREE_SPACE: &str = "Delete or archive materials, or add a node and run 'microtome nodes rebalance'.";
-const CHECK_NETWORK: &str = "See its log, and check the network between it and the leader in both directions.";
 
 /// A coordinator or a node.
 pub(super) struct CheckedServer<'a> {
@@ -54,7 +47,7 @@ impl AlertInputs<'_> {
         for coordinator in self.coordinators {
             let name = format!("coordinator {}", coordinator.id);
             let server = server(name.clone(), name);
-            evidence.extend([of_coordinator(&server, coordinator), of_log(&server)]);
+            evidence.extend([self.of_coordinator(&server, coordinator), of_log(&server)]);
             evidence.extend(of_disks(&server));
             evidence.extend(self.of_coordinator_room(&server));
             evidence.extend(of_encryption(&server));
@@ -63,7 +56,7 @@ impl AlertInputs<'_> {
         let room = Room::load(self.snapshot.view, statuses)?;
         for node in room.nodes() {
             let server = server(format!("node {}", node.id), format!("node {}", node.status.record.name));
-            evidence.push(of_node(&server, node));
+            evidence.push(self.of_node(&server, node.id, node.status));
             evidence.extend(of_disks(&server));
             evidence.extend(of_encryption(&server));
             if let Some(report) = node.report().filter(|_| node.status.is_up()) {
@@ -119,17 +112,6 @@ impl AlertInputs<'_> {
     }
 }
 
-fn of_coordinator(server: &CheckedServer<'_>, coordinator: &Coordinator) -> Evidence {
-    let (check, name) = (server.check("coordinator"), format!("Coordinator {} ({})", coordinator.id, coordinator.url));
-    let remedy = "Start it, or replace it with 'microtome coordinators'. More than half of the coordinators must run.";
-    match (coordinator.live, server.health().is_some()) {
-        (true, true) => check.good(format!("{name} responds")),
-        (false, true) => check.unknown(format!("{name} runs, but does not follow the leader"), CHECK_NETWORK),
-        (true, false) => check.unknown(format!("{name} does not respond"), remedy),
-        (false, false) => check.failed(format!("{name} does not respond"), remedy),
-    }
-}
-
 fn of_log(server: &CheckedServer<'_>) -> Evidence {
     let (check, name) = (server.check("log"), &server.name);
     let remedy =
@@ -138,19 +120,5 @@ fn of_log(server: &CheckedServer<'_>) -> Evidence {
         None => server.unreported("log"),
         Some(0) => check.good(format!("The newest log entries are applied on {name}")),
         Some(behind) => check.failed(format!("Log entries that {name} has not applied: {behind}"), remedy),
-    }
-}
-
-fn of_node(server: &CheckedServer<'_>, node: &NodeRoom<'_>) -> Evidence {
-    let (check, name) = (server.check("node"), format!("Node {} ({})", node.status.record.name, node.id));
-    let remedy = format!("Start it. If it will not return, run 'microtome nodes rm {}'.", node.id);
-    match (node.status.availability, server.health().is_some()) {
-        (Availability::Up, true) => check.good(format!("{name} responds")),
-        _ if node.status.is_in_maintenance() => check.awaited(format!("{name} is away for maintenance")),
-        (Availability::Unreachable, true) => {
-            check.unknown(format!("{name} runs, but its heartbeats do not arrive"), CHECK_NETWORK)
-        }
-        (Availability::Up, false) => check.unknown(format!("{name} does not respond"), &remedy),
-        _ => check.failed(format!("{name} does not respond"), &remedy),
     }
 }

@@ -148,8 +148,8 @@ impl ClusterSnapshot<'_> {
     }
 
     /// Returns the nodes to read a material from, least busy first and those with a sick disk last.
-    /// If none is up, falls back to briefly unreachable
-    /// nodes, which the client may still reach. Damaged replicas are the last resort. `None` for an unknown or deleted
+    /// If none is up, falls back to nodes that are briefly unreachable or known to
+    /// run, which the client may still reach. Damaged replicas are the last resort. `None` for an unknown or deleted
     /// material.
     ///
     /// # Errors
@@ -160,7 +160,7 @@ impl ClusterSnapshot<'_> {
         let statuses = self.holder_statuses([&record])?;
         let usable = |replicas: Vec<&ReplicaRecord>| {
             let nodes = replicas.into_iter().filter_map(|replica| statuses.get(&replica.node));
-            nodes.filter(|status| status.counts()).collect::<Vec<_>>()
+            nodes.filter(|status| status.counts() || status.runs()).collect::<Vec<_>>()
         };
         let mut holders = usable(record.verified().collect());
         holders.extend(
@@ -171,6 +171,8 @@ impl ClusterSnapshot<'_> {
         }
         if holders.iter().any(|status| status.is_up()) {
             holders.retain(|status| status.is_up());
+        } else if holders.iter().any(|status| status.counts()) {
+            holders.retain(|status| status.counts());
         }
         if holders.iter().any(|status| !status.is_in_maintenance()) {
             holders.retain(|status| !status.is_in_maintenance());
@@ -187,12 +189,16 @@ impl ClusterSnapshot<'_> {
         }))
     }
 
-    /// Returns the URLs of a material's holders, without those with a sick disk if there are others.
+    /// Returns the URLs of a material's holders, for the leader to call. Those that have a sick disk or do not answer it are
+    /// left out if there are others.
     pub fn sound_holders(&self, id: &MaterialId) -> Result<Vec<String>, StateError> {
         let mut holders = self.locate(id)?.map(|located| located.holders).unwrap_or_default();
         let statuses = self.holder_statuses(&self.view.get_record::<Materials>(id)?)?;
-        let is_sound =
-            |url: &String| statuses.iter().any(|(_, status)| status.record.url == *url && !status.news.has_sick_disk);
+        let is_sound = |url: &String| {
+            statuses.iter().any(|(_, status)| {
+                status.record.url == *url && !status.news.has_sick_disk && !status.reach.is_cut_from_leader
+            })
+        };
         if holders.iter().any(is_sound) {
             holders.retain(is_sound);
         }

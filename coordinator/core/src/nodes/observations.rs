@@ -7,7 +7,7 @@
 //! therefore does not cause replicas to be created and deleted repeatedly.
 
 use super::foreign_usage::ForeignUsage;
-use crate::{archive::progress::ArchiveTransfers, retention::reported_reads::ReportedReads};
+use crate::{archive::progress::ArchiveTransfers, calls::verdicts::Verdicts, retention::reported_reads::ReportedReads};
 use microtome_proto::{
     Generation, MaterialId, NodeId, RunId, Timestamp,
     internal::{Heartbeat, RunBeat, node_credentials::NodeNews},
@@ -138,6 +138,7 @@ pub struct Observations {
     /// Nodes whose data folder failed its last check.
     pub faulty_disks: BTreeSet<NodeId>,
     pub node_news: BTreeMap<NodeId, NodeNews>,
+    pub(crate) calls: Verdicts,
     /// By space.
     pub sources: BTreeMap<String, crate::sources::readers::SourceReach>,
     /// Acknowledged DICOM series that are no materials yet, by each node's last report.
@@ -197,6 +198,8 @@ impl Observations {
         self.wall_clock = Some((now_ms, at));
         let flaps = self.nodes.get(node).map_or(0, |before| before.flaps_at(received_ms, timing));
         self.inventories.remove(node);
+        // The leader has just called it.
+        self.calls.nodes.remove(node);
         self.nodes.insert(
             node.clone(),
             NodeObservation {
@@ -379,6 +382,21 @@ impl Observations {
         self.uploads_moved.retain(|_, moved_ms| now_ms.saturating_sub(*moved_ms) < UPLOAD_REPORT_TIMEOUT_MS);
     }
 
+    /// Takes the conclusions from the latest calls. A node that can be called again counts as one that has come back.
+    pub fn set_calls(&mut self, calls: Verdicts, now_ms: u64, timing: &HeartbeatTimeouts) {
+        for (node, before) in &self.calls.nodes {
+            if let Some(since_ms) = before.uncallable_since_ms
+                && calls.of_node(node).uncallable_since_ms.is_none()
+                && let Some(observation) = self.nodes.get_mut(node)
+            {
+                let was_down = now_ms.saturating_sub(since_ms) >= observation.down_after_ms(timing);
+                observation.flaps = observation.recent_flaps().saturating_add(u32::from(was_down));
+                observation.up_since_ms = now_ms;
+            }
+        }
+        self.calls = calls;
+    }
+
     /// Returns the wall-clock time, or `None` before the first heartbeat.
     pub fn wall_clock_at(&self, now_ms: u64) -> Option<Timestamp> {
         self.wall_clock.map(|(received_ms, at)| at.plus_millis(now_ms.saturating_sub(received_ms)))
@@ -440,35 +458,47 @@ impl Observations {
         self.run_rejections.get(run)?.get(node).copied()
     }
 
-    /// Returns a node's availability. A node that this leader has never seen gets a full `down_after_ms` before it is
-    /// down.
+    /// Returns a node's availability. The time for which it cannot be called counts like a silence. A node that this
+    /// leader has never seen gets a full `down_after_ms` before it is down.
     pub fn availability(&self, node: &NodeId, now_ms: u64, timing: &HeartbeatTimeouts) -> Availability {
-        self.availability_and_repair_delay(self.nodes.get(node), now_ms, timing).0
+        availability_after(self.absence_ms(node, now_ms, timing), self.nodes.get(node), timing)
+    }
+
+    /// Returns the availability by heartbeats alone, which shows whether the node's process runs.
+    pub fn heartbeats(&self, node: &NodeId, now_ms: u64, timing: &HeartbeatTimeouts) -> Availability {
+        availability_after(self.silence_ms(node, now_ms, timing), self.nodes.get(node), timing)
+    }
+
+    pub(crate) fn is_heard(&self, node: &NodeId, now_ms: u64, timing: &HeartbeatTimeouts) -> bool {
+        self.heartbeats(node, now_ms, timing) == Availability::Up
     }
 
     /// How long this leader has listened in vain for the node.
-    pub fn silence_ms(&self, node: &NodeId, now_ms: u64, timing: &HeartbeatTimeouts) -> u64 {
-        let received_ms = self.nodes.get(node).map_or(0, |observation| observation.received_ms);
-        self.listening.at(now_ms, timing).saturating_sub(received_ms)
+    fn silence_ms(&self, node: &NodeId, now_ms: u64, timing: &HeartbeatTimeouts) -> u64 {
+        self.silence_after(self.nodes.get(node), now_ms, timing)
     }
 
-    /// Also returns the remaining repair delay, which is `None` if the node is not down or the delay has passed. Takes
-    /// the node's observation, so that a list looks each node up once.
-    pub(super) fn availability_and_repair_delay(
-        &self,
-        observation: Option<&NodeObservation>,
-        now_ms: u64,
-        timing: &HeartbeatTimeouts,
-    ) -> (Availability, Option<u64>) {
-        let received_ms = observation.map_or(0, |observation| observation.received_ms);
-        let silence_ms = self.listening.at(now_ms, timing).saturating_sub(received_ms);
-        if silence_ms >= observation.map_or(timing.down_after_ms, |observation| observation.down_after_ms(timing)) {
-            (Availability::Down, timing.repair_after_ms.checked_sub(silence_ms).filter(|left_ms| *left_ms > 0))
-        } else if observation.is_none() || silence_ms >= timing.unreachable_after_ms {
-            (Availability::Unreachable, None)
-        } else {
-            (Availability::Up, None)
-        }
+    pub(super) fn silence_after(&self, last: Option<&NodeObservation>, now_ms: u64, timing: &HeartbeatTimeouts) -> u64 {
+        self.listening.at(now_ms, timing).saturating_sub(last.map_or(0, |observation| observation.received_ms))
+    }
+
+    /// How long the node has been silent, or could not be called.
+    pub fn absence_ms(&self, node: &NodeId, now_ms: u64, timing: &HeartbeatTimeouts) -> u64 {
+        self.silence_ms(node, now_ms, timing).max(self.calls.of_node(node).uncallable_ms(now_ms))
+    }
+}
+
+pub(super) fn availability_after(
+    absence_ms: u64,
+    observation: Option<&NodeObservation>,
+    timing: &HeartbeatTimeouts,
+) -> Availability {
+    if absence_ms >= observation.map_or(timing.down_after_ms, |observation| observation.down_after_ms(timing)) {
+        Availability::Down
+    } else if observation.is_none() || absence_ms >= timing.unreachable_after_ms {
+        Availability::Unreachable
+    } else {
+        Availability::Up
     }
 }
 

@@ -59,7 +59,7 @@ pub fn orders(snapshot: &ClusterSnapshot<'_>, node: &NodeId) -> Result<NodeOrder
             break;
         }
         orders.extend(if arriving.copying {
-            clone_order(snapshot, material, arriving.generation)?
+            clone_order(snapshot, node, material, arriving.generation)?
         } else {
             concat_order(view, node, material, arriving.generation)?
         });
@@ -164,6 +164,7 @@ fn run_order(view: &dyn StateReader, run: RunId, record: RunRecord) -> Result<Or
 /// Returns `None` while there is no source. Damaged replicas are valid sources for the ranges that verify.
 fn clone_order(
     snapshot: &ClusterSnapshot<'_>,
+    node: &NodeId,
     material: MaterialId,
     generation: Generation,
 ) -> Result<Option<Order>, StateError> {
@@ -171,7 +172,9 @@ fn clone_order(
     let Some(record) = view.get_record::<Materials>(&material)? else { return Ok(None) };
     let holders = record.readable().map(|replica| &replica.node);
     let statuses = NodeStatuses::of(view, observations, now_ms, timing, holders)?;
-    let mut sources: Vec<_> = statuses.iter().map(|(_, status)| status).filter(|status| status.is_up()).collect();
+    let cannot_call = &observations.calls.of_node(node).cannot_call;
+    let usable = statuses.iter().filter(|(id, status)| status.is_up() && !cannot_call.contains(id));
+    let mut sources: Vec<_> = usable.map(|(_, status)| status).collect();
     sources.sort_by_key(|status| status.load());
     let mut sources: Vec<_> = sources.into_iter().map(|status| status.record.url.clone()).collect();
     if record.source.is_some() {

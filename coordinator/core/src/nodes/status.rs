@@ -1,10 +1,13 @@
 //! Node status: the node's record combined with its heartbeat data.
 
 use super::{
-    observations::{HeartbeatTimeouts, NodeObservation, Observations},
+    observations::{HeartbeatTimeouts, NodeObservation, Observations, availability_after},
     records::{NodeRecord, Nodes},
 };
-use crate::state::reader::{StateError, StateReader, TableReader as _};
+use crate::{
+    calls::verdicts::NodeReach,
+    state::reader::{StateError, StateReader, TableReader as _},
+};
 use microtome_proto::{
     NodeId, Timestamp,
     internal::node_credentials::NodeNews,
@@ -17,7 +20,10 @@ use std::collections::BTreeMap;
 pub struct NodeStatus<'a> {
     pub record: NodeRecord,
     pub availability: Availability,
-    /// See [`Observations::repair_in_ms`].
+    /// See [`Observations::heartbeats`].
+    pub heartbeats: Availability,
+    pub reach: &'a NodeReach,
+    /// The rest of the repair delay. `None` if the node is not down, or the delay has passed.
     pub repair_in_ms: Option<u64>,
     /// Latest heartbeat data.
     pub observation: Option<&'a NodeObservation>,
@@ -35,6 +41,16 @@ impl NodeStatus<'_> {
     /// Whether the node is a reachable member and can serve reads.
     pub fn is_up(&self) -> bool {
         self.is_member() && self.availability == Availability::Up
+    }
+
+    /// Whether it is known to run, even if the network cuts it off in one direction.
+    pub fn runs(&self) -> bool {
+        self.is_member() && (self.heartbeats == Availability::Up || self.reach.answers_in_silence)
+    }
+
+    /// Whether it fails to call each of these nodes, and there is at least one.
+    pub(crate) fn is_cut_from_all(&self, nodes: &[NodeId]) -> bool {
+        !nodes.is_empty() && nodes.iter().all(|node| self.reach.cannot_call.contains(node))
     }
 
     /// False between the node's start and the end of its inventory.
@@ -169,10 +185,22 @@ impl<'a> NodeStatuses<'a> {
         timing: &HeartbeatTimeouts,
     ) {
         let observation = observations.observation(&id);
-        let (availability, repair_in_ms) = observations.availability_and_repair_delay(observation, now_ms, timing);
-        let has_faulty_disk = observations.faulty_disks.contains(&id);
-        let news = observations.node_news.get(&id).copied().unwrap_or_default();
-        self.by_id.insert(id, NodeStatus { record, availability, repair_in_ms, observation, has_faulty_disk, news });
+        let reach = observations.calls.of_node(&id);
+        let silence_ms = observations.silence_after(observation, now_ms, timing);
+        let absence_ms = silence_ms.max(reach.uncallable_ms(now_ms));
+        let availability = availability_after(absence_ms, observation, timing);
+        let is_awaited = availability == Availability::Down && absence_ms < timing.repair_after_ms;
+        let status = NodeStatus {
+            record,
+            availability,
+            heartbeats: availability_after(silence_ms, observation, timing),
+            reach,
+            repair_in_ms: if is_awaited { Some(timing.repair_after_ms - absence_ms) } else { None },
+            observation,
+            has_faulty_disk: observations.faulty_disks.contains(&id),
+            news: observations.node_news.get(&id).cloned().unwrap_or_default(),
+        };
+        self.by_id.insert(id, status);
     }
 
     /// Modifies a node's record locally, for a preview.

@@ -31,6 +31,8 @@ impl Urgency {
 pub(crate) struct CloneRequest {
     /// The nodes whose replicas stay, including clones in progress.
     pub(crate) staying: Vec<NodeId>,
+    /// The nodes from which it can be cloned now.
+    pub(crate) sources: Vec<NodeId>,
     /// The nodes whose replicas are expected back.
     pub(crate) absent: Vec<NodeId>,
     /// The nodes that have yet to delete a replica.
@@ -124,6 +126,7 @@ impl Room<'_> {
             (node.status.record.scheduling == Scheduling::Cordoned, NodeObstacle::Cordoned),
             (is_full, NodeObstacle::NoRoom),
             (node.status.has_faulty_disk, NodeObstacle::FaultyDisk),
+            (node.status.is_cut_from_all(&request.sources), NodeObstacle::CutFromSources),
             (conditions.failed_on.contains(node.id), NodeObstacle::CloneFailed),
             (request.deleting.contains(node.id), NodeObstacle::Deleting),
             (node.clones >= conditions.clones_per_node_max, NodeObstacle::Busy),

@@ -34,6 +34,8 @@ pub(crate) enum NodeObstacle {
     /// Unreachable, or down and expected back.
     Silent,
     CloneFailed,
+    /// It cannot call any node that has a replica.
+    CutFromSources,
     Maintenance,
     NoRoom,
     FaultyDisk,
@@ -55,7 +57,9 @@ impl NodeObstacle {
     pub(crate) fn ends(self) -> WaitEnd {
         match self {
             Self::Cloning | Self::Busy | Self::JustStarted | Self::Deleting => WaitEnd::Soon,
-            Self::Damaged | Self::Silent | Self::CloneFailed | Self::Maintenance => WaitEnd::Later,
+            Self::Damaged | Self::Silent | Self::CloneFailed | Self::CutFromSources | Self::Maintenance => {
+                WaitEnd::Later
+            }
             Self::NoRoom | Self::FaultyDisk | Self::Cordoned | Self::Down => WaitEnd::ByAdministrator,
         }
     }
@@ -68,7 +72,13 @@ impl NodeObstacle {
             Self::JustStarted => "has only just started, or is reporting its inventory".to_owned(),
             Self::Deleting => "has to delete an earlier replica first. If it does not, its log says why".to_owned(),
             Self::Damaged => "has a damaged replica. If it is not repaired, check the disk".to_owned(),
-            Self::Silent => format!("does not respond. Start it, or run 'microtome nodes rm {id}'"),
+            Self::Silent | Self::Down if status.runs() => {
+                "runs, but the network cuts it off. 'microtome status' names the calls that fail".to_owned()
+            }
+            Self::Silent => format!("does not respond. Bring it back, or run 'microtome nodes rm {id}'"),
+            Self::CutFromSources => {
+                "cannot call the nodes that have a replica. 'microtome status' names the calls that fail".to_owned()
+            }
             Self::CloneFailed => {
                 format!(
                     "could not store a clone, and will try again. See its log, or run 'microtome nodes cordon {id}'"
@@ -86,7 +96,7 @@ impl NodeObstacle {
             }
             Self::FaultyDisk => "has a faulty disk. 'microtome status' names the fault".to_owned(),
             Self::Cordoned => format!("is cordoned. Run 'microtome nodes uncordon {id}', or add a node"),
-            Self::Down => format!("is down. Start it, or remove it with 'microtome nodes rm {id}'"),
+            Self::Down => format!("is down. Bring it back, or remove it with 'microtome nodes rm {id}'"),
         }
     }
 }

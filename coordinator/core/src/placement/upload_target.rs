@@ -17,6 +17,8 @@ use microtome_proto::node::Candidate;
 pub enum NoCandidate {
     /// No node is up.
     NoNodeUp,
+    /// The nodes that could take it run, but cannot be called.
+    Uncallable,
     /// A node will accept it once it has reported its inventory.
     InventoryPending,
     /// All nodes that are up are in maintenance.
@@ -37,11 +39,19 @@ pub fn candidates(
     let statuses = snapshot.statuses()?;
     let room = Room::load(snapshot.view, &statuses)?;
     let mut scored = Vec::new();
+    let mut has_uncallable = false;
     for node in room.accepting_work().filter(|node| room.for_one_file(node) >= size) {
+        if node.status.reach.is_cut_from_leader {
+            has_uncallable = true;
+            continue;
+        }
         let candidate = room.candidate(node, size);
         let affinity =
             part_from.map(|sender| upload_affinity::rendezvous_score(sender, node.id, room.disk(node).total));
         scored.push((affinity.unwrap_or(candidate.score), candidate));
+    }
+    if scored.is_empty() && has_uncallable {
+        return Ok(Err(NoCandidate::Uncallable));
     }
     scored.sort_by(|(a, _), (b, _)| b.total_cmp(a));
     let candidates: Vec<_> = scored.into_iter().map(|(_, candidate)| candidate).collect();
@@ -73,6 +83,8 @@ impl Room<'_> {
             NoCandidate::Full
         } else if self.nodes().iter().any(|node| node.status.is_up()) {
             NoCandidate::Maintenance
+        } else if self.nodes().iter().any(|node| node.status.runs()) {
+            NoCandidate::Uncallable
         } else {
             NoCandidate::NoNodeUp
         }

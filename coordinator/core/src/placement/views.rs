@@ -9,7 +9,7 @@ use crate::{
         rule::Spread,
     },
     replicas::{
-        records::{IncomingReplicaRecord, IncomingReplicas},
+        records::{IncomingReplicaRecord, IncomingReplicas, ReplicasByNode},
         totals::PlacementTotals,
     },
     runs::records::RunsOnNode,
@@ -45,9 +45,11 @@ impl ClusterSnapshot<'_> {
         let running = room.layout.spread_over(|node| statuses.is(node, |status| status.counts()));
         let has_zones = room.nodes().iter().any(|node| node.status.record.zone.is_some());
         let domains = FailureDomain::ALL.into_iter().filter(|domain| has_zones || *domain != FailureDomain::Zone);
+        let just_left = self.unreachable_holder(&statuses)?;
+        let is_known = totals.is_complete && just_left.is_none();
         let impact = |of| {
             let at_risk = totals.by_spread.sum(|spread| spread.in_domain(of) < 2);
-            LossImpact { of, is_survived: totals.is_complete && at_risk == 0 && running.in_domain(of) > 1, at_risk }
+            LossImpact { of, is_survived: is_known && at_risk == 0 && running.in_domain(of) > 1, at_risk }
         };
         let losses: Vec<_> = domains.map(impact).collect();
         let below_default = totals.by_population.sum(|population| *population < default_population as usize);
@@ -69,7 +71,9 @@ impl ClusterSnapshot<'_> {
             ));
         }
         Ok(PlacementStatus {
-            summary: if totals.is_complete {
+            summary: if let Some(node) = just_left {
+                format!("not known while {} is unreachable", statuses.name_and_id(node))
+            } else if totals.is_complete {
                 summarise(&losses, members)
             } else {
                 "not known until all materials are checked".to_owned()
@@ -83,6 +87,19 @@ impl ClusterSnapshot<'_> {
             waits,
             hints,
         })
+    }
+
+    /// Returns a node whose replicas still count for the planner, although nobody can read them.
+    fn unreachable_holder<'s>(&self, statuses: &'s NodeStatuses<'_>) -> Result<Option<&'s NodeId>, StateError> {
+        // A new leader has not yet heard from any node.
+        let is_settled = self.observations.leader_for_ms(self.now_ms) >= self.timing.unreachable_after_ms;
+        for (id, status) in statuses.iter() {
+            let is_missed = status.counts() && !status.is_up() && (is_settled || status.observation.is_some());
+            if is_missed && self.view.scan_keys::<ReplicasByNode>(&key_encoding::node(id), None).next().is_some() {
+                return Ok(Some(id));
+            }
+        }
+        Ok(None)
     }
 
     /// Returns the uploads and runs that a drain lets finish.

@@ -97,6 +97,7 @@ impl<'m> ReplicaSummary<'m> {
         let draining = holders(|status| status.counts() && status.is_draining());
         let population = record.spec.population as usize;
         CloneRequest {
+            sources: holders(|status| status.is_up()),
             absent: holders(|status| status.is_in_maintenance() || status.is_in_repair_delay()),
             deleting: nodes_of(record.replicas.iter().filter(|replica| replica.state == ReplicaState::Dropping)),
             missing: self.shortage(record),

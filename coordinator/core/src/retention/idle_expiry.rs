@@ -126,7 +126,7 @@ impl ExpiryCheck<'_> {
         if !status.is_member() {
             return true;
         }
-        if status.availability == Availability::Down {
+        if status.heartbeats == Availability::Down {
             if status.observation.is_none() && self.leader_for_ms < self.unseen_node_wait_ms {
                 return false;
             }
@@ -134,7 +134,9 @@ impl ExpiryCheck<'_> {
                 status.observation.map_or(self.leader_for_ms, |observation| self.at.millis_since(observation.beat_at));
             return self.is_past_expiry_date() || self.is_idle_for(silent_for_ms.saturating_sub(self.report_delay_ms));
         }
-        let Some(observation) = status.observation.filter(|_| status.is_up()) else { return false };
+        let Some(observation) = status.observation.filter(|_| status.heartbeats == Availability::Up) else {
+            return false;
+        };
         // A newly registered node reports reads in its first heartbeat.
         let Some(reported) = &observation.uses else { return false };
         if reported.open_truncated || reported.open.contains(self.material) || observation.beat_at < self.deadline {

@@ -43,7 +43,9 @@ fn check_with(
     let (healing, snapshot) = (world.healing(), world.snapshot());
     let active = world.view.scan_records::<ActiveAlerts>(&[], None).map(Result::unwrap).collect();
     let (settings, statuses) = (&AlertSettings::default(), snapshot.statuses().unwrap());
-    let response = |server| (server, LastHealth { at: world.at(), is_current: true, report: report.clone() });
+    let response = |server| {
+        (server, LastHealth { at: world.at(), is_current: true, report: report.clone(), calls: Default::default() })
+    };
     let nodes = statuses.iter().filter(|(_, status)| status.is_up()).map(|(id, _)| format!("node {id}"));
     let health = &nodes.chain(coordinators.iter().map(|one| format!("coordinator {}", one.id))).map(response).collect();
     let inputs = AlertInputs {
@@ -55,6 +57,7 @@ fn check_with(
         placement: &world.cache.borrow().0.totals(),
         health,
         active: &active,
+        gone: &delays.gone(),
         jobs: &[],
     };
     let (alerts, mut commands) = inputs.alerts(&inputs.evidence().unwrap(), delays, &["to".to_owned()]);

@@ -16,6 +16,7 @@ mod convergence;
 mod damage;
 mod draining;
 mod expiry;
+mod failed_calls;
 mod failure_detection;
 mod fair_queue;
 mod inspections;

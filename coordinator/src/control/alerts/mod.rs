@@ -178,6 +178,7 @@ impl AlertMonitor {
                 placement: &placement,
                 health,
                 active: &active,
+                gone: &state.delays.gone(),
                 jobs: &jobs,
             };
             let evidence = inputs.evidence()?;

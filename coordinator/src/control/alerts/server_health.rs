@@ -9,7 +9,7 @@ use crate::{
     },
 };
 use futures_util::{StreamExt as _, stream};
-use microtome_proto::{NodeId, Problem, Timestamp, internal::HealthReport};
+use microtome_proto::{Extended, NodeId, Problem, Timestamp, internal::HealthReport, node::Availability};
 use microtome_server::{Auth, Tls, health, health::latency::Access, tls::Peer};
 use std::{
     sync::Arc,
@@ -54,8 +54,8 @@ impl AlertMonitor {
         let applied = *group.applied().borrow();
         let fetch = |peer, url: Option<String>| async move {
             let request = group.peers().poll(peer, &format!("{}/internal/v1/health?applied={applied}", url?));
-            let report = fetch_json(request.timeout(HEALTH_TIMEOUT)).await.ok()?;
-            Some(LastHealth { at: Timestamp::now(), is_current: true, report })
+            let Extended { base: report, added: calls, .. } = fetch_json(request.timeout(HEALTH_TIMEOUT)).await.ok()?;
+            Some(LastHealth { at: Timestamp::now(), is_current: true, report, calls })
         };
         let ask = |(server, url): (String, Option<String>)| async move {
             let peer = if server.starts_with("coordinator ") { Peer::Coordinator } else { Peer::Server };
@@ -95,15 +95,19 @@ impl AlertMonitor {
         Ok(())
     }
 
-    /// Returns all members. A node that is down has no URL here, so that nobody waits for it.
+    /// Returns all members. A node that shows no sign of life has no URL here, so that nobody waits for it.
     fn servers(&self) -> Result<Vec<(String, Option<String>)>, StateError> {
         let coordinators = self.control.group.coordinators().into_iter();
         let coordinators = coordinators.map(|one| (format!("coordinator {}", one.id), Some(one.url)));
         self.control.with_snapshot(|snapshot| {
             let statuses = snapshot.statuses()?;
             let nodes = statuses.iter().filter(|(_, status)| status.is_member());
-            let nodes =
-                nodes.map(|(id, status)| (format!("node {id}"), status.counts().then(|| status.record.url.clone())));
+            let nodes = nodes.map(|(id, status)| {
+                (
+                    format!("node {id}"),
+                    (status.heartbeats != Availability::Down || status.runs()).then(|| status.record.url.clone()),
+                )
+            });
             Ok(coordinators.chain(nodes).collect())
         })
     }

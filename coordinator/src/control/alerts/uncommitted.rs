@@ -26,10 +26,10 @@ impl AlertMonitor {
                 "Coordinator {} cannot reach a majority of the coordinators, so nothing can be stored or listed",
                 group.id()
             ),
-            remedy:
-                "Start the other coordinators, or repair the network. If they are lost, see 'microtome help cluster \
-                     restore'."
-                    .to_owned(),
+            remedy: format!(
+                "{}. If they are lost, see 'microtome help cluster restore'.",
+                group.with_calls("Check the other coordinators, and the network")
+            ),
             since,
             state: AlertState::Active,
         };

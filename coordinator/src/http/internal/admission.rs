@@ -159,7 +159,7 @@ impl App {
     pub(super) fn require_upgraded_nodes(&self) -> Result<(), Problem> {
         let now_ms = self.control.now_ms();
         for node in self.secret_holders()?.earlier {
-            if self.control.observe(|observed| observed.availability(&node, now_ms, self.control.timing()))
+            if self.control.observe(|observed| observed.heartbeats(&node, now_ms, self.control.timing()))
                 != Availability::Down
             {
                 return Err(Problem::new(

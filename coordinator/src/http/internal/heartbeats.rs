@@ -59,6 +59,7 @@ pub(in crate::http) async fn heartbeat(
     let due = app.read_state(|view| idle_expiry::pending_reads(view, at, &beat.uses))?;
     let assigned = app.read_state(|view| assigned_bytes(view, &id, &beat))?;
     app.log_unknown(&id, &beat.report);
+    let wants_urls = news.wants_urls;
     let reads_due = due.keys().cloned().collect();
     app.control.observe(|observed| {
         observed.heartbeat(&id, now_ms, at, &beat, assigned, &timing);
@@ -102,7 +103,7 @@ pub(in crate::http) async fn heartbeat(
         keys_digest: app.keys_digest(),
         has_earlier_nodes: app.auth.signs_for_earlier_servers(),
         is_standby: app.read_state(is_standby)?,
-        urls: if news.wants_urls { Some(app.server_urls(&id)?) } else { None },
+        urls: if wants_urls { Some(app.server_urls(&id)?) } else { None },
     };
     Ok(axum::Json(Extended::new(MarkedHeartbeatResponse { response, last_change, awaits_review, bandwidth }, added)))
 }

@@ -22,7 +22,12 @@ use crate::{
     },
 };
 use axum::extract::State;
-use microtome_proto::{Code, NodeId, Problem, internal::HealthReport, node::Lifecycle};
+use microtome_calls::names;
+use microtome_proto::{
+    Code, Extended, NodeId, Problem,
+    internal::{HealthReport, calls::CallHealth},
+    node::Lifecycle,
+};
 use microtome_server::extract::Query;
 use serde::Deserialize;
 
@@ -37,8 +42,12 @@ pub(super) struct HealthQuery {
 }
 
 /// `GET /internal/v1/health`.
-pub(super) async fn health(State(app): Shared, Query(query): Query<HealthQuery>) -> axum::Json<HealthReport> {
-    axum::Json(app.alerts.own_health(&app.auth, &app.tls, query.applied).await)
+pub(super) async fn health(
+    State(app): Shared,
+    Query(query): Query<HealthQuery>,
+) -> axum::Json<Extended<HealthReport, CallHealth>> {
+    let report = app.alerts.own_health(&app.auth, &app.tls, query.applied).await;
+    axum::Json(Extended::new(report, CallHealth { troubled_names: names::troubled(), ..CallHealth::default() }))
 }
 
 impl App {

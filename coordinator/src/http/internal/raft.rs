@@ -43,9 +43,22 @@ struct StatusQuery {
     of: CoordinatorId,
     #[serde(default)]
     confirm: bool,
+    /// The caller's own.
+    url: Option<String>,
 }
 
-async fn status(State(app): Shared, Query(query): Query<StatusQuery>) -> Result<axum::Json<RaftStatus>, Problem> {
+async fn status(
+    State(app): Shared,
+    headers: HeaderMap,
+    Query(query): Query<StatusQuery>,
+) -> Result<axum::Json<RaftStatus>, Problem> {
+    // A caller that knows no cluster has an empty folder, and may not be the coordinator whose id it has.
+    if let Some(url) = query.url
+        && headers.contains_key(CLUSTER)
+        && app.check_recipient(&headers).is_ok()
+    {
+        app.group.note_caller(query.of, url);
+    }
     if query.confirm {
         app.group.linearize().await?;
     }

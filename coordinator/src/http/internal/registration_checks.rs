@@ -12,16 +12,18 @@ use crate::{
     },
     http::App,
 };
+use microtome_calls::diagnose;
 use microtome_proto::{
     Code, Extended, NodeId, Problem,
     internal::{
         NodeIdentity, Register,
+        calls::CallFailure,
         node_credentials::{CredentialRequest, IdentityAdditions, key_hash},
     },
     node::{Availability, Lifecycle},
 };
 use microtome_server::tls::Peer;
-use std::{error::Error, io, time::Duration};
+use std::time::Duration;
 
 /// Probe timeout. The node abandons its registration after 5 s.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(2);
@@ -32,8 +34,7 @@ const RESPONSE_LEN_MAX: usize = 4 << 10;
 enum ProbeResult {
     /// A node of this version.
     Node(Extended<NodeIdentity, IdentityAdditions>),
-    /// The connection was refused.
-    Refused,
+    Failed(CallFailure),
     /// The probe was inconclusive, for the given reason.
     Unclear(&'static str),
 }
@@ -72,12 +73,12 @@ impl App {
         match &now {
             ProbeResult::Node(probe) if probe.start == *start && has_key(&probe.added) => {}
             ProbeResult::Node(probe) if probe.instance == node.instance => return Err(identity_taken(&node.url)),
-            other => return Err(wrong_address(&node.url, other)),
+            other => return Err(self.wrong_address(&node.url, other)),
         }
         let (Some((id, url)), Some(probe)) = (before, at_old_address) else { return Ok(()) };
         let (now_ms, timing) = (self.control.now_ms(), *self.control.timing());
         let (is_known, is_down) = self.control.observe(|observed| {
-            (observed.observation(&id).is_some(), observed.availability(&id, now_ms, &timing) == Availability::Down)
+            (observed.observation(&id).is_some(), observed.heartbeats(&id, now_ms, &timing) == Availability::Down)
         });
         match claim(&node.instance, start, &probe, is_known, is_down) {
             IdentityClaim::Accepted => Ok(()),
@@ -107,9 +108,8 @@ impl App {
     /// not be mounted. This is not an error, because a replaced disk looks the same.
     pub(super) fn unmounted_disk_warning(&self, node: &Register) -> Result<Option<String>, Problem> {
         let (now_ms, timing) = (self.control.now_ms(), *self.control.timing());
-        let is_up = |id: &NodeId| {
-            self.control.observe(|observed| observed.availability(id, now_ms, &timing)) == Availability::Up
-        };
+        let is_up =
+            |id: &NodeId| self.control.observe(|observed| observed.heartbeats(id, now_ms, &timing)) == Availability::Up;
         let found = self.read_state(|view| {
             let mut found = Vec::new();
             if view.get_record::<Instances>(&node.instance)?.is_some() {
@@ -137,6 +137,20 @@ impl App {
         }))
     }
 
+    fn wrong_address(&self, url: &str, probe: &ProbeResult) -> Problem {
+        let what = match probe {
+            ProbeResult::Node(Extended { base: NodeIdentity { node: Some(id), .. }, .. }) => {
+                format!("the node {id} responded")
+            }
+            ProbeResult::Node(_) => "another node responded".to_owned(),
+            ProbeResult::Unclear(what) => (*what).to_owned(),
+            ProbeResult::Failed(failure) => {
+                return Problem::new(Code::WrongAddress, self.group.describe_failure(url, failure));
+            }
+        };
+        Problem::new(Code::WrongAddress, format!("the coordinator called {url}, and {what}"))
+    }
+
     /// Whether the node with this key answers at `url`.
     pub(super) async fn finds_node_at(&self, url: &str, key_hash: &str) -> bool {
         let probe = self.probe_identity(Peer::Unverified, url).await;
@@ -148,7 +162,7 @@ impl App {
         let request =
             self.group.peers().plain_request(peer, reqwest::Method::GET, &format!("{url}/internal/v1/identity"));
         let fetch = async {
-            let mut response = request.send().await?;
+            let mut response = request.timeout(RESPONSE_TIMEOUT).send().await?;
             let mut body = Vec::new();
             while let Some(part) = response.chunk().await? {
                 body.extend_from_slice(&part);
@@ -158,13 +172,12 @@ impl App {
             }
             Ok::<_, reqwest::Error>((response.status(), body))
         };
-        match tokio::time::timeout(RESPONSE_TIMEOUT, fetch).await {
-            Err(_) => ProbeResult::Unclear("there was no response within 2 s"),
-            Ok(Err(error)) => classify_error(&error),
-            Ok(Ok((status, _))) if status.is_redirection() => {
+        match fetch.await {
+            Err(error) => ProbeResult::Failed(diagnose(&error)),
+            Ok((status, _)) if status.is_redirection() => {
                 ProbeResult::Unclear("a server responded with a redirect, which is not followed")
             }
-            Ok(Ok((_, body))) => serde_json::from_slice(&body).map_or(
+            Ok((_, body)) => serde_json::from_slice(&body).map_or(
                 ProbeResult::Unclear("the server there is not a storage node of this version"),
                 ProbeResult::Node,
             ),
@@ -182,18 +195,6 @@ pub(super) fn identity_taken(url: &str) -> Problem {
     Problem { way_out: way_out.to_owned(), ..Problem::new(Code::WrongCluster, detail) }
 }
 
-fn wrong_address(url: &str, probe: &ProbeResult) -> Problem {
-    let what = match probe {
-        ProbeResult::Node(Extended { base: NodeIdentity { node: Some(id), .. }, .. }) => {
-            format!("the node {id} responded")
-        }
-        ProbeResult::Node(_) => "another node responded".to_owned(),
-        ProbeResult::Refused => "nothing listens there".to_owned(),
-        ProbeResult::Unclear(what) => (*what).to_owned(),
-    };
-    Problem::new(Code::WrongAddress, format!("the coordinator called {url}, and {what}"))
-}
-
 /// Decides a claim from the probe of the node's old address. `is_known` means that the node has contacted the current
 /// leader, and `is_down` that its heartbeats have timed out.
 fn claim(instance: &str, start: &str, probe: &ProbeResult, is_known: bool, is_down: bool) -> IdentityClaim {
@@ -202,29 +203,11 @@ fn claim(instance: &str, start: &str, probe: &ProbeResult, is_known: bool, is_do
         // The same process under another name.
         ProbeResult::Node(other) if other.start == start => IdentityClaim::Accepted,
         // After a power failure all servers start at once, so give the one at the old address time to start.
-        ProbeResult::Node(_) | ProbeResult::Refused if is_known || is_down => IdentityClaim::Accepted,
-        ProbeResult::Unclear(_) if is_down => IdentityClaim::Accepted,
+        ProbeResult::Node(_) | ProbeResult::Failed(CallFailure::Refused) if is_known || is_down => {
+            IdentityClaim::Accepted
+        }
+        ProbeResult::Unclear(_) | ProbeResult::Failed(_) if is_down => IdentityClaim::Accepted,
         _ => IdentityClaim::Undecided,
-    }
-}
-
-fn classify_error(error: &reqwest::Error) -> ProbeResult {
-    let mut cause: Option<&(dyn Error + 'static)> = Some(error);
-    while let Some(error) = cause {
-        match error.downcast_ref::<io::Error>().map(io::Error::kind) {
-            Some(io::ErrorKind::ConnectionRefused) => return ProbeResult::Refused,
-            Some(io::ErrorKind::InvalidData) => {
-                return ProbeResult::Unclear("the server there has no certificate of this cluster");
-            }
-            _ => cause = error.source(),
-        }
-    }
-    match error {
-        error if error.is_timeout() => ProbeResult::Unclear("the request timed out"),
-        error if error.is_connect() => {
-            ProbeResult::Unclear("the connection failed: the host name or the route is wrong")
-        }
-        _ => ProbeResult::Unclear("the server there does not speak HTTP"),
     }
 }
 
@@ -240,14 +223,14 @@ mod tests {
                 IdentityAdditions::default(),
             ))
         };
-        let unclear = ProbeResult::Unclear("nothing answered");
+        let unclear = ProbeResult::Failed(CallFailure::NoAnswer);
         for (probe, is_known, is_down, expected) in [
             (node("a", "1"), true, true, IdentityClaim::Taken),
             (node("a", "2"), false, false, IdentityClaim::Accepted),
             (node("b", "3"), true, false, IdentityClaim::Accepted),
-            (ProbeResult::Refused, true, false, IdentityClaim::Accepted),
-            (ProbeResult::Refused, false, false, IdentityClaim::Undecided),
-            (ProbeResult::Refused, false, true, IdentityClaim::Accepted),
+            (ProbeResult::Failed(CallFailure::Refused), true, false, IdentityClaim::Accepted),
+            (ProbeResult::Failed(CallFailure::Refused), false, false, IdentityClaim::Undecided),
+            (ProbeResult::Failed(CallFailure::Refused), false, true, IdentityClaim::Accepted),
             (unclear.clone(), true, false, IdentityClaim::Undecided),
             (unclear, true, true, IdentityClaim::Accepted),
         ] {

@@ -1,8 +1,9 @@
-//! The relay's connections, and what it knows about the nodes' health. Followers get no heartbeats, so it has to ask.
+//! The relay's connections to the nodes.
 
 use super::{
     OriginalClient,
     buffered_socket::{ADD_BUFFER, AddBuffer},
+    resolver::Resolver,
 };
 use crate::http::App;
 use axum::{
@@ -21,13 +22,8 @@ use microtome_server::{
     Tls,
     tls::{Peer, TlsError},
 };
-use parking_lot::Mutex;
-use std::{
-    collections::HashMap,
-    sync::Arc,
-    time::{Duration, Instant},
-};
-use tokio::time::{sleep, timeout};
+use std::time::Duration;
+use tokio::time::timeout;
 use tower::util::MapResponse;
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
@@ -35,39 +31,22 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 const IDLE_TIMEOUT: Duration = Duration::from_secs(10);
 /// For each direction of a transfer.
 const BUFFER_LEN_MAX: usize = 256 << 10;
-const PROBE_INTERVAL: Duration = Duration::from_secs(1);
 const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
-/// A node may have been back between two probes that are further apart.
-const PROBE_GAP_MAX: Duration = Duration::from_secs(60);
-/// Probes in a row that a node may miss if no other node can take the request.
+/// Test calls in a row that a node may miss if no other node can take the request.
 const MISSES_WITHOUT_SPARE: u32 = 8;
-/// How long other nodes are preferred to one that has failed.
-const AVOID_FOR: Duration = Duration::from_secs(10);
 /// Relayed responses have the origin of the web page, whose login they must not reach. Browsers apply this in addition to
 /// the node's own policy.
 const SANDBOX: HeaderValue = HeaderValue::from_static("sandbox allow-scripts allow-downloads");
 
-/// The outcome of asking a node's `/readyz`.
-#[derive(Clone, Copy)]
-struct Probe {
-    ended_at: Instant,
-    /// Since when the node has missed all probes. `None` if it has answered this one.
-    silent_since: Option<Instant>,
-}
-
-type LastProbe = Arc<tokio::sync::Mutex<Option<Probe>>>;
-
 pub(super) struct Connections {
     /// Unlike reqwest, this leaves paths as they are, and passes trailers on.
-    http: Client<HttpsConnector<MapResponse<HttpConnector, AddBuffer>>, Body>,
+    http: Client<HttpsConnector<MapResponse<HttpConnector<Resolver>, AddBuffer>>, Body>,
     tls: Tls,
-    probes: Mutex<HashMap<String, LastProbe>>,
-    failed_at: Mutex<HashMap<String, Instant>>,
 }
 
 impl Connections {
     pub(super) fn new(tls: &Tls) -> Result<Self, TlsError> {
-        let mut tcp = HttpConnector::new();
+        let mut tcp = HttpConnector::new_with_resolver(Resolver);
         tcp.enforce_http(false);
         tcp.set_nodelay(true);
         tcp.set_connect_timeout(Some(CONNECT_TIMEOUT));
@@ -78,7 +57,7 @@ impl Connections {
             .pool_idle_timeout(IDLE_TIMEOUT)
             .http1_max_buf_size(BUFFER_LEN_MAX)
             .build(HttpsConnector::from((MapResponse::new(tcp, ADD_BUFFER), tls.client_config(Peer::Server)?)));
-        Ok(Self { http, tls: tls.clone(), probes: Mutex::default(), failed_at: Mutex::default() })
+        Ok(Self { http, tls: tls.clone() })
     }
 
     /// Asks a node for something small, without credentials.
@@ -86,45 +65,13 @@ impl Connections {
         let uri = format!("{}{path}", self.tls.request_url(node)).parse().ok()?;
         timeout(PROBE_TIMEOUT, self.http.get(uri)).await.ok()?.ok()
     }
+}
 
-    /// Returns since when a node has not answered, or `None` if it answers. All who wait for a node share one probe.
-    pub(super) async fn silent_since(&self, node: &str) -> Option<Instant> {
-        let last = Arc::clone(self.probes.lock().entry(node.to_owned()).or_default());
-        let mut last = last.lock().await;
-        let mut since = Instant::now();
-        if let Some(probe) = *last {
-            if probe.ended_at.elapsed() < PROBE_INTERVAL {
-                return probe.silent_since;
-            }
-            if probe.ended_at.elapsed() < PROBE_GAP_MAX {
-                since = probe.silent_since.unwrap_or(since);
-            }
-        }
-        let has_answered = self.get(node, "/readyz").await.is_some();
-        let silent_since = if has_answered { None } else { Some(since) };
-        *last = Some(Probe { ended_at: Instant::now(), silent_since });
-        silent_since
-    }
-
+impl App {
     /// Waits for `work` as long as the node shows signs of life. A large region or the check of an upload takes long.
     pub(super) async fn while_alive<T>(&self, node: &str, has_spare: bool, work: impl Future<Output = T>) -> Option<T> {
         let misses_max = if has_spare { 1 } else { MISSES_WITHOUT_SPARE };
-        let silence = async {
-            let mut misses = 0;
-            while misses < misses_max {
-                sleep(PROBE_INTERVAL).await;
-                misses = if Box::pin(self.silent_since(node)).await.is_none() { 0 } else { misses + 1 };
-            }
-        };
-        tokio::select! {
-            biased;
-            done = work => Some(done),
-            () = silence => None,
-        }
-    }
-
-    pub(super) fn has_failed(&self, node: &str) -> bool {
-        self.failed_at.lock().get(node).is_some_and(|at| at.elapsed() < AVOID_FOR)
+        self.group.peers().node_calls.while_answering(node, misses_max, work).await.ok()
     }
 }
 
@@ -150,10 +97,10 @@ impl NodeCall<'_> {
         *request.method_mut() = self.head.method.clone();
         *request.uri_mut() = [&connections.tls.request_url(self.node), self.path].concat().try_into().ok()?;
         *request.headers_mut() = headers;
-        let outcome = connections.while_alive(self.node, self.has_spare, connections.http.request(request)).await;
+        let outcome = app.while_alive(self.node, self.has_spare, connections.http.request(request)).await;
         let Some(Ok(mut response)) = outcome else {
             tracing::debug!(node = self.node, ?outcome, "a relayed request got no response");
-            connections.failed_at.lock().insert(self.node.to_owned(), Instant::now());
+            app.group.peers().node_calls.suspect(self.node);
             return None;
         };
         let headers = response.headers_mut();

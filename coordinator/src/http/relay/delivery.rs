@@ -97,7 +97,7 @@ fn is_same_resource(path: &str, head: &Parts) -> bool {
 async fn follow(app: &Arc<App>, head: &Parts, mut body: Body, mut route: Route) -> Option<Response> {
     let is_repeatable = body.is_end_stream();
     let mut failure = None;
-    route.nodes.sort_by_cached_key(|node| app.relay.connections.has_failed(node));
+    route.nodes.sort_by_cached_key(|node| app.group.peers().node_calls.has_failed(node));
     for _ in 0..if is_repeatable { CALLS_MAX } else { 1 } {
         if route.nodes.is_empty() {
             break;

@@ -10,6 +10,7 @@ mod delivery;
 mod locations;
 mod members;
 mod receivers;
+mod resolver;
 mod resumption;
 
 pub(super) use client::OriginalClient;
@@ -28,7 +29,7 @@ use microtome_proto::{
     proxy,
 };
 use microtome_server::{Tls, original_client::RELAY, s3_detection::is_s3, tls::TlsError};
-use std::{sync::Arc, time::Duration};
+use std::sync::Arc;
 
 /// What the relay keeps between requests.
 pub(super) struct Relay {
@@ -46,14 +47,6 @@ impl Relay {
             members: members::Members::default(),
             s3_node: receivers::S3Node::default(),
         })
-    }
-
-    /// How long the relay has called a node in vain. It may send heartbeats all the same.
-    pub(super) async fn silence_of(&self, node: &str) -> Duration {
-        match self.connections.silent_since(node).await {
-            Some(since) => since.elapsed(),
-            None => Duration::ZERO,
-        }
     }
 }
 

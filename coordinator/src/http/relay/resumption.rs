@@ -56,7 +56,7 @@ impl Download {
     async fn next_piece(&mut self) -> io::Result<Option<Bytes>> {
         while !self.missing.is_empty() {
             let has_spare = !self.spares.nodes.is_empty();
-            let read = self.app.relay.connections.while_alive(&self.node, has_spare, self.body.next()).await;
+            let read = self.app.while_alive(&self.node, has_spare, self.body.next()).await;
             if let Some(Some(Ok(piece))) = read {
                 self.missing.start += piece.len() as u64;
                 return Ok(Some(piece));

@@ -4,8 +4,7 @@ use super::handlers::upload_url;
 use crate::{
     control::placement::UploadPlace,
     core::{
-        materials::records::Materials, nodes::records::Nodes, placement::node_preference::NodePreference,
-        state::reader::TableReader as _,
+        materials::records::Materials, placement::node_preference::NodePreference, state::reader::TableReader as _,
     },
     http::{Shared, validate::bad_request},
 };
@@ -21,7 +20,7 @@ use microtome_server::{
     extract::{Path, Query},
 };
 use serde::Deserialize;
-use std::{sync::Arc, time::Duration};
+use std::sync::Arc;
 
 #[derive(Deserialize)]
 pub(crate) struct MoveQuery {
@@ -48,17 +47,10 @@ pub(crate) async fn move_upload(
     let preference = NodePreference::from_request(&wishes).map_err(bad_request)?;
     // A new leader does not know how much has arrived.
     let received = app.local_material(&id)?.replicas.iter().find_map(|replica| replica.offset).unwrap_or(record.size);
-    let mut unanswered = Duration::ZERO;
-    if let Some(replica) = record.receiving()
-        && let Some(node) = app.read_state(|view| view.get_record::<Nodes>(&replica.node))?
-    {
-        unanswered = app.relay.silence_of(&node.url).await;
-    }
     let control = Arc::clone(&app.control);
     let material = id.clone();
     // A sender that hangs up must not leave the upload on a node that has not heard of it.
-    let moving =
-        tokio::spawn(async move { control.leave_absent_node(&material, received, unanswered, &preference).await });
+    let moving = tokio::spawn(async move { control.leave_absent_node(&material, received, &preference).await });
     let status = match moving.await.map_err(|error| Problem::new(Code::Internal, error.to_string()))?? {
         UploadPlace::Unchanged => StatusCode::NO_CONTENT,
         UploadPlace::Awaited => StatusCode::ACCEPTED,
