@@ -1,5 +1,7 @@
 //! `status`: says whether all is well, and if not, what to do.
 
+mod own_reach;
+
 use super::{Context, nodes::operations::format_repair_progress};
 use crate::terminal::{pluralise, size, state, time};
 use anyhow::Context as _;
@@ -13,6 +15,7 @@ use microtome_proto::{
     evidence::{AlertsWithEvidence, Evidence, EvidenceState, is_all_well},
     placement::{PlacementStatus, WaitEnd},
 };
+use own_reach::nodes_out_of_reach;
 
 /// Maximum number of problems shown, so that they fit on one screen.
 const SHOWN_MAX: usize = 8;
@@ -30,16 +33,19 @@ pub(super) async fn run(context: &Context, options: &StatusArgs) -> anyhow::Resu
         context.client.alerts_with_evidence().await.context("cannot get the cluster's status")?;
     let cluster = context.client.cluster().await?;
     let placement = context.client.placement().await?;
+    let out_of_reach = nodes_out_of_reach(&context.client).await?;
     let problems: Vec<_> = alerts.items.iter().filter(|alert| alert.state != AlertState::Ending).collect();
     if context.terminal.json {
         context.terminal.document(&serde_json::json!({
             "ok": problems.is_empty(), "all_is_well": problems.is_empty() && is_all_well(&evidence),
             "alerts": alerts, "evidence": evidence, "cluster": cluster, "placement": placement,
+            "out_of_reach": out_of_reach,
         }))?;
     } else {
         context.terminal.pairs(&summary(&cluster, placement.as_ref(), &alerts))?;
         context.terminal.lines(placement.iter().flat_map(|placement| remarks(placement, &problems)))?;
         context.terminal.lines(hints(&evidence))?;
+        context.terminal.lines(own_reach::describe(&out_of_reach))?;
         if options.verbose {
             context.terminal.line("")?;
             context.terminal.table(&["TOPIC", "STATE", "AGE", "EVIDENCE"], evidence.iter().map(row).collect(), &[2])?;
