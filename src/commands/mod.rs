@@ -14,6 +14,7 @@ mod demo;
 pub(crate) mod help;
 pub(crate) mod intake;
 mod intake_rule;
+mod local_server;
 #[cfg(all(test, servers))]
 mod manual_tests;
 mod materials;
@@ -216,7 +217,13 @@ const REFRESH_INTERVAL: Duration = Duration::from_secs(20);
 
 impl Context {
     /// With `uses_login`, the saved login is used unless a token is given.
-    async fn open(global: GlobalArgs, uses_login: bool) -> anyhow::Result<Self> {
+    async fn open(mut global: GlobalArgs, uses_login: bool) -> anyhow::Result<Self> {
+        if global.server.is_empty()
+            && let Some(local) = local_server::find()
+        {
+            global.server.push(local.url);
+            global.ca = global.ca.or(local.authorities);
+        }
         // A script that was written on Windows leaves a byte-order mark and a carriage return.
         let token = global.token.map(|token| token.trim_start_matches('\u{feff}').trim().to_owned());
         let authority = global.ca.filter(|file| !file.as_os_str().is_empty());

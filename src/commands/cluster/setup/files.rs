@@ -1,5 +1,6 @@
 //! Writes the files in the configuration's folder, durably. Functions take the path of the configuration file.
 
+use crate::commands::local_server::{ADDRESS_FILE, AUTHORITIES_FILE};
 use anyhow::Context as _;
 use std::{
     fs::{self, DirBuilder, File, Permissions},
@@ -8,8 +9,6 @@ use std::{
     path::{Path, PathBuf},
 };
 
-/// The certificate authorities for browsers and clients.
-pub(super) const AUTHORITIES: &str = "cluster-ca.pem";
 /// The units pass the files in this folder as credentials.
 pub(super) const SECRETS: &str = "secrets";
 /// The node reads it while it runs, so it is no credential of the unit.
@@ -63,7 +62,17 @@ pub(super) fn write_configuration(config: &Path, text: &str) -> anyhow::Result<(
 }
 
 pub(super) fn write_authorities(config: &Path, pem: &str) -> anyhow::Result<()> {
-    if pem.is_empty() { Ok(()) } else { replace(&config.with_file_name(AUTHORITIES), pem, 0o644) }
+    if pem.is_empty() { Ok(()) } else { replace(&config.with_file_name(AUTHORITIES_FILE), pem, 0o644) }
+}
+
+/// Names the [server that commands call](crate::commands::local_server), or leaves that to their default.
+pub(super) fn write_local_server(config: &Path, url: Option<&str>) -> anyhow::Result<()> {
+    let file = config.with_file_name(ADDRESS_FILE);
+    match url {
+        Some(url) => replace(&file, &format!("{url}\n"), 0o644),
+        None if file.exists() => fs::remove_file(&file).with_context(|| format!("cannot remove {}", file.display())),
+        None => Ok(()),
+    }
 }
 
 /// Replaces a file atomically. It keeps its group.

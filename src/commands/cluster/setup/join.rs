@@ -2,6 +2,7 @@
 
 use super::answers::read_line;
 use anyhow::Context as _;
+use microtome_calls::diagnose;
 use microtome_client::transfer::failure::{FailureKind, ItemsFailed, Refused, WrongUsage};
 use microtome_coordinator::{
     Tls,
@@ -90,10 +91,10 @@ impl Invitation {
     async fn send(&self, request: RequestBuilder) -> anyhow::Result<(StatusCode, Vec<u8>)> {
         let server = &self.server;
         let unreachable = |error: reqwest::Error| {
-            let cause = anyhow::Error::new(error).root_cause().to_string();
+            let failure = diagnose(&error);
             let text = format!(
-                "cannot connect securely to {server} ({cause}): check that its coordinator runs, that this machine \
-                 can resolve and reach that address, and that both clocks are correct"
+                "this machine cannot connect securely to {server}: {failure}. Check that its coordinator runs. {}",
+                failure.remedy(server)
             );
             ItemsFailed { text, kind: FailureKind::Unreachable }
         };

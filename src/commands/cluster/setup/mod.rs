@@ -12,6 +12,7 @@ mod readiness_checks;
 mod systemd;
 
 use crate::{
+    commands::local_server::{AUTHORITIES_FILE, DEFAULT_CONFIG},
     config::{ConfigFlags, ConfigLayers},
     terminal::{Terminal, note, time},
     user_input::values::from_one_to,
@@ -74,7 +75,7 @@ pub(crate) struct SetupArgs {
     #[arg(long, value_name = "true|false", hide_possible_values = true, conflicts_with = "first")]
     coordinator: Option<bool>,
     /// Configuration file to write; the secret is stored beside it
-    #[arg(long, value_name = "FILE", env = "MICROTOME_CONFIG", default_value = "/etc/microtome/cluster.toml")]
+    #[arg(long, value_name = "FILE", env = "MICROTOME_CONFIG", default_value = DEFAULT_CONFIG)]
     config: PathBuf,
 }
 
@@ -149,6 +150,8 @@ pub(crate) async fn run(terminal: Terminal, options: SetupArgs) -> anyhow::Resul
     let machine = Machine::of(&layers)?;
     machine.coordinator.as_ref().map(|own| layers.check_not_lost(&own.data_dir)).transpose()?;
     files::write_authorities(&path, &machine.authorities()?)?;
+    let node_url = machine.node.url.as_deref().filter(|_| machine.coordinator.is_none()).map(to_https);
+    files::write_local_server(&path, node_url.as_deref())?;
     let is_started = match &services {
         Some(services) => services.start(&path, &machine)?,
         None if readiness_checks::is_responding(&machine).await? => false,
@@ -232,7 +235,10 @@ async fn reconfigure(options: &SetupArgs, path: &Path, invitation: Option<&Invit
         || options.data_dir.as_ref().is_some_and(|folder| std::path::absolute(folder).ok().as_deref() != data_dir);
     if differs {
         let path = path.display();
-        return Err(Refused(format!("this server is set up with another address or data folder: edit {path}")).into());
+        return Err(Refused(format!(
+            "this server is set up with another address or data folder: edit {path}, and restart its services"
+        ))
+        .into());
     }
     let Some(invitation) = invitation else { return Ok(false) };
     if machine.secret().is_ok_and(|secret| !invitation.token.is_signed_with(secret)) {
@@ -319,11 +325,12 @@ async fn print_summary(
     coordinators: usize,
     changed: bool,
 ) -> anyhow::Result<()> {
-    let url = to_https(machine.coordinator_url());
+    let url = readiness_checks::present_coordinator(machine).await;
+    let url = to_https(&url);
     let invitation = if machine.secret().is_ok() { Some(machine.invite().await?) } else { None };
     let password_file = machine.coordinator.as_ref().map(|own| own.data_dir.join(readiness_checks::FIRST_PASSWORD));
     let password_file = password_file.filter(|file| file.exists());
-    let ca_file = Some(path.with_file_name(files::AUTHORITIES)).filter(|file| file.exists());
+    let ca_file = Some(path.with_file_name(AUTHORITIES_FILE)).filter(|file| file.exists());
     if terminal.json {
         let mut summary = serde_json::json!({
             "changed": changed, "running": true, "config": path, "url": url, "ca_file": ca_file,

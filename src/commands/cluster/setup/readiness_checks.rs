@@ -1,6 +1,7 @@
 //! Waits until this machine's servers are part of the cluster.
 
 use super::{Machine, answers::Host, join::Invitation, node_admission::supply_key};
+use crate::terminal::note;
 use anyhow::Context as _;
 use microtome_client::{Client, TlsConfig, fetch_all_pages, transfer::failure::Refused};
 use microtome_coordinator::{Peer, Tls, join::JoinToken};
@@ -14,6 +15,7 @@ use microtome_proto::{
     page::PageQuery,
     token::{Claims, Role, now_s},
 };
+use reqwest::{header::LOCATION, redirect::Policy};
 use std::{net::TcpListener, path::Path, sync::Arc, time::Duration};
 use tokio::time::{Instant, sleep};
 
@@ -21,6 +23,8 @@ use tokio::time::{Instant, sleep};
 pub(super) const FIRST_PASSWORD: &str = "first-password";
 /// Time for each step. A coordinator of a large cluster needs most of it to catch up.
 const STEP_TIMEOUT: Duration = Duration::from_secs(90);
+/// A node that has just started may be refused for a moment.
+const QUIET_FOR: Duration = Duration::from_secs(8);
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 const ADD_ATTEMPTS: usize = 3;
@@ -45,6 +49,22 @@ pub(super) async fn is_responding(machine: &Machine) -> anyhow::Result<bool> {
         }
     }
     Ok(true)
+}
+
+/// Returns this machine's coordinator, or else the one that its node calls. The configured ones may have been replaced.
+pub(super) async fn present_coordinator(machine: &Machine) -> String {
+    if machine.coordinator.is_none()
+        && let Some(url) = coordinator_of_node(machine).await
+    {
+        return url;
+    }
+    machine.coordinator_url().to_owned()
+}
+
+async fn coordinator_of_node(machine: &Machine) -> Option<String> {
+    let client = reqwest::Client::builder().no_proxy().tls_certs_only([]).redirect(Policy::none()).build().ok()?;
+    let response = client.get(local_url(&machine.node.listen)).timeout(RESPONSE_TIMEOUT).send().await.ok()?;
+    Some(response.headers().get(LOCATION)?.to_str().ok()?.trim_end_matches('/').to_owned())
 }
 
 /// Returns the URL at which this machine reaches its own server.
@@ -93,15 +113,32 @@ pub(super) async fn complete(
 async fn admit_node(config: &Path, machine: &Machine, invitation: Option<&Invitation>) -> anyhow::Result<()> {
     let client = reqwest::Client::builder().no_proxy().tls_certs_only([]).timeout(RESPONSE_TIMEOUT).build()?;
     let url = format!("{}/internal/v1/identity", local_url(&machine.node.listen));
-    let supplied = tokio::sync::OnceCell::new();
-    until("the node has not joined; check that it and the coordinators reach each other", async || {
+    let started = Instant::now();
+    let mut has_new_key = false;
+    let mut told = None;
+    loop {
         let identity: IdentityAdditions = client.get(&url).send().await?.json().await?;
-        if identity.standing == Standing::Refused {
-            supplied.get_or_try_init(|| supply_key(config, machine, invitation)).await?;
+        if identity.standing == Standing::Registered {
+            return Ok(());
         }
-        Ok(identity.standing == Standing::Registered)
-    })
-    .await
+        if identity.standing == Standing::Refused && !has_new_key {
+            supply_key(config, machine, invitation).await?;
+            has_new_key = true;
+        }
+        let obstacle =
+            identity.obstacle.unwrap_or_else(|| "check that it and the coordinators reach each other".to_owned());
+        let waited = started.elapsed();
+        anyhow::ensure!(
+            waited < STEP_TIMEOUT,
+            "after {} seconds, the node has not joined: {obstacle}",
+            waited.as_secs()
+        );
+        if waited >= QUIET_FOR && told.as_ref() != Some(&obstacle) {
+            note(&format!("waiting for the node to join: {obstacle}"));
+            told = Some(obstacle);
+        }
+        sleep(POLL_INTERVAL).await;
+    }
 }
 
 /// Nodes of earlier versions serve only those that have the secret.
