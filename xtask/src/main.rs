@@ -153,6 +153,12 @@ fn soak() -> Outcome {
             pytest::after_build(&[])?.arg("test_source_histories.py").env("SOURCE_HISTORIES", "12"),
         )
     };
+    let networks = || {
+        step(
+            "network histories",
+            pytest::after_build(&[])?.arg("test_network_histories.py").env("NETWORK_SEEDS", &seeds),
+        )
+    };
     let usual_forms = || {
         let mut checks = cargo();
         checks.args(["xtask", "test", "cargo-test", "scenarios", "pytest", "page"]);
@@ -162,7 +168,9 @@ fn soak() -> Outcome {
         )
     };
     // The first also installs the tools.
-    run_all(&[&usual_forms, &chaos, &simulated, &histories, &arrivals, &sources, &|| openapi_conformance::check(&[])])
+    run_all(&[&usual_forms, &chaos, &simulated, &histories, &arrivals, &sources, &networks, &|| {
+        openapi_conformance::check(&[])
+    }])
 }
 
 type Check<'a> = &'a dyn Fn() -> Outcome;

@@ -31,30 +31,44 @@ class Host:
         self.pid = keeper.pid
         self.run(f"hostname {name}; ip link set lo up; touch hosts; mount --bind hosts /etc/hosts")
 
+    def command(self, script):
+        return ["nsenter", "-t", str(self.pid), "--net", "--uts", "--mount", "sh", "-ec", f"cd; {script}"]
+
     def start(self, script, **options):
-        command = ["nsenter", "-t", str(self.pid), "--net", "--uts", "--mount", "sh", "-ec", f"cd; {script}"]
         process = self.stack.enter_context(
-            subprocess.Popen(command, env=self.environment, stdin=subprocess.DEVNULL, text=True, **options)
+            subprocess.Popen(self.command(script), env=self.environment, stdin=subprocess.DEVNULL, text=True, **options)
         )
         self.stack.callback(process.kill)
         return process
 
+    def attempt(self, script):
+        return subprocess.run(
+            self.command(script), env=self.environment, stdin=subprocess.DEVNULL, text=True, capture_output=True
+        )
+
     def run(self, script):
-        process = self.start(script, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
-        output, errors = process.communicate()
-        assert process.returncode == 0, f"{script}: {errors}"
-        return output
+        done = self.attempt(script)
+        assert done.returncode == 0, f"{script}: {done.stderr}"
+        return done.stdout
 
     def install(self, flags):
         """Returns the result of `cluster setup`."""
         setup = "microtome cluster setup --json --config cluster.toml"
-        self.run(f"{setup} --data-dir data {flags}")
-        for kind in "coordinators", "nodes":
+        has_coordinator = json.loads(self.run(f"{setup} --data-dir data {flags}"))["coordinator"] is not None
+        self.serve(["coordinators", "nodes"] if has_coordinator else ["nodes"])
+        return json.loads(self.run(setup))
+
+    def serve(self, kinds=("coordinators", "nodes")):
+        for kind in kinds:
             self.servers[kind] = self.start(
                 f"TEST_SHORT_TIMERS=uploads exec microtome {kind} serve --config cluster.toml"
             )
-        eventually(lambda: len(self.run("ss -Hltn").splitlines()) == 2)
-        return json.loads(self.run(setup))
+        eventually(lambda: len(self.run("ss -Hltn").splitlines()) == len(kinds))
+
+    def stop(self):
+        for server in self.servers.values():
+            server.kill()
+            server.wait()
 
 
 @contextlib.contextmanager
