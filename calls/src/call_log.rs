@@ -75,6 +75,11 @@ impl Outage {
         Self { address, failure, first_at, last_at: started_at }
     }
 
+    /// Returns the time since the first call began.
+    pub fn duration(&self) -> Duration {
+        self.first_at.elapsed()
+    }
+
     /// Returns it in the form that is sent.
     pub fn report(&self) -> FailedCall {
         let age_ms = |at: Instant| u64::try_from(at.elapsed().as_millis()).unwrap_or(u64::MAX);
@@ -120,7 +125,7 @@ impl Seen {
     }
 
     fn is_urgent(&self) -> bool {
-        self.is_suspect || self.outage.as_ref().is_some_and(|outage| outage.first_at.elapsed() < URGENT_FOR)
+        self.is_suspect || self.outage.as_ref().is_some_and(|outage| outage.duration() < URGENT_FOR)
     }
 
     fn is_due(&self) -> bool {
@@ -165,7 +170,7 @@ impl CallLog {
         let mut troubled = Vec::new();
         for callee in self.callees.lock().values() {
             let seen = callee.seen.lock();
-            let lasted = seen.outage.as_ref().map_or(Duration::ZERO, |outage| outage.first_at.elapsed());
+            let lasted = seen.outage.as_ref().map_or(Duration::ZERO, Outage::duration);
             if seen.is_troubled() && lasted < TROUBLED_FOR_MAX {
                 troubled.push((lasted, callee.url.clone()));
             }

@@ -8,7 +8,8 @@ use super::{
     Leader, RaftGroup,
     silence_detector::{SILENT_TICKS_MIN, TICK},
 };
-use microtome_calls::names;
+use microtome_calls::{Outage, names};
+use microtome_proto::CoordinatorId;
 use openraft::{async_runtime::watch::WatchReceiver as _, raft::TransferLeaderRequest};
 use std::{convert::Infallible, io::ErrorKind, time::Duration};
 use tokio::{
@@ -82,11 +83,18 @@ impl RaftGroup {
         // Read before the check, so that a newer leader keeps its promise.
         let vote = self.raft().metrics().borrow_watched().vote;
         let Leader::Other(leader, url) = self.leader() else { return false };
-        if !self.is_participating() || !(self.is_leader_silent() || refuses_connections(&url).await) {
+        if !self.is_participating() || !(self.is_leader_silent() || self.has_port_closed(leader, &url).await) {
             return false;
         }
         // openraft ends the lease of a leader that hands over. The successor named here is not this follower, so nothing else happens.
         self.raft().handle_transfer_leader(TransferLeaderRequest::new(vote, leader, None)).await.is_ok()
+    }
+
+    /// If calls failed already while its heartbeats still came, a refusal is from a firewall, and the leader may well run.
+    async fn has_port_closed(&self, leader: CoordinatorId, url: &str) -> bool {
+        let failing_for = self.peer_calls.lock().outages.get(&leader).map(Outage::duration).unwrap_or_default();
+        let is_firewall = self.leader_silence().is_some_and(|silence| failing_for > silence + LEASE);
+        !is_firewall && refuses_connections(url).await
     }
 }
 
