@@ -77,7 +77,7 @@ pub(crate) enum RaftUnavailable {
     /// A candidate or a former leader lacks committed entries.
     #[error("a coordinator that lacks committed entries cannot lead")]
     Behind,
-    #[error("most coordinators cannot call coordinator {0}, so it cannot lead")]
+    #[error("the network cuts coordinator {0} from most others, so it cannot lead")]
     Uncallable(CoordinatorId),
     /// Raft has stopped.
     #[error("this coordinator has stopped: {0}")]

@@ -96,7 +96,7 @@ impl RaftGroup {
         let _ = self.raft().trigger().transfer_leader(successor).await;
     }
 
-    /// Fails for a leader or a candidate that most cannot call. To raft that is a lost message.
+    /// Fails for a leader or a candidate that is cut from most coordinators. To raft that is a lost message.
     pub(super) fn check_callable(&self, sender: &Vote) -> Result<(), RaftUnavailable> {
         let id = sender.leader_id.node_id;
         if self.peer_calls.lock().shunned.contains(&id) { Err(RaftUnavailable::Uncallable(id)) } else { Ok(()) }
@@ -200,7 +200,6 @@ impl RaftGroup {
 impl PeerCalls {
     fn note_answer(&mut self, id: CoordinatorId, report: Option<CallReport>) {
         self.outages.remove(&id);
-        self.shunned.remove(&id);
         self.answers.insert(id, Answer { at: Instant::now(), report });
     }
 

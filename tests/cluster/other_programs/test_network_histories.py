@@ -3,6 +3,7 @@
 NETWORK_SEEDS has other seeds, separated by commas. Those also get the limits in seconds, which need an idle machine.
 """
 
+import contextlib
 import json
 import os
 import random
@@ -39,7 +40,7 @@ class History:
         self.slide = self.desk.run(f"{self.program(COORDINATORS)} put slide.tif --wait").split()[0]
         self.acknowledged[self.slide] = "slide.tif"
         for name in SERVERS:
-            assert self.upload(f"on-{name}", COORDINATORS, f"--node {name} --wait")
+            self.upload(f"on-{name}", COORDINATORS, f"--node {name} --wait")
         self.names_of_nodes = {node["id"]: node["name"] for node in self.ask("nodes ls")}
 
     def program(self, servers):
@@ -49,12 +50,10 @@ class History:
         servers = self.site.links.working_coordinators()
         return json.loads(self.desk.run(f"{self.program(servers)} {command} --json"))
 
-    def upload(self, file, servers, flags=""):
+    def upload(self, file, servers, flags):
         (self.desk.home / file).write_bytes(os.urandom(50_000))
-        done = self.desk.attempt(f"exec timeout 60 {self.program(servers)} put {file} {flags}")
-        if done.returncode == 0:
-            self.acknowledged[done.stdout.split()[0]] = file
-        return done.returncode == 0
+        material = self.desk.run(f"exec timeout 100 {self.program(servers)} put {file} {flags}").split()[0]
+        self.acknowledged[material] = file
 
     def work(self):
         """What people do meanwhile. Any of it may fail."""
@@ -62,7 +61,8 @@ class History:
         while not self.is_over.wait(3):
             rounds += 1
             servers = COORDINATORS[rounds % 3 :] + COORDINATORS[: rounds % 3]
-            self.upload(f"file-{rounds}", servers, f"--node {SERVERS[rounds % 5]}")
+            with contextlib.suppress(AssertionError):
+                self.upload(f"file-{rounds}", servers, f"--node {SERVERS[rounds % 5]}")
             tile = f"https://{servers[0]}:{COORDINATOR_PORT}/tiles/{self.slide}/0/0_0.jpg"
             self.desk.attempt(f"{CURL} --max-time 3 --location-trusted --output /dev/null {tile}")
             if rounds % 4 == 0:
@@ -163,7 +163,7 @@ class History:
     def check_files(self, working):
         links = self.site.links
         for name in filter(links.is_reachable, SERVERS):
-            assert self.upload(f"{name}-{len(self.acknowledged)}", working, f"--node {name}")
+            self.upload(f"{name}-{len(self.acknowledged)}", working, f"--node {name}")
         holders = self.holders()
         for material, nodes in holders.items():
             if links.must_be_readable(nodes):

@@ -30,14 +30,17 @@ impl Surroundings<'_> {
         if partners > self.partners() && self.is_majority(partners) { Some(best) } else { None }
     }
 
-    /// Returns those that this coordinator neither follows nor elects, because most cannot call them. Such a leader may
-    /// never hear of that, while its own messages still arrive. Without a majority of partners, any leader is welcome.
+    /// Returns those that this coordinator neither follows nor elects, because most cannot call them, or they cannot call
+    /// most. Such a leader cannot hand over, while its heartbeats may still arrive on an open connection. Without a
+    /// majority of partners, any leader is welcome.
     pub fn shunned(&self) -> BTreeSet<CoordinatorId> {
         if !self.is_majority(self.partners()) {
             return BTreeSet::new();
         }
         let others_failing = |id| self.reports.values().filter(|it| it.failed_coordinators.contains_key(id)).count();
-        self.failed.iter().filter(|id| self.is_majority(1 + others_failing(*id))).copied().collect()
+        let uncallable = self.failed.iter().filter(|id| self.is_majority(1 + others_failing(*id)));
+        let mute = self.reports.iter().filter(|(_, report)| self.is_majority(report.failed_coordinators.len()));
+        uncallable.chain(mute.map(|(id, _)| id)).copied().collect()
     }
 
     const fn is_majority(&self, count: usize) -> bool {
@@ -90,8 +93,8 @@ mod tests {
     }
 
     #[test]
-    fn a_leader_that_most_cannot_call_is_shunned_even_if_it_cannot_ask_them() {
-        for broken in [vec![(2, 1), (3, 1)], vec![(2, 1), (3, 1), (1, 2), (1, 3)]] {
+    fn a_leader_that_is_cut_from_most_in_any_direction_is_shunned() {
+        for broken in [vec![(2, 1), (3, 1)], vec![(1, 2), (1, 3)], vec![(2, 1), (3, 1), (1, 2), (1, 3)]] {
             let network = Network { size: 3, broken };
             assert_eq!([1, 2, 3].map(|id| network.is_shunned(id)), [true, false, false]);
         }
