@@ -53,7 +53,8 @@ impl AlertInputs<'_> {
         if status.is_in_maintenance() {
             return check.awaited(format!("{name} is away for maintenance"));
         }
-        if is_heard {
+        // What has answered at its address may be a new node that replaces it.
+        if is_heard || (server.health().is_some() && !status.runs()) {
             return check.unknown(format!("{name} does not respond"), CHECK_NETWORK);
         }
         let Some(health) = server.health() else {
