@@ -5,7 +5,9 @@
 
 mod call_log;
 mod diagnosis;
+mod forgotten_connections;
 pub mod names;
 
 pub use call_log::{CallLog, Outage, test_caller};
 pub use diagnosis::diagnose;
+pub use forgotten_connections::end_forgotten_connections;

@@ -7,7 +7,7 @@ use crate::{
     tls,
     ways::Ways,
 };
-use microtome_calls::{CallLog, diagnose, names::Resolver};
+use microtome_calls::{CallLog, diagnose, end_forgotten_connections, names::Resolver};
 use microtome_proto::{
     internal::{calls::CallFailure, relay},
     proxy,
@@ -90,7 +90,11 @@ impl Client {
         let servers = ServerList::new(servers);
         let urls = servers.in_order();
         let requires_tls = always || (!urls.is_empty() && urls.iter().all(|server| server.starts_with("https://")));
-        let http = config.clone().and_then(|config| http_client(config, is_server));
+        let http = config.clone().and_then(|config| {
+            let builder = http_builder(config, is_server);
+            // A server sends only small requests to the coordinators.
+            http_client(if is_server { end_forgotten_connections(builder) } else { builder })
+        });
         let ways = match &http {
             Ok(direct) if !is_server => {
                 Some(Ways::new(direct.clone(), || http_builder(config.ok()?, false).build().ok()))
@@ -235,7 +239,10 @@ impl Client {
     #[doc(hidden)]
     #[must_use]
     pub fn with_nodes_apart(&self, tls: rustls::ClientConfig) -> Self {
-        Self { to_nodes: Some(ToNodes { http: http_client(tls, true), token: Arc::new(|| None) }), ..self.clone() }
+        Self {
+            to_nodes: Some(ToNodes { http: http_client(http_builder(tls, true)), token: Arc::new(|| None) }),
+            ..self.clone()
+        }
     }
 
     /// Returns a client that notes the servers that do not respond, and tries them last until they do.
@@ -280,8 +287,8 @@ impl fmt::Debug for Client {
     }
 }
 
-fn http_client(tls: rustls::ClientConfig, is_server: bool) -> Result<reqwest::Client, String> {
-    http_builder(tls, is_server).no_proxy().build().map_err(|error| error.to_string())
+fn http_client(builder: reqwest::ClientBuilder) -> Result<reqwest::Client, String> {
+    builder.no_proxy().build().map_err(|error| error.to_string())
 }
 
 /// Disables redirects, because [`crate::transport`] follows them and keeps the token.

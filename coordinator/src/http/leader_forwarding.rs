@@ -133,7 +133,9 @@ pub(super) async fn forward_stream(State(app): Shared, request: Request, next: N
         }
         Leader::Other(_, ref url) => {
             let (parts, body) = request.into_parts();
-            let request = leader_request(&app, url, &parts).await;
+            let request =
+                app.group.peers().plain_request(Peer::Coordinator, parts.method.clone(), &at_leader(url, &parts));
+            let request = request.headers(leader_headers(&app, &parts).await);
             let sent = if parts.method == Method::POST {
                 // The leader limits the body's size and time.
                 tokio::select! {
@@ -192,7 +194,8 @@ pub(super) fn was_forwarded(headers: &HeaderMap) -> bool {
 }
 
 async fn forward(app: &super::App, leader: &str, parts: &Parts, body: Bytes) -> Result<Response, reqwest::Error> {
-    let request = leader_request(app, leader, parts).await;
+    let request = app.group.peers().small_request(Peer::Coordinator, parts.method.clone(), &at_leader(leader, parts));
+    let request = request.headers(leader_headers(app, parts).await);
     // The error is logged, and the URL may contain a token.
     let sent = request.body(body).timeout(RESPONSE_TIMEOUT).send().await;
     let upstream = sent.map_err(reqwest::Error::without_url)?;
@@ -206,9 +209,11 @@ async fn forward(app: &super::App, leader: &str, parts: &Parts, body: Bytes) -> 
     Ok(response)
 }
 
-/// Builds the request to the leader, without a body.
-async fn leader_request(app: &super::App, leader: &str, parts: &Parts) -> reqwest::RequestBuilder {
-    let path = parts.uri.path_and_query().map_or("/", |path| path.as_str());
+fn at_leader(leader: &str, parts: &Parts) -> String {
+    format!("{leader}{}", parts.uri.path_and_query().map_or("/", |path| path.as_str()))
+}
+
+async fn leader_headers(app: &super::App, parts: &Parts) -> HeaderMap {
     let mut headers = end_to_end(&parts.headers);
     headers.insert(FORWARDED, HeaderValue::from_static("1"));
     headers.remove(PEER);
@@ -221,10 +226,7 @@ async fn leader_request(app: &super::App, leader: &str, parts: &Parts) -> reqwes
     headers.extend(
         app.entry_coordinator_header(&parts.headers, &parts.extensions).map(|entry| (ENTRY_COORDINATOR, entry)),
     );
-    app.group
-        .peers()
-        .plain_request(Peer::Coordinator, parts.method.clone(), &format!("{leader}{path}"))
-        .headers(headers)
+    headers
 }
 
 /// Returns the original client's address without verifying it, or an empty string if it is unknown.

@@ -10,7 +10,7 @@ use super::{
 use crate::store::snapshot_format::Snapshot;
 use bytes::Bytes;
 use futures_util::{Stream, StreamExt as _, future::BoxFuture, stream::BoxStream};
-use microtome_calls::{CallLog, names::Resolver, test_caller};
+use microtome_calls::{CallLog, end_forgotten_connections, names::Resolver, test_caller};
 use microtome_proto::{ClusterId, CoordinatorId, protocol};
 use microtome_server::{Auth, Tls, tls::Peer};
 use openraft::{
@@ -67,7 +67,10 @@ pub(crate) struct Peers {
     pub(crate) protocol: u32,
     auth: Auth,
     tls: Tls,
+    /// For requests that may have a large body.
     http: Pools,
+    /// For the others. See [`end_forgotten_connections`].
+    brisk_http: Pools,
     /// For [test calls](super::peer_calls) to coordinators.
     unpooled: reqwest::Client,
 }
@@ -80,9 +83,9 @@ struct Pools {
 }
 
 impl Pools {
-    fn new(tls: &Tls) -> Result<Self, String> {
+    fn new(tls: &Tls, builder: impl Fn() -> reqwest::ClientBuilder) -> Result<Self, String> {
         let client = |peer| {
-            reqwest::Client::builder()
+            builder()
                 .dns_resolver(Resolver)
                 .tls_backend_preconfigured(tls.client_config(peer).map_err(|error| error.to_string())?)
                 .http1_only()
@@ -118,7 +121,8 @@ impl Peers {
         auth: Auth,
         tls: Tls,
     ) -> Result<Self, String> {
-        let http = Pools::new(&tls)?;
+        let http = Pools::new(&tls, reqwest::Client::builder)?;
+        let brisk_http = Pools::new(&tls, || end_forgotten_connections(reqwest::Client::builder()))?;
         let config = |peer| tls.client_config(peer).map_err(|error| error.to_string());
         let unpooled = test_caller(config(Peer::Coordinator)?).map_err(|error| error.to_string())?;
         let node_calls = CallLog::new(config(Peer::Server)?, tls.encrypts()).map_err(|error| error.to_string())?;
@@ -132,6 +136,7 @@ impl Peers {
             auth,
             tls,
             http,
+            brisk_http,
             unpooled,
         })
     }
@@ -174,7 +179,16 @@ impl Peers {
     }
 
     pub(crate) fn plain_request(&self, peer: Peer, method: reqwest::Method, url: &str) -> reqwest::RequestBuilder {
-        let request = self.http.of(peer).request(method, &*self.tls.request_url(url));
+        self.traced(self.http.of(peer), method, url)
+    }
+
+    /// Like [`plain_request`](Self::plain_request), for a body that the other server reads at once.
+    pub(crate) fn small_request(&self, peer: Peer, method: reqwest::Method, url: &str) -> reqwest::RequestBuilder {
+        self.traced(self.brisk_http.of(peer), method, url)
+    }
+
+    fn traced(&self, http: &reqwest::Client, method: reqwest::Method, url: &str) -> reqwest::RequestBuilder {
+        let request = http.request(method, &*self.tls.request_url(url));
         match microtome_server::traces::trace_parent() {
             Some(parent) => request.header(microtome_proto::proxy::TRACE_PARENT, parent),
             None => request,
@@ -183,7 +197,7 @@ impl Peers {
 
     /// Builds a request to a node, with a pass for that node if authentication is on.
     pub(crate) fn call(&self, method: reqwest::Method, url: &str) -> reqwest::RequestBuilder {
-        self.with_token(Peer::Server, url, self.proxy_request(method, url))
+        self.with_token(Peer::Server, url, self.small_request(Peer::Server, method, url))
     }
 
     pub(crate) fn call_coordinator(&self, method: reqwest::Method, url: &str) -> reqwest::RequestBuilder {
@@ -208,7 +222,7 @@ impl Peers {
 
     /// Like [`call`](Self::call), for a GET that is sent to all servers.
     pub(crate) fn poll(&self, peer: Peer, url: &str) -> reqwest::RequestBuilder {
-        self.with_token(peer, url, self.http.of(peer).get(&*self.tls.request_url(url)))
+        self.with_token(peer, url, self.brisk_http.of(peer).get(&*self.tls.request_url(url)))
     }
 
     /// Builds a request to another coordinator, with the raft headers.

@@ -105,3 +105,19 @@ def test_setup_and_status_name_closed_ports_and_a_node_finds_the_present_coordin
         s1.stop()
         eventually(lambda: json.loads(s3.run("microtome cluster setup --json"))["url"] == second["url"])
         log_in(s3, first)
+
+
+def test_uploads_go_on_when_the_firewalls_forget_all_open_connections(tmp_path):
+    with network(tmp_path, "s1", "s2", "s3") as servers:
+        first = servers[0].install("--first")
+        for server in servers[1:]:
+            server.install(f"--join {first['join']}")
+        follower = servers[1]
+        log_in(follower, first)
+        # Calls at the same time leave many idle connections.
+        follower.run("for n in $(seq 12); do echo $n > $n; microtome put $n & done; wait")
+        for server in servers:
+            lines = server.run("ss -Htn state established '( sport = :7400 or sport = :7500 )'").splitlines()
+            callers = ", ".join(line.split()[-1].replace(":", " . ") for line in lines)
+            close(server, f"ip saddr . tcp sport {{ {callers} }}")
+        follower.run("microtome put hosts --wait")
