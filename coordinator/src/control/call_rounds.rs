@@ -39,11 +39,14 @@ impl Control {
                 answers_ms.insert(id.clone(), ms_ago(age));
             }
         }
+        let coordinators = self.group.coordinators();
+        let mut heard = self.group.recent_callers();
+        heard.extend(coordinators.iter().filter(|one| one.live).map(|one| one.id));
         let facts = CallFacts {
             leader: self.group.id(),
-            coordinators: self.group.coordinators().into_iter().map(|one| (one.id, one.url)).collect(),
+            coordinators: coordinators.into_iter().map(|one| (one.id, one.url)).collect(),
             witnesses: self.group.witnesses(|at: Instant| ms_ago(at.elapsed())),
-            callers: self.group.recent_callers(),
+            heard,
             nodes,
             answers_ms,
         };

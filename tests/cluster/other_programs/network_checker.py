@@ -87,7 +87,7 @@ class Links:
             if not self.is_heard(node) and not self.is_reachable_by_all_coordinators(node):
                 return []
         if len(self.working_coordinators()) < len(COORDINATORS):
-            return re.findall(r"nodes rm", status)
+            return re.findall(r"nodes rm|check its disk", status)
         return re.findall(r"Start it|nodes rm|replace it", status)
 
     def is_reachable_by_all_coordinators(self, node):

@@ -47,7 +47,9 @@ impl AlertInputs<'_> {
         for coordinator in self.coordinators {
             let name = format!("coordinator {}", coordinator.id);
             let server = server(name.clone(), name);
-            evidence.extend([self.of_coordinator(&server, coordinator), of_log(&server)]);
+            let reach = self.snapshot.observations.calls.coordinators.get(&coordinator.id);
+            let is_cut_off = reach.is_some_and(|reach| reach.last_failure.is_some());
+            evidence.extend([self.of_coordinator(&server, coordinator), of_log(&server, is_cut_off)]);
             evidence.extend(of_disks(&server));
             evidence.extend(self.of_coordinator_room(&server));
             evidence.extend(of_encryption(&server));
@@ -112,13 +114,15 @@ impl AlertInputs<'_> {
     }
 }
 
-fn of_log(server: &CheckedServer<'_>) -> Evidence {
+/// With `is_cut_off`, the leader's calls to it fail, which has an alert of its own.
+fn of_log(server: &CheckedServer<'_>, is_cut_off: bool) -> Evidence {
     let (check, name) = (server.check("log"), &server.name);
     let remedy =
         "If it does not catch up, see its log and check its disk, or replace it with 'microtome coordinators'.";
     match server.health().and_then(|health| health.report.entries_behind) {
         None => server.unreported("log"),
         Some(0) => check.good(format!("The newest log entries are applied on {name}")),
+        Some(_) if is_cut_off => check.awaited(format!("The newest log entries do not reach {name}")),
         Some(behind) => check.failed(format!("Log entries that {name} has not applied: {behind}"), remedy),
     }
 }

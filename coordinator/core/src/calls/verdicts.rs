@@ -32,8 +32,8 @@ pub struct CallFacts {
     /// The URLs of all.
     pub coordinators: BTreeMap<CoordinatorId, String>,
     pub witnesses: Vec<Witness>,
-    /// The coordinators that have just called the leader.
-    pub callers: BTreeSet<CoordinatorId>,
+    /// The coordinators that have just called the leader, or answered its heartbeat.
+    pub heard: BTreeSet<CoordinatorId>,
     /// The members.
     pub nodes: Vec<(NodeId, NodeRecord)>,
     /// When the leader's last call to a node began, if the node has answered it.
@@ -220,7 +220,7 @@ impl<'a> Judge<'a> {
     fn judge_coordinator(&self, id: CoordinatorId, url: &str) -> CoordinatorReach {
         let mut reach = CoordinatorReach::default();
         let mut complaints = self.complaints_about(url).to_vec();
-        let mut is_running = self.facts.callers.contains(&id);
+        let mut is_running = self.facts.heard.contains(&id);
         for witness in &self.facts.witnesses {
             let Some(call) = witness.report.failed_coordinators.get(&id) else {
                 is_running = true;

@@ -92,7 +92,7 @@ impl Site {
             leader: 1,
             coordinators: (1..=3).map(|number| (number, format!("http://node-{number}:7400"))).collect(),
             witnesses: (1..=3).map(witness).collect(),
-            callers: Default::default(),
+            heard: Default::default(),
             nodes: self.world.view.scan_records::<Nodes>(&[], None).map(Result::unwrap).collect(),
             answers_ms: (1..=5).filter(|it| !is_cut(*it)).map(|it| (self.node(it), self.world.now_ms)).collect(),
         }
@@ -179,8 +179,8 @@ fn a_clone_that_fails_between_two_nodes_takes_another_pair_and_condemns_nobody()
     site.world.assign(&material, &site.node(5));
     site.cut([1, 2, 5].map(Caller::Node), 4);
     site.pass(2);
-    assert_eq!(site.world.plan_and_apply().len(), 1, "the clone is cancelled");
-    assert_eq!(site.world.plan_and_apply(), [add(&material, &site.node(3))]);
+    let cancelled = drop_replica(&material, &site.node(5), site.world.generation(&material, &site.node(5)));
+    assert_eq!(site.world.plan_and_apply(), [add(&material, &site.node(3)), cancelled]);
     site.pass(60);
     assert!(site.takes_uploads(4));
     assert!(site.status().contains("and node n-5 on node-5 cannot call"));
