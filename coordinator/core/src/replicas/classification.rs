@@ -29,7 +29,7 @@ pub(crate) struct ReplicaSummary<'m> {
     pub(crate) cloning: Vec<&'m ReplicaRecord>,
     /// Damaged, on nodes that are up and not draining. They are repaired if another replica is up.
     pub(crate) repairing: Vec<&'m ReplicaRecord>,
-    /// Being cloned to nodes that are down or draining. These are abandoned.
+    /// Being cloned to nodes that are down, draining, or cannot call any source. These are abandoned.
     pub(crate) abandoned: Vec<&'m ReplicaRecord>,
 }
 
@@ -64,6 +64,11 @@ impl<'m> ReplicaSummary<'m> {
                 ReplicaState::Damaged if is_kept && is_up => summary.repairing.push(replica),
                 ReplicaState::Damaged | ReplicaState::Receiving | ReplicaState::Dropping => {}
             }
+        }
+        if !summary.cloning.is_empty() {
+            let sources = nodes_of(summary.up.iter().copied());
+            let is_cut_off = |clone: &mut &ReplicaRecord| statuses.is(&clone.node, |it| it.is_cut_from_all(&sources));
+            summary.abandoned.extend(summary.cloning.extract_if(.., is_cut_off));
         }
         summary
     }

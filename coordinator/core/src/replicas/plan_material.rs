@@ -110,12 +110,6 @@ impl MaterialExaminer<'_> {
             return Ok(());
         }
         self.actions.copying = summary.cloning.len();
-        for clone in &summary.cloning {
-            // A later round chooses a node that can call a source.
-            if statuses.is(&clone.node, |status| status.is_cut_from_all(&request.sources)) {
-                self.drop(clone);
-            }
-        }
         // The machine label of a node that has just gone silent may be from before a reboot.
         let may_move = summary.cloning.is_empty() && self.holders(|it| it.keeps_replicas() && !it.is_up()).is_empty();
         self.actions.request = if request.missing > 0 { Some(request) } else { better_spread.filter(|_| may_move) };
