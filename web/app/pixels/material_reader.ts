@@ -105,7 +105,7 @@ export class MaterialSource {
         "unavailable",
         "File unavailable",
         "no verified replica is available",
-        "Retrying automatically. Start the nodes that hold it.",
+        "Retrying automatically. An administrator sees the cause under Manage.",
       );
     }
     // All ways are tried at once, while the token is fetched.
