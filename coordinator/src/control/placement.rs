@@ -357,7 +357,11 @@ impl Control {
             return Ok(UploadPlace::Awaited);
         }
         let size = self.record(material)?.size.max(1);
-        let mut others = self.candidates(UploadRequirements { size, part_from: None, preference })??;
+        let mut others = match self.candidates(UploadRequirements { size, part_from: None, preference })? {
+            // Only the absent node meets the sender's demands.
+            Err(problem) if problem.code == Code::Conflict => Vec::new(),
+            found => found?,
+        };
         others.retain(|other| other.node != here.node);
         if others.is_empty() {
             let cause = match failed {
