@@ -45,11 +45,13 @@ async fn an_outage_is_reported_once_at_its_beginning_and_end_also_by_another_lea
 
     cluster.nodes[0].kill();
     wait_for(&webhook, "node_down", false).await;
-    let (code, text) = status(&cluster);
-    assert!(
-        code == 1 && text.contains("node-1 (n-1) does not respond") && text.contains("microtome nodes rm n-1"),
-        "{text}"
-    );
+    // Its removal is proposed only once its heartbeats are overdue.
+    eventually("the advice", || async {
+        let (code, text) = test_servers::saw(status(&cluster));
+        (code == 1 && text.contains("node-1 (n-1) does not respond") && text.contains("microtome nodes rm n-1"))
+            .then_some(())
+    })
+    .await;
     // A message is sent again if its leader dies before it has recorded the delivery.
     let has = |sink: &Sink, text: &str| sink.received().iter().filter(|message| message.contains(text)).count();
     let begin = "[test] Alert: Node node-1 (n-1) does not respond";
