@@ -77,7 +77,7 @@ async fn an_impostor_does_not_receive_the_token() {
             tokio::spawn(async move { tokio::io::copy_bidirectional(&mut caller, &mut server).await });
         }
     });
-    assert_rejected(&cluster, &invitation, "UnknownIssuer").await;
+    assert_rejected(&cluster, &invitation, "it is from another authority").await;
     assert!(!impostor.coordinators[0].log().contains("join token"));
 }
 
