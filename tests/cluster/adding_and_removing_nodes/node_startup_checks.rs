@@ -151,12 +151,13 @@ async fn the_original_of_a_copied_data_folder_keeps_or_regains_its_identity() {
 async fn a_node_with_a_wrong_url_is_rejected_with_the_cause() {
     let cluster = Cluster::start(1, 1).await;
     let [listen, unused] = [(); 2].map(|()| loopback(1).remove(0).address);
-    let (listen, unused) = (listen.as_str(), format!("http://{unused}"));
-    for (url, cause) in
-        [(cluster.nodes[0].url.clone(), "the node n-1 responded"), (unused, "the connection is refused")]
-    {
+    let (listen, taken) = (listen.as_str(), cluster.nodes[0].url.clone());
+    for (url, cause) in [
+        (taken.clone(), format!("the coordinator called {taken}, and the node n-1 responded")),
+        (format!("http://{unused}"), format!("cannot call {unused}: the connection is refused")),
+    ] {
         let wrong = ExtraServer::start(&cluster, "wrong", &["--listen", listen, "--url", &url]);
-        wrong.wait_for_log(&format!("the coordinator called {url}, and {cause}")).await;
+        wrong.wait_for_log(&cause).await;
         assert_eq!(nodes(&cluster).await.len(), 1);
     }
     let coordinator = cluster.coordinators[0].url.as_str();
