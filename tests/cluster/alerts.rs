@@ -47,7 +47,7 @@ async fn an_outage_is_reported_once_at_its_beginning_and_end_also_by_another_lea
     wait_for(&webhook, "node_down", false).await;
     // Its removal is proposed only once its heartbeats are overdue.
     eventually("the advice", || async {
-        let (code, text) = test_servers::saw(status(&cluster));
+        let (code, text) = saw(status(&cluster));
         (code == 1 && text.contains("node-1 (n-1) does not respond") && text.contains("microtome nodes rm n-1"))
             .then_some(())
     })
