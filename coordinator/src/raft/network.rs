@@ -326,7 +326,8 @@ impl RaftNetworkV2<TypeConfig> for PeerConnection {
         let timeout = if is_heartbeat { option.soft_ttl() } else { option.soft_ttl().max(APPEND_TIMEOUT_MIN) };
         let (action, target) = (RPCTypes::AppendEntries, self.target);
         let requests = || {
-            let (peers, node) = (Arc::clone(&self.peers), self.node.clone());
+            let peers = Arc::clone(&self.peers);
+            let node = self.node.clone();
             move || {
                 let url = peers.url(target, Some(&node)).unwrap_or_default();
                 peers.request(reqwest::Method::POST, &format!("{url}/internal/v1/raft/stream"), target)

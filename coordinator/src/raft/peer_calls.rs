@@ -81,8 +81,9 @@ impl RaftGroup {
 
     /// Time is counted in ticks, so that a pause of this process does not count.
     async fn give_way_if_outdone(&self, outdone_ticks: &mut u64) {
-        let better = self.with_surroundings(|seen| seen.better_leader());
-        let Some(successor) = better.filter(|_| self.leads_in_term().is_some()) else {
+        let better =
+            if self.leads_in_term().is_some() { self.with_surroundings(|seen| seen.better_leader()) } else { None };
+        let Some(successor) = better else {
             *outdone_ticks = 0;
             return;
         };

@@ -151,7 +151,8 @@ async fn the_original_of_a_copied_data_folder_keeps_or_regains_its_identity() {
 async fn a_node_with_a_wrong_url_is_rejected_with_the_cause() {
     let cluster = Cluster::start(1, 1).await;
     let [listen, unused] = [(); 2].map(|()| loopback(1).remove(0).address);
-    let (listen, taken) = (listen.as_str(), cluster.nodes[0].url.clone());
+    let listen = listen.as_str();
+    let taken = cluster.nodes[0].url.clone();
     for (url, cause) in [
         (taken.clone(), format!("the coordinator called {taken}, and the node n-1 responded")),
         (format!("http://{unused}"), format!("cannot call {unused}: the connection is refused")),

@@ -150,7 +150,7 @@ pub(crate) async fn run(terminal: Terminal, options: SetupArgs) -> anyhow::Resul
     let machine = Machine::of(&layers)?;
     machine.coordinator.as_ref().map(|own| layers.check_not_lost(&own.data_dir)).transpose()?;
     files::write_authorities(&path, &machine.authorities()?)?;
-    let node_url = machine.node.url.as_deref().filter(|_| machine.coordinator.is_none()).map(to_https);
+    let node_url = if machine.coordinator.is_none() { machine.node.url.as_deref().map(to_https) } else { None };
     files::write_local_server(&path, node_url.as_deref())?;
     let is_started = match &services {
         Some(services) => services.start(&path, &machine)?,
