@@ -23,12 +23,14 @@ pub const RECOVERY: u32 = 7;
 pub const GRANTS: u32 = 8;
 /// Adds lasting identities, remembered arrivals, several changes in one log entry, and credentials of nodes.
 pub const ARRIVALS: u32 = 9;
+/// Adds deletions that can be undone, holds on cases and spaces, a record for every space, and conditions on versions.
+pub const UNDO: u32 = 10;
 
 /// The protocol of version 0.6.0, the oldest from which a cluster can be upgraded.
 pub const OLDEST_SUPPORTED: u32 = CLUSTERED_IDS;
 /// The protocol of this release. In addition to the changes above, 2 added node removal, rebalancing and damaged
 /// replicas, and 4 added teams and the audit log.
-pub const PROTOCOL: u32 = ARRIVALS;
+pub const PROTOCOL: u32 = UNDO;
 
 /// Returns the version assumed for a server that does not report one.
 pub const fn default_version() -> u32 {

@@ -117,7 +117,7 @@ pub struct Space {
     /// Access, quota and expiry settings.
     #[serde(flatten)]
     pub description: SpaceSettings,
-    /// When it was first configured. Absent if it is only named by tokens.
+    /// When it was first configured. Absent if it has only been used so far.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub created_at: Option<Timestamp>,
     /// Number of materials, including uploads in progress.

@@ -61,10 +61,10 @@ async fn deleting_most_exported_files_requires_force() {
     assert_eq!(export(&["lab", "tree", "--delete", "--force"]), (Some(0), String::new()));
     assert_eq!(fs::read(tree.join("c/d")).unwrap(), b"d");
 
-    // A space disappears with its last file. Regression test: its exported files could then not be removed.
+    // Regression test: the exported files of a removed space could not be removed.
     remove("c/d").await;
     remove("e").await;
-    eventually("the space is gone", || async { cluster.client.space("lab").await.err() }).await;
+    eventually("the space is gone", || async { cluster.client.delete_space("lab").await.ok() }).await;
     let (status, message) = export(&["lab", "tree", "--delete"]);
     assert!(status == Some(4) && message.contains("2 of the 2 files"), "{message}");
     assert_eq!(export(&["lab", "tree", "--delete", "--force"]), (Some(0), String::new()));
@@ -109,7 +109,7 @@ async fn all_spaces_are_exported_in_the_layout_of_tusd() {
     assert_eq!((&imported["stored"], &imported["already_there"]), (&0.into(), &2.into()));
 
     cluster.client.delete_material(&secret.parse().unwrap()).await.unwrap();
-    eventually("the space is gone", || async { cluster.client.space("user1").await.err() }).await;
+    eventually("the space is gone", || async { cluster.client.delete_space("user1").await.ok() }).await;
     assert_eq!(export(&["--delete", "--force"])["user1"]["removed"], 1);
     assert!(!own.exists() && !common.exists() && !common.with_extension("info").exists());
     let unknown = cluster.command(&["export", "--all", "goup", "--owner", "no such user"]);

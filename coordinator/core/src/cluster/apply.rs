@@ -6,7 +6,7 @@ use super::{
 };
 use crate::{
     accounts::case_numbers, apply_error::ApplyResult, compat::since, listing::records::ScopesBuilt, outcome::Outcome,
-    recovery::described_cases::queue_cases, state::transaction::StateTransaction,
+    recovery::described_cases::queue_cases, spaces::first_use, state::transaction::StateTransaction,
 };
 use microtome_proto::{ClusterId, cluster::Bandwidth, protocol::GRANTS};
 
@@ -31,8 +31,12 @@ pub(crate) fn raise_protocol(txn: &mut StateTransaction<'_>, protocol: u32) -> A
         if meta.protocol() < since::DESCRIBED_CASES && protocol >= since::DESCRIBED_CASES {
             queue_cases(txn, None)?;
         }
+        let records_spaces = meta.protocol() < since::SPACE_RECORDS && protocol >= since::SPACE_RECORDS;
         meta.raised_to = protocol;
         txn.put::<Meta>(&(), &meta)?;
+        if records_spaces {
+            first_use::record_all(txn)?;
+        }
         if changes_number_keys {
             case_numbers::index_all(txn)?;
             crate::intake::apply::queue_waiting_slides(txn)?;

@@ -1,7 +1,7 @@
 //! The protocol from which each behaviour applies. Before it, a coordinator must reach the same state as the older
 //! ones, also when it replays their log.
 
-use microtome_proto::protocol::{ACCOUNTS_AND_SPACES, ARRIVALS, CLUSTERED_IDS, GRANTS, RECOVERY};
+use microtome_proto::protocol::{ACCOUNTS_AND_SPACES, ARRIVALS, CLUSTERED_IDS, GRANTS, RECOVERY, UNDO};
 
 pub(crate) const HASH_INDEX: u32 = ACCOUNTS_AND_SPACES;
 
@@ -73,3 +73,6 @@ pub(crate) const NEW_SPACES_WITHOUT_SHARES: u32 = ARRIVALS;
 pub const SOURCES: u32 = ARRIVALS;
 /// A result that is recovered without its run stays a result.
 pub(crate) const RECOVERED_RESULTS: u32 = ARRIVALS;
+
+/// Every space in use has a record, with which its schedules end.
+pub(crate) const SPACE_RECORDS: u32 = UNDO;

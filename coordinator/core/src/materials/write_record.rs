@@ -133,6 +133,11 @@ pub(crate) fn store_material_alone(
         return Ok(());
     }
     write_with_indexes(txn, id, before, after.as_ref())?;
+    if let Some(space) = after.as_ref().and_then(live_in)
+        && before.and_then(live_in) != Some(space)
+    {
+        spaces::first_use::record(txn, space)?;
+    }
     intake::apply::update_pending(txn, id, before, after.as_ref())?;
     if let Some(case) = after.as_ref().and_then(arrived_in).filter(|case| before.and_then(arrived_in) != Some(case)) {
         cases::mark_unread(txn, case)?;
@@ -179,6 +184,11 @@ pub(crate) fn write_with_indexes(
     sources::index::update(txn, id, before, after)?;
     pending_inspections::update_pending(txn, id, before, after)?;
     spaces::quotas::update_totals(txn, before, after)
+}
+
+/// Returns the space of a material that is not deleted.
+fn live_in(record: &MaterialRecord) -> Option<&String> {
+    record.spec.terms.space.as_ref().filter(|_| !record.is_deleted())
 }
 
 /// Returns the case of a complete upload.

@@ -11,12 +11,14 @@ use super::{
 use crate::{
     accounts::owners::user_of,
     apply_error::{ApplyError, ApplyResult, reject},
+    audit::{events::AuditEvent, log::append_automatic},
     batches::{self, records::Batches},
     cluster::id_allocation::{meta, next_counter},
     compat::since,
     idempotency::{RequestRecord, Requests, key_reused, previous_request},
     outcome::Outcome,
     pipelines::commands::ScheduledAction,
+    spaces::first_use,
     state::{key_encoding, reader::TableReader as _, transaction::StateTransaction},
 };
 use microtome_proto::{
@@ -68,6 +70,9 @@ pub(crate) fn create(
         created_at: at,
     };
     store(txn, &schedule, None, Some(&record))?;
+    for space in record.spaces() {
+        first_use::record(txn, space)?;
+    }
     Ok(Outcome::Schedule { schedule })
 }
 
@@ -115,6 +120,27 @@ pub(crate) fn delete(txn: &mut StateTransaction<'_>, schedule: &ScheduleId) -> A
     owed::remove_all(txn, schedule)?;
     store(txn, schedule, Some(&before), None)?;
     Ok(Outcome::Done)
+}
+
+/// Deletes the schedules that name a space, and those that run after them.
+pub(crate) fn delete_all_of(txn: &mut StateTransaction<'_>, at: Timestamp, space: &String) -> Result<(), ApplyError> {
+    if meta(txn)?.protocol() < since::SPACE_RECORDS {
+        return Ok(());
+    }
+    // A schedule is always newer than the one after which it runs.
+    let mut ending = Vec::new();
+    for entry in txn.scan_records::<Schedules>(&[], None) {
+        let (id, schedule) = entry?;
+        let follows_one = schedule.definition.after.as_ref().is_some_and(|earlier| ending.contains(earlier));
+        if follows_one || schedule.spaces().any(|named| named == space) {
+            ending.push(id);
+        }
+    }
+    for id in ending.iter().rev() {
+        delete(txn, id)?;
+        append_automatic(txn, at, AuditEvent::new("delete_schedule", id).with(format!("with the space {space}")))?;
+    }
+    Ok(())
 }
 
 /// A due occurrence, see [`PipelineCommand::Fire`](crate::pipelines::commands::PipelineCommand::Fire).

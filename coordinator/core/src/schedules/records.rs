@@ -72,6 +72,12 @@ impl Trigger<'_> {
 }
 
 impl ScheduleRecord {
+    /// The spaces that it reads and publishes to.
+    pub(crate) fn spaces(&self) -> impl Iterator<Item = &String> {
+        let batch = &self.definition.batch;
+        batch.space.iter().chain(batch.to.iter().map(|to| &to.space))
+    }
+
     pub(super) fn covers_key(&self, key: Option<&str>) -> bool {
         key.unwrap_or_default().nfc().to_string().starts_with(&self.definition.batch.prefix.nfc().to_string())
     }

@@ -10,7 +10,7 @@ use crate::{
     materials::records::MaterialRecord,
     outcome::Outcome,
     results::dependents::Dependents,
-    spaces::records::Spaces,
+    spaces::{first_use, records::Spaces},
     state::{
         reader::{StateError, TableReader as _},
         transaction::StateTransaction,
@@ -32,6 +32,9 @@ pub(crate) fn apply(txn: &mut StateTransaction<'_>, at: Timestamp, command: &Sha
                 return reject(Code::Conflict, format!("the limit of shares is reached ({limits}): revoke some"));
             }
             txn.put::<Shares>(share, record)?;
+            if let ShareTarget::Space(space) = &record.target {
+                first_use::record(txn, space)?;
+            }
         }
         ShareCommand::Revoke { share } => txn.remove::<Shares>(share),
         ShareCommand::RecordUse { share } => {

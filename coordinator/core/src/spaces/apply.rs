@@ -12,7 +12,7 @@ use crate::{
     listing::scope_index::index_space,
     materials::apply::delete,
     outcome::Outcome,
-    s3, shares,
+    s3, schedules, shares,
     spaces::records::default_space,
     state::{reader::TableReader as _, transaction::StateTransaction},
 };
@@ -25,7 +25,7 @@ use microtome_proto::{
 pub(crate) fn apply(txn: &mut StateTransaction<'_>, at: Timestamp, command: &SpaceCommand) -> ApplyResult {
     match command {
         SpaceCommand::Configure { space, patch, replace } => configure(txn, at, space, patch, *replace),
-        SpaceCommand::Delete { space } => delete_space(txn, space),
+        SpaceCommand::Delete { space } => delete_space(txn, at, space),
         SpaceCommand::RemoveFile { space, key, material } => remove_file(txn, at, space, key, material),
     }
 }
@@ -39,7 +39,7 @@ fn configure(
 ) -> ApplyResult {
     let existing = txn.get_record::<Spaces>(name)?;
     if existing.is_none() && !replace {
-        return reject(Code::NotFound, format!("there is no configured space '{name}'"));
+        return reject(Code::NotFound, format!("there is no space '{name}'"));
     }
     let created_at = existing.as_ref().and_then(|space| space.created_at).or(Some(at));
     let before = existing.clone().filter(|_| !replace).unwrap_or_else(|| default_space(name));
@@ -60,7 +60,7 @@ fn configure(
     for address in &after.former_addresses {
         txn.put::<FormerAddresses>(address, name)?;
     }
-    // An unconfigured space of this name may have vanished with its last file, and left its shares behind.
+    // Until all spaces are recorded, one may vanish with its last file, and leave its shares behind.
     let is_new = existing.is_none() && name != PUBLIC && txn.get_record::<SpaceTotals>(name)?.is_none();
     if is_new && meta(txn)?.protocol() >= since::NEW_SPACES_WITHOUT_SHARES {
         shares::apply::revoke_space(txn, name)?;
@@ -71,9 +71,9 @@ fn configure(
     Ok(Outcome::Done)
 }
 
-fn delete_space(txn: &mut StateTransaction<'_>, name: &String) -> ApplyResult {
+fn delete_space(txn: &mut StateTransaction<'_>, at: Timestamp, name: &String) -> ApplyResult {
     let Some(record) = txn.get_record::<Spaces>(name)? else {
-        return reject(Code::NotFound, format!("there is no configured space '{name}'"));
+        return reject(Code::NotFound, format!("there is no space '{name}'"));
     };
     let totals = txn.get_record::<SpaceTotals>(name)?.unwrap_or_default();
     if totals.replicas > 0 {
@@ -90,6 +90,7 @@ fn delete_space(txn: &mut StateTransaction<'_>, name: &String) -> ApplyResult {
     crate::sources::apply::remove(txn, name)?;
     txn.remove::<Spaces>(name);
     shares::apply::revoke_space(txn, name)?;
+    schedules::apply::delete_all_of(txn, at, name)?;
     forget_space(txn, name)?;
     s3::apply::remove_markers(txn, name)?;
     index_space(txn, name, Some(&record), None)?;

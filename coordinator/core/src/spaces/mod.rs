@@ -6,6 +6,7 @@
 pub mod admit_and_publish;
 pub mod apply;
 pub mod commands;
+pub(crate) mod first_use;
 pub mod quotas;
 pub mod records;
 pub mod views;

@@ -21,7 +21,7 @@ pub fn owner_text(owner: &Owner) -> String {
     serde_json::Value::from(vec![owner.space.as_str(), owner.name.as_str()]).to_string()
 }
 
-/// The settings of a space. A space that is only named in tokens uses [`SpaceRecord::default`].
+/// The settings of a space. One that is only named in tokens has the [`default_space`].
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct SpaceRecord {
@@ -33,7 +33,7 @@ pub struct SpaceRecord {
 }
 
 table!(
-    /// Configured spaces by name.
+    /// Spaces by name, from their [first use](super::first_use) until they are removed.
     Spaces, b'P', String => SpaceRecord,
     |name| name.as_bytes().to_vec(), |bytes| String::from_utf8(bytes.to_vec()).ok(),
     deleted_with: Space,

@@ -26,7 +26,7 @@ use microtome_proto::{
 const SPACES_MAX: usize = 20_000;
 
 impl ClusterSnapshot<'_> {
-    /// Returns a space as the caller sees it. `None` if they may not, or if it is empty and was never configured.
+    /// Returns a space as the caller sees it. `None` if they may not, or if it does not exist.
     ///
     /// # Errors
     /// Fails if the state cannot be read.
@@ -49,7 +49,7 @@ impl ClusterSnapshot<'_> {
         Ok(Some(Space { name: key, description, created_at, materials, bytes }))
     }
 
-    /// Lists by name the configured or non-empty spaces in which the caller has any permission.
+    /// Lists by name the spaces in which the caller has any permission.
     ///
     /// # Errors
     /// Fails if the state cannot be read or the query is invalid.

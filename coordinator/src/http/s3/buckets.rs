@@ -35,7 +35,7 @@ impl<'a> Bucket<'a> {
         self.app.require_in(&self.share.subject(), Action::Administer, &self.space)?;
         let command = Command::Space(SpaceCommand::Delete { space: self.space });
         match self.app.group.propose_by(self.by, command).await?.into_result() {
-            // A space that was never configured exists only while it has files.
+            // Until an upgrade has ended, a space that was never configured exists only while it has files.
             Err(problem) if matches!(problem.code, Code::Conflict | Code::NotFound) => {
                 Err(S3Refusal::BucketNotEmpty.into())
             }

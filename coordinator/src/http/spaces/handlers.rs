@@ -67,7 +67,8 @@ pub(crate) async fn put(
 ) -> Result<Response, Problem> {
     app.group.linearize().await?;
     let name = app.stored_space(&caller, &name)?;
-    let is_new = app.read_state(|view| view.get_record::<Spaces>(&name))?.is_none();
+    let is_new =
+        app.read_state(|view| view.get_record::<Spaces>(&name))?.is_none_or(|space| space.created_at.is_none());
     let space = app.configure_space(name, description, true, by).await?;
     let status = if is_new { StatusCode::CREATED } else { StatusCode::OK };
     Ok((status, axum::Json(space)).into_response())
