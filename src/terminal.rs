@@ -36,7 +36,8 @@ pub(crate) struct Terminal {
 
 impl Terminal {
     pub(crate) fn can_ask(self) -> bool {
-        !self.json && io::stdin().is_terminal()
+        // A program that reads the JSON may have left the terminal as the input.
+        io::stdin().is_terminal() && (!self.json || io::stdout().is_terminal())
     }
 
     /// Asks whether to go on, if a person is there to answer.
@@ -47,6 +48,15 @@ impl Terminal {
         note("go on? [y/N]");
         let answer = io::stdin().lines().next().transpose()?.unwrap_or_default();
         Ok(answer.starts_with(['y', 'Y']))
+    }
+
+    /// Says what is about to happen and fails unless the person agrees. A program is neither told nor asked.
+    pub(crate) fn confirm(self, effect: &str) -> anyhow::Result<()> {
+        if self.can_ask() {
+            note(effect);
+        }
+        anyhow::ensure!(self.goes_on()?, "nothing was changed");
+        Ok(())
     }
 
     /// Prints one line. Line breaks in it are escaped.

@@ -1,12 +1,13 @@
 //! `schedules`: starts batches at set times or on events.
 
 use super::{Context, arguments::names, runs::CommonRunArgs};
+use crate::commands::arguments::new_space;
 use crate::terminal::{name_of, note, time};
 use clap::{Args, Subcommand, ValueEnum};
 use comfy_table::Cell;
 use microtome_client::transfer::failure::{NotFound, WrongUsage};
 use microtome_proto::{
-    Code, MaterialId, ScheduleId,
+    MaterialId, ScheduleId,
     batch::{CreateBatch, CreateSchedule, FullCreateBatch, FullSchedule, Missed, Overlap, PatchSchedule},
 };
 
@@ -141,13 +142,9 @@ async fn build_request(context: &Context, add: AddScheduleArgs) -> anyhow::Resul
             return Err(WrongUsage("no inputs: pass material IDs or --space".to_owned()).into());
         }
     }
-    if let Some(space) = &add.space
-        && context.client.space(space).await.is_err_and(|error| error.code() == Some(Code::NotFound))
-    {
-        note(&format!("there is no space '{space}' yet, so the schedule has nothing to do until files arrive there"));
-    }
+    new_space::announce(context, add.space.as_deref()).await?;
     let parameters = add.how.parameters(context, &add.pipeline).await?;
-    let to = add.how.destination();
+    let to = add.how.destination(context).await?;
     let on_arrival = add.when == ARRIVAL;
     let after = if on_arrival { None } else { earlier_schedule(context, &add.when).await? };
     let cron = match (on_arrival || after.is_some(), add.time_zone) {

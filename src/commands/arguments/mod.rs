@@ -3,6 +3,7 @@
 pub(super) mod dates;
 pub(crate) mod lifetime;
 pub(super) mod names;
+pub(crate) mod new_space;
 pub(super) mod password_input;
 pub(super) mod selection;
 #[cfg(unix)]

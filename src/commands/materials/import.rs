@@ -2,6 +2,7 @@
 
 use super::put::print_report;
 use crate::{
+    commands::arguments::new_space,
     commands::{
         Context,
         arguments::upload_options::{FolderArgs, StorageArgs},
@@ -56,6 +57,7 @@ pub(crate) struct ImportArgs {
 }
 
 pub(super) async fn run(context: &Context, args: ImportArgs) -> anyhow::Result<()> {
+    new_space::announce(context, args.space.as_deref()).await?;
     let ImportArgs { source, space, key, endpoint, kind, store, folder } = args;
     let kind = kind.map(|kind| match kind {
         KindArg::Folder => SourceKind::Folder,

@@ -4,7 +4,10 @@ use super::replication_wait::{note_missing_nodes, wait_for_replicas};
 use crate::{
     commands::{
         Context,
-        arguments::upload_options::{FolderArgs, StorageArgs},
+        arguments::{
+            new_space,
+            upload_options::{FolderArgs, StorageArgs},
+        },
         intake::confirm_mismatches,
     },
     interrupt::Interrupt,
@@ -19,7 +22,10 @@ use microtome_client::{
         slide_files,
     },
 };
-use microtome_proto::intake::{MismatchQuery, SLIDES_MAX};
+use microtome_proto::{
+    intake::{MismatchQuery, SLIDES_MAX},
+    space::PUBLIC,
+};
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
     path::{Path, PathBuf},
@@ -60,6 +66,7 @@ pub(crate) struct PutArgs {
 /// Uploads the files, one after the other.
 pub(crate) async fn run(context: &Context, args: PutArgs) -> anyhow::Result<()> {
     let PutArgs { files, media_type, space, key, private, once, store, wait, folder } = args;
+    new_space::announce(context, space.as_deref()).await?;
     let separate_files = folder.separate_files || media_type.is_some();
     let transfers = context.transfers().with_separate_files(separate_files);
     let (store, folder) = (store.resolve(context).await?, folder.resolve()?);
@@ -148,6 +155,12 @@ async fn store_one(
             folder @ Stored::Folder(_) => return Ok(folder),
             Stored::File(material) => *material,
         };
+    if options.space.is_none() && material.terms.space.as_deref() == Some(PUBLIC) {
+        note(&format!(
+            "{} is in the space 'public', which is not private: your token sends it there unless you give --space or --private",
+            material.name
+        ));
+    }
     if options.wait && !put::is_replicated(&material) {
         let (path, id) = (path.display(), &material.id);
         let message = || format!("interrupted: {path} is stored as {id}, and replication continues in the background");

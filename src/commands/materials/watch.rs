@@ -1,6 +1,7 @@
 //! `watch`: uploads the new files of a folder.
 
 use crate::{
+    commands::arguments::new_space,
     commands::{Context, arguments::names},
     interrupt::Interrupt,
     terminal::{note, pluralise, size},
@@ -67,6 +68,7 @@ pub(crate) async fn run(context: &Context, args: WatchArgs) -> anyhow::Result<()
         return Err(WrongUsage("--notify requires --run or --as-folders".to_owned()).into());
     }
     let stopped = format!("stopped watching {}: run the same command to resume", folder.display());
+    new_space::announce(context, space.as_deref()).await?;
     let options = WatchOptions { folder, run, settled, ignore, space, case, notify, marker, key, once };
     let (transfers, mut interrupt) = (context.transfers().with_separate_files(separate_files), Interrupt::listen()?);
     if !once {

@@ -7,6 +7,7 @@ mod ro_crate;
 
 use super::{Context, arguments::names::Names, batches};
 use crate::{
+    commands::arguments::new_space,
     progress::Progress,
     terminal::{name_of, note, pluralise, size, state, time},
     user_input::values::{from_one_to, parse_pair},
@@ -99,12 +100,13 @@ pub(super) struct CommonRunArgs {
 
 impl CommonRunArgs {
     /// Returns the destination of the output files.
-    pub(super) fn destination(&self) -> Option<Destination> {
-        let key = self.key.clone()?;
+    pub(super) async fn destination(&self, context: &Context) -> anyhow::Result<Option<Destination>> {
+        let Some((space, key)) = self.to.clone().zip(self.key.clone()) else { return Ok(None) };
+        new_space::announce(context, Some(&space)).await?;
         if key.contains("{name}") && !key.contains("{key}") && !key.contains("{run}") {
             note("with {name}, the results of files with equal names replace each other: {key} keeps folders apart");
         }
-        Some(Destination { space: self.to.clone()?, key })
+        Ok(Some(Destination { space, key }))
     }
 
     /// Parses the parameters using the pipeline's parameter schema, so that numeric-looking strings stay strings.
@@ -199,7 +201,7 @@ pub(crate) async fn act(context: &Context, RunIdsArgs { runs }: RunIdsArgs, act:
 
 /// Starts a run, or a batch of them.
 pub(crate) async fn run(context: &Context, options: RunArgs) -> anyhow::Result<()> {
-    let to = options.how.destination();
+    let to = options.how.destination(context).await?;
     let CommonRunArgs { name, priority, notify, .. } = options.how.clone();
     let mut parameters = options.how.parameters(context, &options.pipeline).await?;
     if let Some(class) = &options.class {

@@ -5,7 +5,10 @@ mod sources;
 
 use super::{
     Context,
-    arguments::names::{self, Names},
+    arguments::{
+        names::{self, Names},
+        new_space,
+    },
 };
 use crate::{
     commands::arguments::lifetime::{self, Lifetime},
@@ -14,7 +17,10 @@ use crate::{
 };
 use clap::{Args, Subcommand, ValueEnum};
 use comfy_table::Cell;
-use microtome_client::{fetch_all_pages, transfer::failure::WrongUsage};
+use microtome_client::{
+    fetch_all_pages,
+    transfer::failure::{NotFound, WrongUsage},
+};
 use microtome_proto::{
     Code,
     pipeline::PipelineLimits,
@@ -142,20 +148,39 @@ pub(crate) async fn run(context: &Context, command: SpacesCommand) -> anyhow::Re
         SpacesCommand::Sources => sources::list(context).await,
         SpacesCommand::Ls => list(context).await,
         SpacesCommand::Show(SpaceNameArgs { name }) => print_space(context, &context.client.space(&name).await?).await,
-        SpacesCommand::Set(set) => {
-            let patch = Box::pin(set.patch(context)).await?;
-            let changed = match context.client.patch_space(&set.name, &patch).await {
-                Err(error) if error.code() == Some(Code::NotFound) => context.client.put_space(&set.name, &patch).await,
-                other => other,
-            };
-            print_space(context, &changed?).await
-        }
+        SpacesCommand::Set(args) => Box::pin(set(context, &args)).await,
         SpacesCommand::Export(options) => Box::pin(export::run(context, *options)).await,
-        SpacesCommand::Rm(SpaceNameArgs { name }) => {
-            context.client.delete_space(&name).await?;
-            context.terminal.done(&format!("deleted the space '{name}'"))
-        }
+        SpacesCommand::Rm(SpaceNameArgs { name }) => remove(context, &name).await,
     }
+}
+
+async fn set(context: &Context, args: &SetSpaceArgs) -> anyhow::Result<()> {
+    let name = &args.name;
+    let patch = args.patch(context).await?;
+    let changed = match context.client.patch_space(name, &patch).await {
+        Err(error) if error.code() == Some(Code::NotFound) => {
+            // Whoever takes a member away means a space that exists.
+            if !args.no_members.is_empty()
+                && let Some(other) = new_space::similar(context, name).await?
+            {
+                return Err(NotFound(format!("there is no space '{name}', but there is '{other}'")).into());
+            }
+            new_space::announce(context, Some(name)).await?;
+            context.client.put_space(name, &patch).await?
+        }
+        changed => changed?,
+    };
+    print_space(context, &changed).await
+}
+
+async fn remove(context: &Context, name: &str) -> anyhow::Result<()> {
+    if context.client.space(name).await?.materials == 0 {
+        context.terminal.confirm(&format!(
+            "this removes the space '{name}' for good, with its members, links, key pairs and schedules"
+        ))?;
+    }
+    context.client.delete_space(name).await?;
+    context.terminal.done(&format!("deleted the space '{name}'"))
 }
 
 impl SetSpaceArgs {

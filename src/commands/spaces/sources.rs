@@ -1,6 +1,7 @@
 //! `spaces attach`, `scan`, `detach` and `sources`.
 
 use crate::{
+    commands::arguments::new_space,
     commands::{Context, arguments::names::Names},
     progress::Progress,
     terminal::{note, size, time},
@@ -63,6 +64,7 @@ fn parse_period(text: &str) -> Result<u32, String> {
 }
 
 pub(super) async fn attach(context: &Context, args: AttachArgs) -> anyhow::Result<()> {
+    new_space::announce(context, Some(&args.name)).await?;
     let mut request = AttachSource::default();
     request.location = args.location;
     if Path::new(&request.location).is_relative()

@@ -169,7 +169,7 @@ async fn each_side_has_its_own_token_and_certificate_authority() {
     let open = serde_json::from_value(json!({ "visibility": "public" })).unwrap();
     target.client.put_space("lab", &open).await.unwrap();
     let errors = replicate(&["--to-ca", "target.pem", "--to-token", &member(&target, "other")], 4).await;
-    assert!(errors.contains("the token writes to the space 'other'"), "{errors}");
+    assert!(errors.contains("you may not send files to the space 'lab'"), "{errors}");
     let stored = target.client.materials(&PageQuery::default()).await.unwrap().items;
     assert!(stored.iter().all(|file| file.blake3.is_none()), "{stored:?}");
 

@@ -112,15 +112,19 @@ async fn check_only_admins_configure(cluster: &Cluster, member: &str) {
     assert_eq!(outcome(cluster, Method::GET, &url, Some(&other)).await, rejection(404, "not_found"));
 }
 
-/// `private` selects the token's space or the public one. A `space` in the metadata is ignored.
+/// `private` selects the token's space or the public one. goup's name for a space is ignored, and ours must be allowed.
 #[tokio::test(flavor = "multi_thread")]
 async fn the_token_takes_precedence_over_upload_metadata() {
     let cluster = cluster().await;
     let uploader = in_space(Role::Uploader, "dan", "partners/dan");
-    let create = async |metadata: &str| {
+    let send = async |metadata: &str| {
         let request = cluster.http.post(format!("{}/v1/uploads", cluster.coordinators[0].url)).bearer_auth(&uploader);
         let request = request.header("Tus-Resumable", "1.0.0").header("Upload-Length", 5);
-        let created = cluster.send(&request.header("Upload-Metadata", metadata)).await;
+        cluster.send(&request.header("Upload-Metadata", metadata)).await
+    };
+    assert_eq!(send("private dHJ1ZQ==,space b3RoZXI=").await.status(), 403);
+    let create = async |metadata: &str| {
+        let created = send(metadata).await;
         assert_eq!(created.status(), 201);
         created.headers()[header::LOCATION].to_str().unwrap().to_owned()
     };
@@ -128,12 +132,12 @@ async fn the_token_takes_precedence_over_upload_metadata() {
         let id = upload.rsplit('/').next().unwrap().parse().unwrap();
         cluster.client.material(&id).await.unwrap().terms.space.unwrap()
     };
-    // space other, private true, false
+    // goup-path other, private true, false
     for (metadata, space) in [
         ("filename YQ==", "public"),
         ("filename YQ==,private dHJ1ZQ==", "partners/dan"),
-        ("private dHJ1ZQ==,space b3RoZXI=", "partners/dan"),
-        ("private ZmFsc2U=,space b3RoZXI=", "public"),
+        ("private dHJ1ZQ==,goup-path b3RoZXI=", "partners/dan"),
+        ("private ZmFsc2U=,goup-path b3RoZXI=", "public"),
     ] {
         assert_eq!(space_of(&create(metadata).await).await, space, "{metadata}");
     }

@@ -28,6 +28,7 @@ use crate::{
     },
     outcome::Outcome,
     schedules::triggers::file_changed,
+    spaces::first_use,
     state::{
         index_updates::{IndexEntries, reindex},
         reader::{StateError, TableReader as _},
@@ -41,7 +42,10 @@ use microtome_proto::{
 
 pub(crate) fn apply(txn: &mut StateTransaction<'_>, at: Timestamp, command: &IntakeCommand) -> ApplyResult {
     match command {
-        IntakeCommand::SetRule { team, rule } => set_rule(txn, team, rule)?,
+        IntakeCommand::SetRule { team, rule } => {
+            set_rule(txn, team, rule)?;
+            rule.spaces.iter().try_for_each(|space| first_use::record(txn, space))?;
+        }
         IntakeCommand::Expect { case, slides } => {
             let record = cases::require_case(txn, case)?;
             if record.expected_slides != *slides {

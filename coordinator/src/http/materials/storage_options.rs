@@ -54,6 +54,9 @@ impl App {
         lifetime("expires_in_s", params.expires_in_s)?;
         lifetime("idle_expires_in_s", params.idle_expires_in_s)?;
         check_metadata(&params.metadata)?;
+        if params.private == Some(true) && params.space.as_deref() == Some(PUBLIC) && subject.token_space().is_some() {
+            return Err(bad_request("a private file cannot go to the space 'public': leave out one of the two"));
+        }
         if params.case.is_some() && params.space.is_some() {
             return Err(bad_request("'case' and 'space' are mutually exclusive"));
         }
@@ -199,15 +202,15 @@ pub(crate) fn ends_at(seconds: u64) -> Timestamp {
     Timestamp::now().plus_millis(seconds.saturating_mul(1_000))
 }
 
-/// Chooses the space for a material. The token's space overrides the request, and non-private files go to the public
-/// space.
+/// Chooses the space for a material. The caller checks the right to upload there.
+///
+/// If only the token names a space, goup's rule applies: a file is public unless it is said to be private.
 fn space(subject: &Subject, params: &CreateMaterial) -> Option<String> {
-    // Users may name any space. Write access is checked later.
-    let Some(own) = subject.token_space().filter(|_| subject.user().is_none() || params.space.is_none()) else {
+    if params.space.is_some() {
         return params.space.clone();
-    };
-    let is_own = params.private == Some(true) || params.space.as_deref() == Some(own);
-    Some(if is_own { own } else { PUBLIC }.to_owned())
+    }
+    let own = subject.token_space()?;
+    Some(if params.private == Some(true) { own } else { PUBLIC }.to_owned())
 }
 
 #[cfg(test)]
@@ -226,7 +229,7 @@ mod tests {
     }
 
     #[test]
-    fn the_tokens_space_overrides_the_request() {
+    fn only_an_upload_that_names_no_space_follows_the_rule_of_goup() {
         let lab = Subject::of_owner(&MemoryState::new(), Some(&Owner { space: "lab".to_owned(), name: String::new() }))
             .unwrap();
         let params = |space: Option<&str>, private| CreateMaterial {
@@ -239,8 +242,8 @@ mod tests {
         assert_eq!(chosen(None, Some(false)), "public");
         assert_eq!(chosen(None, Some(true)), "lab");
         assert_eq!(chosen(Some("lab"), None), "lab");
-        assert_eq!(chosen(Some("other"), Some(true)), "lab");
-        assert_eq!(chosen(Some("other"), None), "public");
+        assert_eq!(chosen(Some("other"), Some(true)), "other");
+        assert_eq!(chosen(Some("Lab"), None), "Lab");
         assert_eq!(space(&Subject::administrator(), &params(Some("any"), None)).as_deref(), Some("any"));
         assert_eq!(space(&Subject::administrator(), &params(None, Some(true))), None);
     }

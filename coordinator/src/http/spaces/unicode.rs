@@ -59,7 +59,6 @@ impl App {
     /// Converts the space and key of a request to their stored forms. The material's name is unchanged.
     pub(crate) fn with_stored_names(&self, caller: &Caller, params: CreateMaterial) -> Result<CreateMaterial, Problem> {
         let space = params.space.as_deref().map(|space| self.stored_space(caller, space)).transpose()?;
-        // The key is looked up in the requested space, although the token may select another.
         let own = caller.bearer().and_then(|bearer| bearer.space.as_deref());
         let key = match (&params.key, space.as_deref().or(own)) {
             (Some(key), Some(space)) => Some(self.stored_key(space, key)?),
