@@ -234,6 +234,7 @@ impl StateBuilder {
             request: None,
             created_at: Timestamp::from_millis(0),
             deleted_at: None,
+            kept: None,
             replicas,
         };
         self.put::<Materials>(&id, &record)

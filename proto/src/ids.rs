@@ -141,6 +141,18 @@ id!(
     ClusterId, "cluster", "c-"
 );
 
+id!(
+    /// What one command has deleted, `deletion-1`.
+    DeletionId, "deletion", "deletion-"
+);
+
+impl DeletionId {
+    /// The id of the `counter`th deletion.
+    pub fn from_counter(counter: u64) -> Self {
+        Self(format!("deletion-{counter}"))
+    }
+}
+
 impl NodeId {
     /// The id of the `counter`th node.
     pub fn from_counter(counter: u64) -> Self {

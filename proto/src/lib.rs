@@ -26,6 +26,7 @@ mod compat;
 pub mod consultation;
 #[doc(hidden)]
 pub mod copies;
+pub mod deletion;
 pub mod event;
 pub mod evidence;
 mod extended;
@@ -81,8 +82,8 @@ pub mod worklist;
 pub use compat::operation;
 pub use extended::Extended;
 pub use ids::{
-    BatchId, CaseId, ClusterId, CoordinatorId, Generation, InvitationId, LastingId, MaterialId, NodeId, PipelineId,
-    RunId, ScheduleId, SessionId, ShareId, TeamId, UserId,
+    BatchId, CaseId, ClusterId, CoordinatorId, DeletionId, Generation, InvitationId, LastingId, MaterialId, NodeId,
+    PipelineId, RunId, ScheduleId, SessionId, ShareId, TeamId, UserId,
 };
 pub use problem::{Code, Problem};
 pub use time::Timestamp;

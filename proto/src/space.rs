@@ -3,7 +3,7 @@
 pub use crate::compat::space::*;
 
 use crate::{
-    MaterialId, TeamId, Timestamp, UserId,
+    Extended, MaterialId, TeamId, Timestamp, UserId,
     ids::ID_LEN_MAX,
     limits::{
         FILE_KEY_LEN_MAX, FORMER_ADDRESS_LEN_MAX, FORMER_ADDRESS_PATTERN, FORMER_ADDRESSES_MAX, LIFE_S_MAX, NOTIFY_MAX,
@@ -124,6 +124,32 @@ pub struct Space {
     pub materials: u64,
     /// Their bytes, each counted once.
     pub bytes: u64,
+}
+
+/// A space with all its fields.
+pub type FullSpace = Extended<Space, SpaceAdditions>;
+
+/// The later fields of [`Space`].
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+#[non_exhaustive]
+pub struct SpaceAdditions {
+    /// Whether its deleted and overwritten files bypass the trash.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub skips_trash: bool,
+}
+
+/// A change of any of a space's settings.
+pub type FullPatchSpace = Extended<PatchSpace, PatchSpaceAdditions>;
+
+/// The later fields of [`PatchSpace`]. Even `PUT` keeps those that it omits.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+#[non_exhaustive]
+pub struct PatchSpaceAdditions {
+    /// Whether its deleted and overwritten files bypass the trash.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub skips_trash: Option<bool>,
 }
 
 /// Access, quota and expiry settings of a space.

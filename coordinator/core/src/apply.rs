@@ -13,7 +13,7 @@ use super::{
     alerts, annotations,
     apply_error::{ApplyError, ApplyResult},
     archive, audit, batches, cluster,
-    command::{Command, Proposal},
+    command::{Actor, Command, Proposal},
     concatenation, idempotency, last_backup, listing,
     materials::{self, move_and_trash},
     nodes, notifications,
@@ -29,6 +29,7 @@ use super::{
 };
 use crate::{
     arrivals::{self, apply::Mover},
+    deletions::{self, apply::Deleter, commands::Way},
     standby, worklist,
 };
 use microtome_proto::Timestamp;
@@ -56,6 +57,7 @@ fn execute(txn: &mut StateTransaction<'_>, proposal: &Proposal) -> ApplyResult {
 
 fn dispatch(txn: &mut StateTransaction<'_>, proposal: &Proposal, command: &Command) -> ApplyResult {
     let at = proposal.at;
+    let by = proposal.by.as_ref();
     match command {
         Command::FoundCluster { cluster, name } => cluster::apply::create_cluster(txn, cluster, name),
         Command::RaiseProtocol { protocol } => cluster::apply::raise_protocol(txn, *protocol),
@@ -79,7 +81,10 @@ fn dispatch(txn: &mut StateTransaction<'_>, proposal: &Proposal, command: &Comma
         Command::UpdateMaterial { material, name, population } => {
             materials::apply::update(txn, at, material, name.as_deref(), *population)
         }
-        Command::DeleteMaterial { material } => materials::apply::delete(txn, at, material),
+        Command::DeleteMaterial { material } => {
+            deletions::apply::delete(txn, Deleter::new(at, by, &Way::Recent), material).map(|_| Outcome::Done)
+        }
+        Command::Deletion(command) => deletions::apply::apply(txn, at, by, command),
         Command::MoveToCase { material, case } => {
             move_and_trash::move_to_case(txn, at, material, case.as_ref(), Mover::Person(at))
         }
@@ -105,7 +110,7 @@ fn dispatch(txn: &mut StateTransaction<'_>, proposal: &Proposal, command: &Comma
         Command::ReplicaGone { material, node, generation } => {
             replicas::apply::remove(txn, at, material, node, *generation)
         }
-        Command::Account(command) => dispatch_account(txn, at, command),
+        Command::Account(command) => dispatch_account(txn, at, by, command),
         Command::CreateRun(params) => runs::apply::create(txn, at, params),
         Command::AssignRun { run, node } => runs::apply::assign(txn, at, run, node),
         Command::RequeueRun { run, attempt, reason } => runs::apply::requeue(txn, at, run, *attempt, reason),
@@ -116,7 +121,7 @@ fn dispatch(txn: &mut StateTransaction<'_>, proposal: &Proposal, command: &Comma
         }
         Command::RunFailed { run, attempt, reason, logs } => runs::apply::failed(txn, at, run, *attempt, reason, logs),
         Command::CancelRun { run } => runs::ending::cancel(txn, at, run),
-        Command::Space(command) => spaces::apply::apply(txn, at, command),
+        Command::Space(command) => spaces::apply::apply(txn, at, by, command),
         Command::Retention(command) => retention::apply::apply(txn, at, command),
         Command::Pipeline(command) => dispatch_pipeline(txn, at, command),
         Command::SetHold { material, patch } => retention::holds::set(txn, at, material, patch),
@@ -144,7 +149,7 @@ fn dispatch(txn: &mut StateTransaction<'_>, proposal: &Proposal, command: &Comma
             }
             Ok(Outcome::Done)
         }
-        Command::SetAttributes(table) => crate::attributes::apply::set(txn, at, proposal.by.as_ref(), table),
+        Command::SetAttributes(table) => crate::attributes::apply::set(txn, at, by, table),
         Command::Source { space, step } => crate::sources::apply::apply(txn, at, space, step),
         Command::S3(command) => s3::apply::apply(txn, at, command),
         Command::Share(command) => shares::apply::apply(txn, at, command),
@@ -152,7 +157,12 @@ fn dispatch(txn: &mut StateTransaction<'_>, proposal: &Proposal, command: &Comma
     }
 }
 
-fn dispatch_account(txn: &mut StateTransaction<'_>, at: Timestamp, command: &AccountCommand) -> ApplyResult {
+fn dispatch_account(
+    txn: &mut StateTransaction<'_>,
+    at: Timestamp,
+    by: Option<&Actor>,
+    command: &AccountCommand,
+) -> ApplyResult {
     match command {
         AccountCommand::FirstUser { name, password } => users::create_first(txn, at, name, password),
         AccountCommand::CreateUser { request, name, service, administrator, password } => {
@@ -205,7 +215,9 @@ fn dispatch_account(txn: &mut StateTransaction<'_>, at: Timestamp, command: &Acc
         AccountCommand::RemoveMember { team, user } => teams::remove_member(txn, team, user),
         AccountCommand::CreateCase(params) => cases::create(txn, at, params),
         AccountCommand::UpdateCase(changes) => cases::update(txn, changes),
-        AccountCommand::DeleteCase { case } => cases::delete(txn, at, case),
+        AccountCommand::DeleteCase { case } => {
+            deletions::cases::delete(txn, Deleter::new(at, by, &Way::Apart), case).map(|_| Outcome::Done)
+        }
         AccountCommand::Lifecycle(command) => registration_and_removal::apply(txn, at, command),
     }
 }

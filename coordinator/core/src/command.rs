@@ -24,8 +24,8 @@ use super::{
 };
 use crate::{
     accounts::provider_login::ProviderLogin, admission::commands::AdmissionCommand, arrivals::commands::ArrivalCommand,
-    attributes::apply::AttributeRows, intake::commands::IntakeCommand, sources::commands::SourceCommand,
-    standby::commands::StandbyCommand, worklist::commands::WorklistCommand,
+    attributes::apply::AttributeRows, deletions::commands::DeletionCommand, intake::commands::IntakeCommand,
+    sources::commands::SourceCommand, standby::commands::StandbyCommand, worklist::commands::WorklistCommand,
 };
 use microtome_proto::{
     CaseId, ClusterId, Generation, MaterialId, NodeId, RunId, Timestamp,
@@ -163,10 +163,11 @@ pub enum Command {
         name: Option<String>,
         population: Option<u32>,
     },
-    /// Deletes a material and marks all its replicas for deletion.
+    /// Deletes a material, into the trash if that keeps it.
     DeleteMaterial {
         material: MaterialId,
     },
+    Deletion(DeletionCommand),
     /// Moves a material into a case, or out of its case.
     MoveToCase {
         material: MaterialId,

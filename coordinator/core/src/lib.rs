@@ -34,6 +34,7 @@ pub mod cluster;
 pub mod command;
 pub mod compat;
 pub mod concatenation;
+pub mod deletions;
 pub mod grants;
 pub mod idempotency;
 pub mod intake;

@@ -2,8 +2,8 @@
 
 use super::recovery::commands::Adoption;
 use microtome_proto::{
-    BatchId, CaseId, Code, Generation, MaterialId, NodeId, PipelineId, Problem, RunId, ScheduleId, SessionId, TeamId,
-    UserId,
+    BatchId, CaseId, Code, DeletionId, Generation, MaterialId, NodeId, PipelineId, Problem, RunId, ScheduleId,
+    SessionId, TeamId, UserId, deletion::DeletionStep,
 };
 use serde::{Deserialize, Serialize};
 
@@ -66,6 +66,12 @@ pub enum Outcome {
     Adopted {
         materials: Vec<Adoption>,
     },
+    /// With the deletion that can undo it.
+    Deleted {
+        deletion: Option<DeletionId>,
+    },
+    /// Part of a deletion was undone or purged.
+    Step(DeletionStep),
     /// Rejected without changes. For the exceptions, see [`ReplicaVerified`](super::command::Command::ReplicaVerified).
     #[serde(rename = "refused")]
     Rejected {

@@ -10,7 +10,7 @@ use super::{
     annotations,
     cluster::records::Meta,
     command::Command,
-    concatenation,
+    concatenation, deletions,
     listing::records::ScopesBuilt,
     nodes::{
         maintenance_expiry,
@@ -94,6 +94,7 @@ fn plan_all(ctx: &PlanContext<'_>, cache: &mut PlannerCache) -> Result<Vec<Comma
     if is_in_charge {
         commands.extend(runs::plan::plan(ctx, &mut room)?);
     }
+    commands.extend(deletions::plan::plan(ctx)?);
     commands.extend(retention::plan::plan(ctx)?);
     commands.extend(annotations::cleanup::plan(ctx.view)?);
     commands.extend(described_cases::plan(ctx));

@@ -61,7 +61,7 @@ impl Control {
         let record =
             self.group.read(|view| view.get_record::<Materials>(id)).map_err(|error| super::unreadable(&error))?;
         Ok(record.filter(|record| {
-            !record.is_deleted()
+            !record.is_deleted_for_good()
                 && record.blake3.as_ref() == Some(blake3)
                 && record.versioned_description().merge(found)
         }))

@@ -235,6 +235,10 @@ impl Rules<'_> {
     }
 
     fn material(&self, action: Action, id: &MaterialId, record: &MaterialRecord) -> Answer {
+        // The right to delete it is the right to see it in the trash, and to bring it back.
+        if record.kept.is_some() && (action != Delete || record.is_deleted_for_good()) {
+            return Ok(missing(format!("there is no material {id}")));
+        }
         if record.trashed_until.is_some() {
             if !self.subject.scope.covers_trash() || self.file(Delete, id, record)?.is_err() {
                 return Ok(missing(format!("material {id} was deleted")));
@@ -294,7 +298,9 @@ impl Rules<'_> {
         let mut reads = (is_submitter || !run.inputs.is_empty()) && self.sources(Read, &sources)?.is_ok();
         for id in &run.inputs {
             reads = reads
-                && match self.view.get_record::<Materials>(id)?.filter(|input| !input.is_deleted()) {
+                && match self.view.get_record::<Materials>(id)?.filter(|input| !input.is_deleted_for_good()) {
+                    // Its figures are erased only when the input is deleted for good.
+                    Some(input) if input.kept.is_some() => is_submitter && !run.has_dependent_results(),
                     Some(input) => input.trashed_until.is_none() || self.file(Delete, id, &input)?.is_ok(),
                     None => is_submitter,
                 };

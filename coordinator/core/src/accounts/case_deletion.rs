@@ -3,6 +3,7 @@
 use super::records::{DeletedCases, MaterialsByCase};
 use crate::{
     command::Command,
+    deletions::{commands::DeletionCommand, records::KeptCases},
     plan_context::PlanContext,
     state::{
         key_encoding,
@@ -13,11 +14,18 @@ use crate::{
 pub(crate) fn plan(ctx: &PlanContext<'_>) -> Result<Vec<Command>, StateError> {
     let mut commands = Vec::new();
     for case in ctx.view.scan_keys::<DeletedCases>(&[], None) {
-        for entry in ctx.view.scan_records::<MaterialsByCase>(&key_encoding::numbered(case?.as_str()), None) {
+        let case = case?;
+        let may_return = ctx.view.get_record::<KeptCases>(&case)?.is_some();
+        for entry in ctx.view.scan_records::<MaterialsByCase>(&key_encoding::numbered(case.as_str()), None) {
             if commands.len() == ctx.limits.commands_max {
                 return Ok(commands);
             }
-            commands.push(Command::DeleteMaterial { material: entry?.1 });
+            let material = entry?.1;
+            commands.push(if may_return {
+                Command::Deletion(DeletionCommand::FollowCase { material })
+            } else {
+                Command::DeleteMaterial { material }
+            });
         }
     }
     Ok(commands)

@@ -18,6 +18,7 @@ impl AlertInputs<'_> {
             self.of_replicas(&statuses),
             self.of_placement(&statuses),
             self.of_unknown_files(&statuses),
+            crate::deletions::evidence::evidence(self.snapshot.view, self.at)?,
         ];
         evidence.extend(self.of_dependencies()?);
         evidence.extend(self.of_outside_copies()?);

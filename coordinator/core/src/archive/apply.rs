@@ -9,7 +9,7 @@ use crate::{
     compat::since,
     materials::{
         records::{ArchiveRecord, ArchiveStage, MaterialRecord, Materials},
-        write_record::{require_complete, require_material, store_material},
+        write_record::{require_complete, require_material, require_stored, store_material},
     },
     outcome::Outcome,
     retention::idle_expiry::used_by_runs,
@@ -30,19 +30,20 @@ pub(crate) fn apply(txn: &mut StateTransaction<'_>, at: Timestamp, command: &Arc
         }
         ArchiveCommand::Deleted { material } => txn.remove::<ArchiveTasks>(material),
         ArchiveCommand::Described { material, version } => {
-            let record = require_material(txn, material)?;
+            let record = require_stored(txn, material)?;
             if record.description_version == *version && !matches!(record.archive_stage(), ArchiveStage::Copying { .. })
             {
                 txn.remove::<ArchiveTasks>(material);
             }
         }
-        ArchiveCommand::SetDamage { material, cause } => match require_material(txn, material)?
-            .archive
-            .zip(cause.clone())
-        {
-            Some((copy, cause)) => txn.put::<DamagedCopies>(material, &DamagedCopy { archive: copy.name, cause })?,
-            None => txn.remove::<DamagedCopies>(material),
-        },
+        ArchiveCommand::SetDamage { material, cause } => {
+            match require_stored(txn, material)?.archive.zip(cause.clone()) {
+                Some((copy, cause)) => {
+                    txn.put::<DamagedCopies>(material, &DamagedCopy { archive: copy.name, cause })?;
+                }
+                None => txn.remove::<DamagedCopies>(material),
+            }
+        }
         ArchiveCommand::SetUsedLocations { archive, count } => {
             change_health(txn, archive, |health| health.used_locations = *count)?;
         }
@@ -97,7 +98,7 @@ fn mark_verified(
     id: &MaterialId,
     archive: &str,
 ) -> Result<(), ApplyError> {
-    let before = require_material(txn, id)?;
+    let before = require_stored(txn, id)?;
     let mut after = before.clone();
     let Some(copy) = after.archive.as_mut().filter(|copy| copy.name == archive) else {
         return reject(Code::Conflict, format!("{id} is not being copied to the archive '{archive}'"));

@@ -31,10 +31,10 @@ pub(crate) fn update(
     before: Option<&MaterialRecord>,
     after: &MaterialRecord,
 ) -> Result<(), StateError> {
-    let Some(copy) = after.archive.as_ref().filter(|_| !before.is_some_and(MaterialRecord::is_deleted)) else {
+    let Some(copy) = after.archive.as_ref().filter(|_| !before.is_some_and(MaterialRecord::is_deleted_for_good)) else {
         return Ok(());
     };
-    let delete_at = match (after.is_deleted(), copy.stage) {
+    let delete_at = match (after.is_deleted_for_good(), copy.stage) {
         (true, ArchiveStage::Archived) => Some(at),
         // A node may still be writing.
         (true, _) => Some(at.plus_millis(2 * ARCHIVE_LEASE_MS)),
@@ -53,7 +53,7 @@ pub(crate) fn update(
             return Ok(());
         }
     };
-    if after.is_deleted() && has_grants(txn)? {
+    if after.is_deleted_for_good() && has_grants(txn)? {
         txn.remove::<DamagedCopies>(id);
     }
     txn.put::<ArchiveTasks>(id, &ArchiveTask { archive: copy.name.clone(), delete_at })

@@ -117,6 +117,6 @@ fn rename(
     if before.spec.name == name_in(from) && name_in(to).len() <= NAME_LEN_MAX {
         after.spec.name = name_in(to);
     }
-    publish(txn, at, id, &after.spec.terms, None)?;
+    publish(txn, at, id, &after.spec, None)?;
     store_material(txn, at, id, Some(&before), after)
 }

@@ -77,7 +77,9 @@ pub(super) fn apply(
                 take_place(txn, at, id, &mut upload, &(earlier_id, earlier))?;
                 handover::record_scale(&mut upload.spec.lineage, scale);
             }
-            Comparison::Differs if is_overwritten => retire_overwritten(txn, at, &earlier_id, &earlier)?,
+            Comparison::Differs if is_overwritten => {
+                retire_overwritten(txn, at, upload.spec.owner.as_ref(), &earlier_id, &earlier)?
+            }
             _ if is_overwritten => {
                 let mut kept = earlier.clone();
                 keep_listed(txn, &earlier_id, &mut kept)?;

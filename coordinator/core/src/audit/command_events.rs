@@ -7,6 +7,7 @@
 use super::{
     account_events::of_account,
     commands::AuditCommand,
+    deletion_events::of_deletion,
     events::{
         AuditEvent,
         Coverage::{self, Entry, Exempt, OldEntry, OldEntryWithNewDetail, OwnEntries, Run, Unchanged},
@@ -83,6 +84,7 @@ pub(super) fn coverage<'a>(command: &'a Command, outcome: &Outcome) -> Coverage<
             OldEntryWithNewDetail(AuditEvent::new("update_material", material).with(detail))
         }
         Command::DeleteMaterial { material } => OldEntry(AuditEvent::new("delete_material", material)),
+        Command::Deletion(command) => of_deletion(command, outcome),
         Command::MoveToCase { material, case } => OldEntry(
             AuditEvent::new("move_material", material).with(case.as_ref().map_or("no case", |case| case.as_str())),
         ),
@@ -345,6 +347,9 @@ fn of_space(command: &SpaceCommand) -> Coverage<'static> {
             let settings = serde_json::to_string(patch).unwrap_or_default();
             let detail = format!("{} {settings}", if *replace { "set to" } else { "changed" });
             OldEntryWithNewDetail(AuditEvent::new("describe_space", space).with(detail))
+        }
+        SpaceCommand::SkipTrash { space, skips } => {
+            Entry(AuditEvent::new("describe_space", space).with(format!("changed {}", json!({ "skips_trash": skips }))))
         }
         SpaceCommand::Delete { space } => OldEntry(AuditEvent::new("delete_space", space)),
         SpaceCommand::RemoveFile { space, key, material } => {

@@ -8,6 +8,7 @@ mod account_events;
 pub mod apply;
 pub mod command_events;
 pub mod commands;
+mod deletion_events;
 pub mod events;
 pub mod files;
 pub mod log;

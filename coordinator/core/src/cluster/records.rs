@@ -2,6 +2,7 @@
 
 use crate::{
     compat::since,
+    deletions::records::GaveWay,
     last_backup::BackupCheckRecord,
     listing::records::ScopesBuilt,
     state::{
@@ -44,6 +45,8 @@ pub struct MetaRecord {
     pub announcement_last: u64,
     #[serde(skip_serializing_if = "is_default")]
     pub audit_last: u64,
+    #[serde(skip_serializing_if = "is_default")]
+    pub deletion_last: u64,
     /// Version of the token revocation list, incremented on each change.
     #[serde(skip_serializing_if = "is_default")]
     pub revoked_version: u64,
@@ -81,6 +84,11 @@ pub struct MetaRecord {
     pub users_removing: u64,
     #[serde(skip_serializing_if = "is_default")]
     pub bandwidth: Bandwidth,
+    /// How long the trash keeps deleted files. `None` if they are deleted for good.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub keep_deleted_s: Option<u64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub gave_way: Option<GaveWay>,
 }
 
 /// The review of the last restore.

@@ -102,6 +102,27 @@ pub(crate) fn forget(txn: &mut StateTransaction<'_>, team: &TeamId, case: &CaseI
     Ok(())
 }
 
+/// Stores the announcement of a case that has left the trash. Returns false if another case has one of its barcodes now.
+pub(crate) fn bring_back(
+    txn: &mut StateTransaction<'_>,
+    team: &TeamId,
+    case: &CaseId,
+    announcement: &Announcement,
+) -> Result<bool, StateError> {
+    let keys: Vec<_> = announcement.slides.iter().map(|slide| barcode_in_team(team, &slide.barcode)).collect();
+    for key in &keys {
+        if txn.get_record::<AnnouncedBarcodes>(key)?.is_some() {
+            return Ok(false);
+        }
+    }
+    for key in &keys {
+        txn.put::<AnnouncedBarcodes>(key, case)?;
+    }
+    txn.put::<Announcements>(case, announcement)?;
+    next_counter(txn, |meta| &mut meta.announcement_last)?;
+    Ok(true)
+}
+
 pub(super) fn has_any(view: &dyn StateReader, team: &TeamId) -> bool {
     view.scan_keys::<AnnouncedBarcodes>(&key_encoding::text(team.as_str()), None).next().is_some()
 }

@@ -20,6 +20,7 @@ struct DecidingFields {
     attempt: Option<(RunId, Generation)>,
     is_trashed: bool,
     is_deleted: bool,
+    is_kept: bool,
 }
 
 impl<'a> MaterialFilter<'a> {
@@ -32,6 +33,8 @@ impl<'a> MaterialFilter<'a> {
             return Ok(true);
         }
         let Some(record) = view.get_record::<Materials>(id)? else { return Ok(false) };
+        // Only a search of the trash asks about a kept file.
+        let action = if record.kept.is_some() { Action::Delete } else { Action::See };
         let fields = DecidingFields {
             place: Place::of(&record),
             attempt: record
@@ -41,12 +44,11 @@ impl<'a> MaterialFilter<'a> {
                 .map(|origin| (origin.run, origin.attempt)),
             is_trashed: record.trashed_until.is_some(),
             is_deleted: record.is_deleted(),
+            is_kept: record.kept.is_some(),
         };
         Ok(match self.answers.entry(fields) {
             Entry::Occupied(answer) => *answer.get(),
-            Entry::Vacant(answer) => {
-                *answer.insert(self.caller.may(view, Action::See, Resource::Material(id, &record))?)
-            }
+            Entry::Vacant(answer) => *answer.insert(self.caller.may(view, action, Resource::Material(id, &record))?),
         })
     }
 }

@@ -70,10 +70,10 @@ fn scope_fields(record: &MaterialRecord) -> (bool, bool, Option<&CaseId>, Option
 }
 
 /// Returns a material's index entries. A material in a case is listed for the team and not the owner (see
-/// [`crate::access`]), and only until it is deleted, since the case may be removed first. Partial uploads are not
-/// listed.
+/// [`crate::access`]), and only until it is deleted, since the case may be removed first. Partial uploads and kept files
+/// are not listed.
 fn entries_of_material(txn: &StateTransaction<'_>, record: &MaterialRecord) -> Result<Vec<ScopeEntry>, StateError> {
-    if record.is_partial() {
+    if record.is_partial() || record.kept.is_some() {
         return Ok(Vec::new());
     }
     let scope = match (&record.spec.terms.case, &record.spec.owner) {

@@ -1,11 +1,11 @@
-//! Creates, updates and deletes materials.
+//! Creates and updates materials.
 
 use super::{
     commands::NewUpload,
     records::{ConcatRole, MaterialRecord, Materials},
     spec::MaterialSpec,
     tombstones::DeletedMaterials,
-    write_record::{discard, require_material, store_material},
+    write_record::{require_material, store_material},
 };
 use crate::{
     accounts::cases,
@@ -133,26 +133,6 @@ pub(crate) fn update(
         after.spec.population = population;
     }
     store_material(txn, at, material, Some(&before), after)?;
-    Ok(Outcome::Done)
-}
-
-pub(crate) fn delete(txn: &mut StateTransaction<'_>, at: Timestamp, material: &MaterialId) -> ApplyResult {
-    if let Some(record) = txn.get_record::<Materials>(material)? {
-        if let Some(taker) = record.taken_by() {
-            let detail =
-                format!("{material} is a part of {taker}, which is being concatenated: delete that material instead");
-            return reject(Code::Conflict, detail);
-        }
-        if let Some(pipeline) = &record.package_of {
-            return reject(
-                Code::Conflict,
-                format!("{material} is the package of pipeline {pipeline}: remove the pipeline instead"),
-            );
-        }
-    }
-    if !discard(txn, at, material)? {
-        return reject(Code::NotFound, format!("there is no material {material}"));
-    }
     Ok(Outcome::Done)
 }
 

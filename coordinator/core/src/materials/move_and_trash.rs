@@ -11,6 +11,7 @@ use crate::{
     apply_error::{ApplyError, ApplyResult, reject},
     arrivals::apply::{Mover, depart},
     cluster::records::has_grants,
+    deletions::undo::undo_one,
     listing::records::{InScope, ListScope},
     outcome::Outcome,
     results,
@@ -106,6 +107,10 @@ pub(crate) fn trash(txn: &mut StateTransaction<'_>, at: Timestamp, id: &Material
 }
 
 pub(crate) fn restore(txn: &mut StateTransaction<'_>, at: Timestamp, id: &MaterialId) -> ApplyResult {
+    if let Some(file) = txn.get_record::<Materials>(id)?.filter(|file| file.kept().is_some()) {
+        undo_one(txn, at, id, &file)?;
+        return Ok(Outcome::Done);
+    }
     let before = require_complete(txn, id)?;
     if before.trashed_until.is_some() && has_grants(txn)? {
         results::apply::check_restore(txn, id, &before)?;

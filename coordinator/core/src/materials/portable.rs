@@ -125,6 +125,7 @@ impl MaterialRecord {
             concat: None,
             request: None,
             deleted_at: None,
+            kept: None,
             set_aside: None,
             population_at_source: None,
             archive: None,

@@ -2,6 +2,7 @@
 
 use super::spec::MaterialSpec;
 use crate::{
+    deletions::records::Kept,
     intake::records::IntakeRecord,
     replicas::records::ReplicaRecord,
     sources::records::SourceFile,
@@ -137,6 +138,9 @@ pub struct MaterialRecord {
     /// When it is deleted, if it is in the trash.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub trashed_until: Option<Timestamp>,
+    /// Set if it was deleted into the trash.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub kept: Option<Box<Kept>>,
     /// Set at a standby for a file that the first site no longer has.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub set_aside: Option<Box<FormerPlace>>,
@@ -148,7 +152,7 @@ pub struct MaterialRecord {
     pub request: Option<String>,
     /// When it was created.
     pub created_at: Timestamp,
-    /// When it was deleted. The record is removed with the last replica.
+    /// When it was deleted for good. The record is removed with the last replica.
     #[serde(default)]
     pub deleted_at: Option<Timestamp>,
     /// In order of assignment.
@@ -195,6 +199,7 @@ impl MaterialRecord {
             request: None,
             created_at,
             deleted_at: None,
+            kept: None,
             set_aside: None,
             population_at_source: None,
             replicas: Vec::from_iter(replica.into()),
@@ -241,7 +246,13 @@ impl MaterialRecord {
         self.replicas.iter().find(|replica| replica.state == ReplicaState::Receiving)
     }
 
+    /// Whether it is gone for users and programs. The trash may still [keep](Self::kept) it.
     pub fn is_deleted(&self) -> bool {
+        self.deleted_at.is_some() || self.kept.is_some()
+    }
+
+    /// Whether its copies are no longer wanted.
+    pub fn is_deleted_for_good(&self) -> bool {
         self.deleted_at.is_some()
     }
 
@@ -380,7 +391,7 @@ impl MaterialRecord {
 
     /// Returns whether the material has exactly the target number of replicas, all verified.
     pub fn is_fully_replicated(&self) -> bool {
-        !self.is_deleted()
+        !self.is_deleted_for_good()
             && self.replicas.len() == if self.is_archived() { 0 } else { self.spec.population as usize }
             && self.verified().count() == self.replicas.len()
     }

@@ -86,7 +86,7 @@ pub(crate) fn record_deletion(
     before: Option<&MaterialRecord>,
     after: &MaterialRecord,
 ) -> Result<(), StateError> {
-    let is_new = after.is_deleted() && before.is_none_or(|before| !before.is_deleted());
+    let is_new = after.is_deleted_for_good() && before.is_none_or(|before| !before.is_deleted_for_good());
     // Older coordinators write no tombstones, and all must reach the same state.
     if !is_new || meta(txn)?.protocol() < since::TOMBSTONES {
         return Ok(());

@@ -6,6 +6,7 @@ use crate::{
     accounts::{owners::owner_name, records::MaterialsByCase},
     archive::views::archive_status,
     attributes::entries::{is_attached, shown, shown_name},
+    deletions::records::KeptIds,
     listing::{
         material_filter::MaterialFilter,
         pagination::{PresentError, filtered_page},
@@ -49,9 +50,25 @@ impl ClusterSnapshot<'_> {
 
     /// Like [`Self::material`], with the attached attributes if the caller may read them.
     pub fn material_for(&self, caller: &Subject, id: &MaterialId) -> Result<Option<FullMaterial>, StateError> {
-        let Some(record) = self.view.get_record::<Materials>(id)? else { return Ok(None) };
+        let Some(mut record) = self.view.get_record::<Materials>(id)? else { return Ok(None) };
+        if let Some(at) = self.observations.wall_clock_at(self.now_ms) {
+            record = record.for_late_readers(at);
+        }
+        if record.kept.is_some() {
+            return Ok(None);
+        }
+        self.present_record(caller, id, record).map(Some)
+    }
+
+    /// Presents any material, even one that only the list of the trash may show.
+    pub(crate) fn present_record(
+        &self,
+        caller: &Subject,
+        id: &MaterialId,
+        record: MaterialRecord,
+    ) -> Result<FullMaterial, StateError> {
         let statuses = self.holder_statuses([&record])?;
-        self.present_to(caller, id.clone(), record, &statuses).map(Some)
+        self.present_to(caller, id.clone(), record, &statuses)
     }
 
     fn present_to(
@@ -120,8 +137,10 @@ impl ClusterSnapshot<'_> {
         query: &PageQuery,
     ) -> Result<Page<FullMaterial>, PresentError> {
         let mut filter = MaterialFilter::new(caller);
-        let (entries, next_cursor) =
-            filtered_page::<T>(self.view, prefix, query, |_, id| filter.is_visible(self.view, id))?;
+        let (entries, next_cursor) = filtered_page::<T>(self.view, prefix, query, |_, id| {
+            // A page that is short only because of deleted files would look like the end of the list.
+            Ok(self.view.get_record::<KeptIds>(id)?.is_none() && filter.is_visible(self.view, id)?)
+        })?;
         Ok(Page { items: self.present_materials(caller, entries.into_iter().map(|(_, id)| id))?, next_cursor })
     }
 
@@ -155,7 +174,7 @@ impl ClusterSnapshot<'_> {
     /// # Errors
     /// Fails if the state cannot be read.
     pub fn locate(&self, id: &MaterialId) -> Result<Option<Located>, StateError> {
-        let record = self.view.get_record::<Materials>(id)?.filter(|record| !record.is_deleted());
+        let record = self.view.get_record::<Materials>(id)?.filter(|record| !record.is_deleted_for_good());
         let Some(record) = record else { return Ok(None) };
         let statuses = self.holder_statuses([&record])?;
         let usable = |replicas: Vec<&ReplicaRecord>| {
@@ -241,7 +260,7 @@ fn present(
     let is_concatenating = record.pending_parts().is_some();
     let source = in_source(&record, statuses, observations);
     let has_readers = source.as_ref().is_some_and(|source| !source.readers.is_empty());
-    let state = if record.is_deleted() {
+    let state = if record.is_deleted_for_good() {
         MaterialState::Deleting
     } else if is_concatenating && !record.receiving().is_some_and(|replica| is_up(&replica.node)) {
         // The parts were acknowledged, but no reachable node is concatenating them.
@@ -279,6 +298,7 @@ fn present(
     let population_live = u32::try_from(live).unwrap_or(u32::MAX);
     let mut added = record.additions(&id);
     added.source = source;
+    added.deletion = record.kept().map(|kept| kept.deletion.clone());
     let material = Material {
         archive: archive_status(&id, &record, observations),
         view: format!("/view/{id}"),

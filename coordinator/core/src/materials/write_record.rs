@@ -15,6 +15,7 @@ use crate::{
         records::{Meta, has_grants},
     },
     compat::since,
+    deletions,
     idempotency::{RequestRecord, Requests},
     intake, listing,
     nodes::records::{NodeTotals, TotalsRecord},
@@ -54,12 +55,12 @@ pub(crate) fn store_material(
     after: MaterialRecord,
 ) -> Result<(), ApplyError> {
     let affects_results = |before: &&MaterialRecord| {
-        before.is_deleted() != after.is_deleted()
+        before.is_deleted_for_good() != after.is_deleted_for_good()
             || before.trashed_until != after.trashed_until
             || before.spec.terms.case != after.spec.terms.case
     };
     match before.filter(affects_results) {
-        Some(before) if before.set_aside.is_some() && after.is_deleted() => {
+        Some(before) if before.set_aside.is_some() && after.is_deleted_for_good() => {
             store_material_alone(txn, at, id, Some(before), after)
         }
         Some(before) if has_grants(txn)? => {
@@ -87,16 +88,16 @@ pub(crate) fn store_material_alone(
     mut after: MaterialRecord,
 ) -> Result<(), ApplyError> {
     let is_lost = !after.is_complete() && after.receiving().is_none() && after.pending_parts().is_none();
-    if is_lost && !after.is_deleted() {
+    if is_lost && !after.is_deleted_for_good() {
         after.deleted_at = Some(at);
     }
     if let Some(before) = before
-        && (after.is_deleted() != before.is_deleted() || after.trashed_until > before.trashed_until)
+        && removes(before, &after)
         && let Some(reason) = before.hold_reason(at)
     {
         return reject(Code::OnHold, reason);
     }
-    if after.is_deleted() || after.is_archived() {
+    if after.is_deleted_for_good() || after.is_archived() {
         if after.blake3.is_none() {
             after.request = None;
         }
@@ -128,7 +129,7 @@ pub(crate) fn store_material_alone(
     }
     archive::tasks::update(txn, at, id, before, &after)?;
     tombstones::record_deletion(txn, at, id, before, &after)?;
-    let after = (!after.is_deleted() || !after.replicas.is_empty()).then_some(after);
+    let after = (!after.is_deleted_for_good() || !after.replicas.is_empty()).then_some(after);
     if before == after.as_ref() {
         return Ok(());
     }
@@ -139,13 +140,11 @@ pub(crate) fn store_material_alone(
         spaces::first_use::record(txn, space)?;
     }
     intake::apply::update_pending(txn, id, before, after.as_ref())?;
-    if let Some(case) = after.as_ref().and_then(arrived_in).filter(|case| before.and_then(arrived_in) != Some(case)) {
-        cases::mark_unread(txn, case)?;
+    // A file that returns from the trash is no news for its case.
+    if before.is_none_or(|before| before.kept.is_none()) {
+        announce_arrival(txn, before, after.as_ref())?;
     }
-    if let Some(case) = after.as_ref().and_then(slide_in).filter(|case| before.and_then(slide_in) != Some(case)) {
-        cases::reopen(txn, case)?;
-    }
-    if after.as_ref().is_none_or(MaterialRecord::is_deleted) {
+    if after.as_ref().is_none_or(MaterialRecord::is_deleted_for_good) {
         annotations::cleanup::schedule(txn, id)?;
         worklist::apply::forget(txn, &Topic::Material(id.clone()))?;
     }
@@ -153,6 +152,28 @@ pub(crate) fn store_material_alone(
         cases::remove_case_if_empty(txn, case)?;
     }
     delete_parts(txn, at, id, ended.unwrap_or_default())
+}
+
+/// Whether a change takes a material a step towards its end.
+fn removes(before: &MaterialRecord, after: &MaterialRecord) -> bool {
+    if before.kept.is_some() {
+        return after.is_deleted_for_good() && !before.is_deleted_for_good();
+    }
+    after.is_deleted() != before.is_deleted() || after.trashed_until > before.trashed_until
+}
+
+fn announce_arrival(
+    txn: &mut StateTransaction<'_>,
+    before: Option<&MaterialRecord>,
+    after: Option<&MaterialRecord>,
+) -> Result<(), StateError> {
+    if let Some(case) = after.and_then(arrived_in).filter(|case| before.and_then(arrived_in) != Some(case)) {
+        cases::mark_unread(txn, case)?;
+    }
+    if let Some(case) = after.and_then(slide_in).filter(|case| before.and_then(slide_in) != Some(case)) {
+        cases::reopen(txn, case)?;
+    }
+    Ok(())
 }
 
 /// Writes or removes a record with its indexes and totals. It checks no rule, and changes no other record.
@@ -181,6 +202,7 @@ pub(crate) fn write_with_indexes(
     reindex(txn, &material_index(id, before, has_hash_index)?, material_index(id, after, has_hash_index)?);
     listing::scope_index::index_material(txn, id, before, after)?;
     update_totals(txn, before, after)?;
+    deletions::records::update_totals(txn, before, after)?;
     sources::index::update(txn, id, before, after)?;
     pending_inspections::update_pending(txn, id, before, after)?;
     spaces::quotas::update_totals(txn, before, after)
@@ -222,11 +244,12 @@ fn material_index(
     let mut index = IndexEntries::default();
     let Some(record) = record else { return Ok(index) };
     arrivals::records::add_to_index(&mut index, id, record)?;
+    deletions::records::add_to_index(&mut index, id, record)?;
     intake::records::add_to_index(&mut index, id, record)?;
     sources::index::add_to_index(&mut index, id, record)?;
     if !record.is_partial() {
         index.add::<MaterialsByAge>(&record.sequence, id)?;
-        if let Some(space) = &record.spec.terms.space {
+        if let Some(space) = record.spec.terms.space.as_ref().filter(|_| record.kept.is_none()) {
             index.add::<MaterialsBySpace>(&(space.clone(), record.sequence), id)?;
         }
     }
@@ -318,7 +341,7 @@ pub(crate) fn delete_parts(
     Ok(())
 }
 
-/// Deletes a material. Returns whether it existed.
+/// Deletes a material for good. Returns whether it existed.
 pub(crate) fn discard(
     txn: &mut StateTransaction<'_>,
     at: Timestamp,
@@ -340,6 +363,14 @@ pub(crate) fn require_material(
         Some(record) if record.is_deleted() => reject(Code::Gone, format!("material {material} was deleted")),
         Some(record) => Ok(record),
         None => reject(Code::NotFound, format!("there is no material {material}")),
+    }
+}
+
+/// Like [`require_material`], but also one that the trash keeps, whose copies are looked after like any others.
+pub(crate) fn require_stored(txn: &StateTransaction<'_>, material: &MaterialId) -> Result<MaterialRecord, ApplyError> {
+    match txn.get_record::<Materials>(material)? {
+        Some(record) if !record.is_deleted_for_good() => Ok(record),
+        _ => require_material(txn, material),
     }
 }
 

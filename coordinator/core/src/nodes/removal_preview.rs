@@ -61,6 +61,7 @@ pub fn preview_removal(
         room,
         before: Room::load(snapshot.view, &statuses_before)?,
         closer: 0,
+        deleted_only_here: 0,
         awaited: Counts::default(),
         impact: RemovalImpact::default(),
         unplaced: BTreeMap::new(),
@@ -94,6 +95,8 @@ struct RemovalScan<'a> {
     before: Room<'a>,
     /// Materials that end up in fewer zones or on fewer machines.
     closer: u64,
+    /// Deleted files that would be lost. They are no reason to refuse.
+    deleted_only_here: u64,
     awaited: Counts<Obstacle>,
     impact: RemovalImpact,
     unplaced: BTreeMap<UnplacedReason, Amount>,
@@ -118,6 +121,10 @@ impl RemovalScan<'_> {
         self.impact.held.add(record.size);
         let is_elsewhere = |node: &NodeId| node != self.node && self.statuses.is(node, |status| status.counts());
         let is_only_here = !record.verified().any(|replica| is_elsewhere(&replica.node));
+        if record.kept.is_some() && (self.mode == RemovalMode::Removed || !is_only_here) {
+            self.deleted_only_here += u64::from(is_only_here);
+            return;
+        }
         if is_only_here {
             self.impact.only_here.add(record.size);
             if self.impact.only_here_materials.len() < MATERIALS_LISTED_MAX {
@@ -173,6 +180,13 @@ impl RemovalScan<'_> {
         let awaited = self.awaited.iter().map(|(obstacle, count)| {
             format!("{} will wait: {}", count_materials(count), obstacle.describe(self.statuses))
         });
-        closer.into_iter().chain(awaited).collect()
+        let mut warnings: Vec<_> = closer.into_iter().chain(awaited).collect();
+        if self.deleted_only_here > 0 {
+            let count = self.deleted_only_here;
+            warnings.push(format!(
+                "deleted files in the trash that only this node has, and that are lost with it: {count}"
+            ));
+        }
+        warnings
     }
 }

@@ -165,6 +165,13 @@ impl<'a> Room<'a> {
         self.on(node).min(node.status.news.file_size_max.unwrap_or(u64::MAX))
     }
 
+    /// Returns the bytes that a node would have to free for a file.
+    pub(crate) fn lacking(&self, node: &NodeRoom<'_>, size: u64) -> u64 {
+        let reserve = node.report().map_or(0, |report| report.disk_reserve);
+        let below_reserve = reserve.saturating_sub(self.disk(node).free);
+        size.saturating_sub(self.for_one_file(node)).saturating_add(below_reserve)
+    }
+
     pub(crate) fn is_nearly_full(&self, node: &NodeRoom<'_>) -> bool {
         self.on(node) < self.disk(node).total / NEARLY_FULL_DIVISOR
     }

@@ -8,6 +8,7 @@ use crate::{
     accounts::records::Cases,
     apply_error::{ApplyError, ApplyResult},
     cluster::records::has_grants,
+    deletions,
     materials::{
         lineage::Lineage,
         records::{MaterialRecord, Materials},
@@ -16,6 +17,7 @@ use crate::{
     },
     outcome::Outcome,
     recovery::{commands::RecoveryCommand, described_cases::DescribedCase},
+    sources,
     state::{
         key_encoding,
         reader::{StateError, StateReader, TableReader as _},
@@ -152,7 +154,7 @@ pub(crate) fn merge(
     found: &VersionedDescription,
 ) -> Result<(), ApplyError> {
     let is_same = |record: &MaterialRecord| {
-        !record.is_deleted() && !record.is_partial() && record.blake3.as_deref() == Some(blake3)
+        !record.is_deleted_for_good() && !record.is_partial() && record.blake3.as_deref() == Some(blake3)
     };
     let Some(before) = txn.get_record::<Materials>(id)?.filter(is_same) else { return Ok(()) };
     let mut newest = before.versioned_description();
@@ -178,14 +180,22 @@ pub(crate) fn merge(
         ..held.clone()
     };
     let mut notes = Vec::from_iter(postpone_deletion(at, &mut after));
+    // Its deletion was undone after the backup.
+    if trashed_until.is_none() && after.kept.take().is_some() {
+        if let Some(case) = &after.spec.terms.case {
+            deletions::cases::bring_back(txn, case, &mut notes)?;
+        }
+        sources::index::take_up_again(txn, id, &mut after)?;
+    }
     if held.hold_reason(at).is_some() {
         after.trashed_until = after.trashed_until.min(held.trashed_until);
         after.left_key_at =
             if after.trashed_until.is_some() == trashed_until.is_some() { left_key_at } else { held.left_key_at };
     }
-    let described = if found.terms.case == after.spec.terms.case { DescribedCase::of(found) } else { None };
+    let described =
+        if found.terms.case == after.spec.terms.case && after.kept.is_none() { DescribedCase::of(found) } else { None };
     let brings_case = described.is_some();
-    if brings_case || after.spec.terms.case != before.spec.terms.case {
+    if brings_case || after.spec.terms.case != before.spec.terms.case || after.kept != before.kept {
         notes.extend(resolve_case(txn, &mut after, described)?);
     }
     if changed.contains(&DescriptionPart::Place) || changed.contains(&DescriptionPart::Trash) {

@@ -7,7 +7,7 @@ use crate::{
     compat::since,
     materials::{
         records::{ArchiveStage, MaterialRecord, Materials},
-        write_record::{require_material, store_material},
+        write_record::{require_stored, store_material},
     },
     nodes,
     outcome::Outcome,
@@ -26,7 +26,7 @@ pub(crate) fn add(
     node: &NodeId,
     replaces: Option<&NodeId>,
 ) -> ApplyResult {
-    let before = require_material(txn, material)?;
+    let before = require_stored(txn, material)?;
     nodes::apply::require_member(txn, node)?;
     match before.replica(node) {
         Some(replica) if replica.state == ReplicaState::Dropping => {
@@ -87,7 +87,7 @@ pub(crate) fn mark_verified(
     size: u64,
     blake3: &str,
 ) -> ApplyResult {
-    let before = require_material(txn, material)?;
+    let before = require_stored(txn, material)?;
     let state = require_assignment(&before, material, node, generation)?.state;
     if state == ReplicaState::Dropping {
         return reject(Code::StaleGeneration, format!("the replica of {material} on {node} is marked for deletion"));
@@ -130,7 +130,7 @@ pub(crate) fn mark_damaged(
     node: &NodeId,
     generation: Generation,
 ) -> ApplyResult {
-    let before = require_material(txn, material)?;
+    let before = require_stored(txn, material)?;
     let mut after = before.clone();
     if require_assignment(&before, material, node, generation)?.state == ReplicaState::Verified {
         set_state(&mut after, node, ReplicaState::Damaged);
@@ -148,7 +148,9 @@ pub(crate) fn mark_for_deletion(
 ) -> ApplyResult {
     let Some(before) = txn.get_record::<Materials>(material)? else { return Ok(Outcome::Done) };
     let state = require_assignment(&before, material, node, generation)?.state;
-    if state == ReplicaState::Verified && verified_on_members(txn, &before)? <= before.spec.population as usize {
+    // A deleted file does not hold up a drain.
+    let needed = if before.kept.is_some() { 1 } else { before.spec.population as usize };
+    if state == ReplicaState::Verified && verified_on_members(txn, &before)? <= needed {
         return reject(
             Code::Conflict,
             format!("{material} has no verified replicas beyond its population of {}", before.spec.population),
@@ -246,7 +248,7 @@ pub(crate) fn with_inventory_entry(
         replica.state == ReplicaState::Dropping
             && (protocol < since::GENERATIONS_OF_DROPS || replica.generation >= held.generation)
     });
-    if before.is_deleted() || is_leaving || !before.accepts_size(held.size) || !is_match {
+    if before.is_deleted_for_good() || is_leaving || !before.accepts_size(held.size) || !is_match {
         return None;
     }
     let mut after = before.clone();

@@ -76,7 +76,11 @@ impl<'m> ReplicaSummary<'m> {
     /// Returns the number of replicas to create now, excluding those being cloned, repaired or waited for. Zero for an
     /// incomplete upload.
     pub(crate) fn shortage(&self, record: &MaterialRecord) -> usize {
-        if record.is_deleted() || record.is_archived() || record.blake3.is_none() || record.spec.population == 0 {
+        if record.is_deleted_for_good()
+            || record.is_archived()
+            || record.blake3.is_none()
+            || record.spec.population == 0
+        {
             return 0;
         }
         self.wanted_now(record).saturating_sub(self.kept + self.cloning.len() + self.repairing.len())
@@ -142,5 +146,5 @@ pub(crate) fn is_last_replica(snapshot: &ClusterSnapshot<'_>, record: &MaterialR
     let ClusterSnapshot { view, observations, now_ms, timing, .. } = *snapshot;
     let statuses =
         NodeStatuses::of(view, observations, now_ms, timing, record.verified().map(|replica| &replica.node))?;
-    Ok(!record.is_deleted() && !record.is_archived() && !statuses.iter().any(|(_, status)| status.counts()))
+    Ok(!record.is_deleted_for_good() && !record.is_archived() && !statuses.iter().any(|(_, status)| status.counts()))
 }

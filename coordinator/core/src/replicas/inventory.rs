@@ -193,7 +193,7 @@ impl PageReconciler<'_> {
             if let Some(replica) = replica.filter(|replica| is_complete(replica)) {
                 self.lost.insert(material.clone(), replica.generation);
             }
-        } else if record.is_deleted() {
+        } else if record.is_deleted_for_good() {
             self.reconcile_deleted(material, &DeletedRecord::new(record.created_at, record), held);
         } else if replica.is_some_and(|replica| replica.state == ReplicaState::Dropping)
             // The material is being concatenated elsewhere and all its parts exist.

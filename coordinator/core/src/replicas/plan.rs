@@ -7,17 +7,21 @@ use super::{
 };
 use crate::{
     command::Command,
+    deletions::{self, room::LackOfRoom},
     materials::records::Materials,
     placement::{
         clone_target::{CloneConditions, Urgency},
-        obstacle::Obstacle,
+        obstacle::{NodeObstacle, Obstacle},
         room::Room,
     },
     plan_context::PlanContext,
     replicas::totals::Waits,
     state::reader::{StateError, TableReader as _},
 };
-use microtome_proto::{MaterialId, placement::WaitEnd};
+use microtome_proto::{
+    MaterialId,
+    placement::{PlacementWork, WaitEnd},
+};
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
@@ -25,6 +29,8 @@ use std::{
 
 /// After this many groups that have to wait, a round skips ahead, by a different amount each time, and tries as many again.
 const WAITING_GROUPS_MAX: usize = 1_000;
+/// Number of waiting clones for which a round asks the trash for room.
+const LACKING_ROOM_MAX: usize = 8;
 
 pub(crate) fn plan(
     ctx: &PlanContext<'_>,
@@ -34,7 +40,8 @@ pub(crate) fn plan(
     let copying = cache.refresh(ctx, room)?;
     let mut commands = gather(ctx, room, cache.due(RevisitReason::LostAssignments), |found| found.lost)?;
     let mut drops = gather(ctx, room, cache.due(RevisitReason::Drops), |found| found.drops)?;
-    let CloneRound { commands: mut clones, waits, given_up, .. } = start_clones(ctx, room, cache, copying);
+    let CloneRound { commands: mut clones, waits, given_up, lacking_room, .. } =
+        start_clones(ctx, room, cache, copying);
     if cache.backlog.is_empty() {
         drops.extend(gather(ctx, room, given_up.into_iter(), |found| found.postponed_drops)?);
     } else {
@@ -48,6 +55,7 @@ pub(crate) fn plan(
     }
     commands.extend(clones);
     commands.extend(drops);
+    commands.extend(deletions::room::plan(ctx, room, &lacking_room)?);
     cache.waiting_clones = waits;
     Ok(commands)
 }
@@ -88,6 +96,8 @@ struct CloneRound<'q> {
     /// The next material of each group that has been reached.
     turns: BTreeMap<Rank<&'q MaterialId>, Turn<'q>>,
     waiting_groups: usize,
+    /// The most urgent first.
+    lacking_room: Vec<LackOfRoom>,
 }
 
 /// Starts clones within the limits, the most urgent first, and records why the others wait.
@@ -149,6 +159,12 @@ impl<'q> CloneRound<'q> {
                 self.given_up.push(id);
             }
             Err(obstacle) => {
+                if matches!(obstacle, Obstacle::At(_, NodeObstacle::NoRoom))
+                    && group.work.iter().any(|work| *work != PlacementWork::Spread)
+                    && self.lacking_room.len() < LACKING_ROOM_MAX
+                {
+                    self.lacking_room.push(LackOfRoom { size: *size, holders: group.request.staying.clone() });
+                }
                 // A failed clone says nothing about the other materials.
                 let count = if failed_on.is_empty() { 1 + turn.behind.len() as u64 } else { 1 };
                 group.work.iter().for_each(|work| self.waits.add((work.clone(), obstacle.clone()), count));

@@ -57,9 +57,12 @@ pub(crate) fn examine(
     let population = record.spec.population as usize;
     let mut examiner = MaterialExaminer { ctx, room, id, record, population, summary: &summary, actions };
     examiner.end_lost_assignments();
-    if record.blake3.is_some() && population > 0 && !record.is_deleted() && !record.is_archived() {
+    if record.blake3.is_some() && population > 0 && !record.is_deleted_for_good() && !record.is_archived() {
         examiner.list_work();
         examiner.plan_work()?;
+        if record.kept.is_some() {
+            examiner.demand_nothing();
+        }
     }
     Ok(examiner.actions)
 }
@@ -82,6 +85,17 @@ impl MaterialExaminer<'_> {
         }
         let draining = self.holders(|status| status.is_member() && status.is_draining());
         self.actions.work.extend(draining.into_iter().map(PlacementWork::Drain));
+    }
+
+    /// A deleted file is repaired and moved if that is possible, but nobody is asked to help it.
+    fn demand_nothing(&mut self) {
+        self.actions.work.retain(|work| matches!(work, PlacementWork::Drain(_)));
+        if self.actions.request.is_some() && !self.holders(|status| status.is_up() && !status.is_draining()).is_empty()
+        {
+            for replica in verified_on(self.record, self.ctx.statuses, |status| status.is_draining()) {
+                self.actions.postponed_drops.push(self.drop_command(replica));
+            }
+        }
     }
 
     fn plan_work(&mut self) -> Result<(), StateError> {

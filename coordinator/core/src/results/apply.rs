@@ -39,11 +39,11 @@ pub(crate) fn follow(
     before: &MaterialRecord,
     after: &MaterialRecord,
 ) -> Result<(), ApplyError> {
-    keep_in_folder_runs(txn, id, before, after.is_deleted())?;
-    if after.is_deleted() {
+    keep_in_folder_runs(txn, id, before, after.is_deleted_for_good())?;
+    if after.is_deleted_for_good() {
         remember_place(txn, id, before)?;
     }
-    let Dependents { runs, mut files, .. } = Dependents::of(txn, id, before)?;
+    let Dependents { runs, mut files, .. } = Dependents::with_kept(txn, id, before)?;
     let mut deleted_results = Vec::new();
     for (run_id, run) in runs {
         let results: Vec<_> = run.outputs.iter().filter_map(|output| files.remove_entry(&output.material)).collect();
@@ -55,7 +55,8 @@ pub(crate) fn follow(
         let other_input_until = trashed_input_until(txn, &run)?;
         for (result, old) in &results {
             let with_trash = |trashed_until| MaterialRecord { trashed_until, ..old.clone() };
-            let (new, action) = match (after.is_deleted(), after.trashed_until) {
+            let (new, action) = match (after.is_deleted_for_good(), after.trashed_until) {
+                (false, _) if old.kept.is_some() => continue,
                 // The input is restored. A result that was trashed by itself stays in the trash.
                 (false, None) if old.trashed_until != before.trashed_until => continue,
                 (false, None) if is_held(old) || other_input_until.is_none() => (with_trash(None), "restore_material"),
@@ -73,11 +74,11 @@ pub(crate) fn follow(
                 store_material_alone(txn, at, result, Some(old), new)?;
             }
         }
-        if after.is_deleted() && run.state.is_final() && !results.iter().any(|(_, result)| is_held(result)) {
+        if after.is_deleted_for_good() && run.state.is_final() && !results.iter().any(|(_, result)| is_held(result)) {
             run.shards().iter().chain([&run_id]).try_for_each(|run| erase_results(txn, run))?;
         }
     }
-    if after.is_deleted() && meta(txn)?.protocol() >= since::LATE_ERASURE {
+    if after.is_deleted_for_good() && meta(txn)?.protocol() >= since::LATE_ERASURE {
         let mut affected = dependents::runs_on(txn, id)?;
         for result in &deleted_results {
             affected.extend(dependents::runs_on(txn, result)?);
@@ -126,7 +127,7 @@ fn erase_if_outputs_are_gone(txn: &mut StateTransaction<'_>, id: &RunId) -> Resu
 }
 
 fn is_gone(txn: &StateTransaction<'_>, id: &MaterialId) -> Result<bool, StateError> {
-    Ok(txn.get_record::<Materials>(id)?.is_none_or(|file| file.is_deleted()))
+    Ok(txn.get_record::<Materials>(id)?.is_none_or(|file| file.is_deleted_for_good()))
 }
 
 /// A run on a folder does not list its files, so it has to remember one that can no longer be found by its key.
@@ -200,6 +201,19 @@ fn trashed_input_until(txn: &StateTransaction<'_>, run: &RunRecord) -> Result<Op
     run.inputs.iter().chain(&run.moved_inputs).try_fold(None, |latest: Option<Timestamp>, id| {
         Ok(latest.max(txn.get_record::<Materials>(id)?.and_then(|input| input.trashed_until)))
     })
+}
+
+/// Returns until when the trash keeps a deleted input of a run, if it has one.
+pub(crate) fn kept_input_until(txn: &StateTransaction<'_>, run: &RunRecord) -> Result<Option<Timestamp>, StateError> {
+    let mut latest = None;
+    for id in run.inputs.iter().chain(&run.moved_inputs) {
+        if let Some(input) = txn.get_record::<Materials>(id)?
+            && input.kept().is_some()
+        {
+            latest = latest.max(input.trashed_until);
+        }
+    }
+    Ok(latest)
 }
 
 fn remember_place(txn: &mut StateTransaction<'_>, id: &MaterialId, record: &MaterialRecord) -> Result<(), StateError> {

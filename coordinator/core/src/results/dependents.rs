@@ -25,6 +25,24 @@ pub struct Dependents {
 
 impl Dependents {
     pub fn of(view: &dyn StateReader, id: &MaterialId, record: &MaterialRecord) -> Result<Self, StateError> {
+        Self::find(view, id, record, MaterialRecord::is_deleted)
+    }
+
+    /// Also finds the deleted results that the trash keeps.
+    pub(crate) fn with_kept(
+        view: &dyn StateReader,
+        id: &MaterialId,
+        record: &MaterialRecord,
+    ) -> Result<Self, StateError> {
+        Self::find(view, id, record, MaterialRecord::is_deleted_for_good)
+    }
+
+    fn find(
+        view: &dyn StateReader,
+        id: &MaterialId,
+        record: &MaterialRecord,
+        is_gone: fn(&MaterialRecord) -> bool,
+    ) -> Result<Self, StateError> {
         let (mut found, mut visited) = (Self::default(), BTreeSet::new());
         let mut runs = runs_on(view, id)?;
         runs.extend(runs_on_folder_of(view, record)?.into_iter().map(|(run, _)| run));
@@ -34,7 +52,7 @@ impl Dependents {
             }
             let Some(run) = view.get_record::<Runs>(&id)? else { continue };
             for output in &run.outputs {
-                match view.get_record::<Materials>(&output.material)?.filter(|file| !file.is_deleted()) {
+                match view.get_record::<Materials>(&output.material)?.filter(|file| !is_gone(file)) {
                     Some(file) if file.is_published() || !run.has_dependent_results() => found.published += 1,
                     file => {
                         runs.extend(runs_on(view, &output.material)?);

@@ -5,6 +5,7 @@ use crate::{
     apply_error::{ApplyError, ApplyResult},
     audit::{events::AuditEvent, log::append_automatic},
     cluster::id_allocation::meta,
+    deletions::apply::keep_overwritten,
     materials::{
         apply::update,
         records::{MaterialRecord, Materials},
@@ -14,6 +15,7 @@ use crate::{
     notifications::{self, NotificationSubject},
     outcome::Outcome,
     replicas::apply::require_assignment,
+    spaces::admit_and_publish::OVERWRITE_GRACE_MS,
     standby::records::is_standby,
     state::{reader::TableReader as _, transaction::StateTransaction},
 };
@@ -59,6 +61,9 @@ fn expire(txn: &mut StateTransaction<'_>, at: Timestamp, due: &[(MaterialId, Tim
     for (material, deadline) in due.iter().filter(|(material, _)| !in_use.contains(material)) {
         let record = txn.get_record::<Materials>(material)?;
         if let Some(record) = record.filter(|record| record.expiry() == Some(*deadline) && *deadline <= at) {
+            if keep_after_hold(txn, at, material, &record)? {
+                continue;
+            }
             discard(txn, at, material)?;
             let MaterialRecord { spec: MaterialSpec { name, .. }, size, created_at, .. } = record;
             let detail = format!("{name}, {size} bytes, created {created_at}");
@@ -66,6 +71,23 @@ fn expire(txn: &mut StateTransaction<'_>, at: Timestamp, due: &[(MaterialId, Tim
         }
     }
     Ok(Outcome::Done)
+}
+
+/// Moves an overwritten file that has outlasted its key to the trash. Returns whether the trash takes it.
+fn keep_after_hold(
+    txn: &mut StateTransaction<'_>,
+    at: Timestamp,
+    id: &MaterialId,
+    record: &MaterialRecord,
+) -> Result<bool, ApplyError> {
+    let end_of_grace = record.left_key_at.map(|left_at| left_at.plus_millis(OVERWRITE_GRACE_MS));
+    if !record.is_overwritten() || record.spec.terms.expires_at != end_of_grace || meta(txn)?.keep_deleted_s.is_none() {
+        return Ok(false);
+    }
+    let mut lasting = record.clone();
+    lasting.spec.terms.expires_at = None;
+    store_material(txn, at, id, Some(record), lasting)?;
+    keep_overwritten(txn, at, "", id, &require_material(txn, id)?)
 }
 
 fn record_reads(txn: &mut StateTransaction<'_>, at: Timestamp, reads: &[(MaterialId, Timestamp)]) -> ApplyResult {

@@ -208,17 +208,17 @@ fn publish_outputs(
 ) -> Result<Result<(), String>, ApplyError> {
     let mut placed = BTreeMap::new();
     for output in outputs {
-        let terms = materials::write_record::require_material(txn, &output.material)?.spec.terms;
-        let Some(key) = &terms.key else { continue };
+        let spec = materials::write_record::require_material(txn, &output.material)?.spec;
+        let Some(key) = &spec.terms.key else { continue };
         if let Some((other, _)) =
-            placed.insert((terms.space.clone(), key.clone()), (&output.name, (&output.material, terms.clone())))
+            placed.insert((spec.terms.space.clone(), key.clone()), (&output.name, (&output.material, spec.clone())))
         {
             let name = &output.name;
             return Ok(Err(format!("'{other}' and '{name}' both go to '{key}': put '{{output}}' into the key")));
         }
     }
-    for (_, (id, terms)) in placed.into_values() {
-        spaces::admit_and_publish::publish(txn, at, id, &terms, None)?;
+    for (_, (id, spec)) in placed.into_values() {
+        spaces::admit_and_publish::publish(txn, at, id, &spec, None)?;
     }
     Ok(Ok(()))
 }

@@ -7,9 +7,8 @@ use super::{
 use crate::{
     apply_error::{ApplyError, ApplyResult, reject},
     materials::{
-        apply::delete,
         records::{MaterialRecord, Materials},
-        write_record::{require_material, store_material},
+        write_record::{discard, require_material, store_material},
     },
     outcome::Outcome,
     state::{key_encoding, reader::TableReader as _, transaction::StateTransaction},
@@ -89,7 +88,7 @@ fn end_multipart(txn: &mut StateTransaction<'_>, at: Timestamp, upload: &String)
 
 fn delete_unclaimed(txn: &mut StateTransaction<'_>, at: Timestamp, part: &MaterialId) -> Result<(), ApplyError> {
     match txn.get_record::<Materials>(part)? {
-        Some(record) if !record.is_deleted() && record.taken_by().is_none() => delete(txn, at, part).map(drop),
+        Some(record) if !record.is_deleted() && record.taken_by().is_none() => discard(txn, at, part).map(drop),
         _ => Ok(()),
     }
 }

@@ -119,16 +119,14 @@ pub fn present(
         let Some(id) = &snapshot.view.get_record::<MaterialsByAge>(sequence)? else { continue };
         let Some(record) = snapshot.view.get_record::<Materials>(id)? else { continue };
         let may = |action| caller.may(snapshot.view, action, Resource::Material(id, &record));
-        if may(Action::Read)?
-            && let Some(material) = snapshot.material_for(caller, id)?
-        {
+        let is_kept = record.kept().is_some();
+        if may(if is_kept { Action::Delete } else { Action::Read })? {
             let case =
                 record.spec.terms.case.as_ref().map_or(Ok(None), |case| snapshot.view.get_record::<Cases>(case))?;
-            found.push(FoundMaterial {
-                material,
-                case_name: case.map(|case| case.name),
-                may_change: may(Action::Change)?,
-            });
+            // On the page, this offers to restore it.
+            let may_change = is_kept || may(Action::Change)?;
+            let material = snapshot.present_record(caller, id, record)?;
+            found.push(FoundMaterial { material, case_name: case.map(|case| case.name), may_change });
         }
     }
     Ok(found)

@@ -3,6 +3,7 @@
 use super::{material_group::IndexedMaterial, word_matching::search_form};
 use crate::{
     access::Place,
+    deletions::records::Kept,
     intake::records::IntakeRecord,
     materials::{
         records::{ConcatRole, MaterialRecord, Materials},
@@ -13,6 +14,7 @@ use crate::{
 };
 use microtome_proto::{
     Timestamp,
+    deletion::DeletionKind,
     material::{Content, Owner},
     media_type,
     search::MaterialKind,
@@ -40,6 +42,7 @@ struct StoredMaterial<'a> {
     content: Option<StoredContent<'a>>,
     intake: Option<IntakeRecord>,
     trashed_until: Option<IgnoredAny>,
+    kept: Option<Kept>,
     created_at: Timestamp,
     deleted_at: Option<IgnoredAny>,
 }
@@ -73,6 +76,11 @@ impl SearchedFields {
         let scan = stored.intake.and_then(|intake| intake.scan).unwrap_or_default();
         let is_partial = matches!(stored.concat, Some(ConcatRole::Partial { .. })) || stored.lineage.is_repeat;
         let is_replaced = stored.lineage.completed_by.is_some() && stored.trashed_until.is_some();
+        let mut place = Place { case: stored.terms.case, space: stored.terms.space, owner: stored.owner };
+        if stored.kept.is_some_and(|kept| kept.kind == DeletionKind::Case) {
+            // The index has no such case any more.
+            place = Place { case: None, space: None, owner: None };
+        }
         Ok(Self {
             material: IndexedMaterial {
                 sequence: stored.sequence,
@@ -84,7 +92,7 @@ impl SearchedFields {
                 verdict: scan.verdict,
                 text_end: 0,
             },
-            place: Place { case: stored.terms.case, space: stored.terms.space, owner: stored.owner },
+            place,
             text: stored
                 .content
                 .and_then(|content| content.barcode)

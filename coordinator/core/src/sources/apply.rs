@@ -47,7 +47,7 @@ pub(crate) fn apply(
             if txn.get_record::<Spaces>(space)?.is_none() {
                 let create =
                     SpaceCommand::Configure { space: space.clone(), patch: PatchSpace::default(), replace: true };
-                spaces::apply::apply(txn, at, &create)?;
+                spaces::apply::apply(txn, at, None, &create)?;
             }
             scans.begin_anew(at);
         }

@@ -167,7 +167,7 @@ impl FileWriter<'_, '_> {
             }
         }
         record.left_key_at = None;
-        publish(self.txn, self.at, id, &record.spec.terms, None)
+        publish(self.txn, self.at, id, &record.spec, None)
     }
 
     fn lose(&mut self, id: &MaterialId, state: SourceFileState) -> Result<(), ApplyError> {

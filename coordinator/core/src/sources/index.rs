@@ -2,6 +2,7 @@
 
 use super::records::{SourceChecks, SourceFile, SourceFiles, Sources, TotalsOfSources};
 use crate::{
+    apply_error::{ApplyError, reject},
     materials::records::MaterialRecord,
     state::{
         index_updates::IndexEntries,
@@ -10,7 +11,7 @@ use crate::{
     },
 };
 use microtome_proto::{
-    MaterialId,
+    Code, MaterialId,
     internal::sources::KnownFile,
     source::{SourceFileState, SourceTotals},
 };
@@ -69,6 +70,46 @@ pub(crate) fn update(
         return Ok(());
     }
     txn.put::<TotalsOfSources>(&file.space, &totals)
+}
+
+/// Returns what scans have found since a material was deleted, unless they have forgotten it.
+fn left_file(txn: &StateTransaction<'_>, id: &MaterialId, file: &SourceFile) -> Result<Option<KnownFile>, StateError> {
+    Ok(txn.get_record::<SourceFiles>(&(file.space.clone(), id.clone()))?.flatten())
+}
+
+/// Rejects the return of a deleted material whose only copy is no longer its own.
+pub(crate) fn check_return(
+    txn: &StateTransaction<'_>,
+    id: &MaterialId,
+    record: &MaterialRecord,
+) -> Result<(), ApplyError> {
+    if let Some(file) = &record.source
+        && record.readable().next().is_none()
+        && record.verified_archive().is_none()
+        && left_file(txn, id, file)?.is_none()
+    {
+        return reject(Code::Conflict, "its source was removed, or has listed the file anew");
+    }
+    Ok(())
+}
+
+/// Ties a material that returns from the trash to its file again. Returns false if other bytes have its path now.
+pub(crate) fn take_up_again(
+    txn: &mut StateTransaction<'_>,
+    id: &MaterialId,
+    record: &mut MaterialRecord,
+) -> Result<bool, StateError> {
+    let Some(mut file) = record.source.take() else { return Ok(true) };
+    let Some(left) = left_file(txn, id, &file)? else { return Ok(true) };
+    // The next scan compares the file with the material, and finds it if it has moved.
+    if let Some(mut source) = txn.get_record::<Sources>(&file.space)? {
+        source.scans.requested += 1;
+        source.scans.revision = format!("with {id}");
+        txn.put::<Sources>(&file.space, &source)?;
+    }
+    file.state = left.state;
+    record.source = Some(file);
+    Ok(left.state != SourceFileState::Changed)
 }
 
 /// In the order of the fields of [`SourceTotals`].

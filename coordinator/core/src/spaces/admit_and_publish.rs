@@ -9,6 +9,8 @@ use crate::{
     arrivals::repeats,
     cluster::{id_allocation::meta, records::has_grants},
     compat::since,
+    deletions::apply::keep_overwritten,
+    materials::spec::MaterialSpec,
     materials::{
         records::{MaterialRecord, Materials},
         write_record::store_material,
@@ -90,19 +92,20 @@ pub(crate) fn complete_upload(
     }
     // Run outputs are published when the run finishes.
     if after.origin.is_none() {
-        publish(txn, at, id, &after.spec.terms, after.spec.lineage.continues.as_ref())?;
+        publish(txn, at, id, &after.spec, after.spec.lineage.continues.as_ref())?;
     }
     Ok(None)
 }
 
-/// Makes a file visible under its key and sets the file that it replaces to expire.
+/// Makes a file visible under its key and retires the file that it replaces.
 pub(crate) fn publish(
     txn: &mut StateTransaction<'_>,
     at: Timestamp,
     id: &MaterialId,
-    terms: &StorageOptions,
+    spec: &MaterialSpec,
     continues: Option<&MaterialId>,
 ) -> Result<(), ApplyError> {
+    let terms = &spec.terms;
     let Some(space) = &terms.space else { return Ok(()) };
     schedules::triggers::file_arrived(txn, at, space, terms.key.as_deref())?;
     let Some(key) = &terms.key else { return Ok(()) };
@@ -121,7 +124,7 @@ pub(crate) fn publish(
             store_material(txn, at, &old, Some(&record), moved)?;
             txn.put::<FilesByKey>(&(space.clone(), other_key), &old)?;
         } else {
-            retire_overwritten(txn, at, &old, &record)?;
+            retire_overwritten(txn, at, spec.owner.as_ref(), &old, &record)?;
         }
     }
     Ok(txn.put::<FilesByKey>(&location, id)?)
@@ -130,14 +133,20 @@ pub(crate) fn publish(
 pub(crate) fn retire_overwritten(
     txn: &mut StateTransaction<'_>,
     at: Timestamp,
+    by: Option<&Owner>,
     id: &MaterialId,
     record: &MaterialRecord,
 ) -> Result<(), ApplyError> {
     let kept_ms = keep_s(txn, &record.spec.terms)?.map(|seconds| seconds * 1_000);
+    let is_held = record.hold_reason(at).is_some();
+    let by = by.map_or("", |owner| &owner.name);
+    if kept_ms.is_none() && !is_held && keep_overwritten(txn, at, by, id, record)? {
+        return Ok(());
+    }
     let deadline = at.plus_millis(kept_ms.unwrap_or(OVERWRITE_GRACE_MS));
     let mut overwritten = MaterialRecord { left_key_at: has_grants(txn)?.then_some(at), ..record.clone() };
     // A second site keeps it in the trash. A held file cannot go there, and only expires later.
-    if kept_ms.is_some() && record.hold_reason(at).is_none() {
+    if kept_ms.is_some() && !is_held {
         (overwritten.trashed_until, overwritten.request) = (Some(deadline), None);
     } else {
         overwritten.spec.terms.expires_at =

@@ -5,12 +5,16 @@ use super::{
     records::{FilesByKey, FormerAddresses, SpaceRecord, SpaceTotals, Spaces},
 };
 use crate::{
-    apply_error::{ApplyResult, reject},
+    apply_error::{ApplyError, ApplyResult, reject},
     cluster::id_allocation::meta,
+    command::Actor,
     compat::since,
+    deletions::{
+        apply::{Deleter, delete, leave_space},
+        commands::Way,
+    },
     intake::apply::forget_space,
     listing::scope_index::index_space,
-    materials::apply::delete,
     outcome::Outcome,
     s3, schedules, shares,
     spaces::records::default_space,
@@ -22,11 +26,22 @@ use microtome_proto::{
     space::{PUBLIC, PatchSpace},
 };
 
-pub(crate) fn apply(txn: &mut StateTransaction<'_>, at: Timestamp, command: &SpaceCommand) -> ApplyResult {
+pub(crate) fn apply(
+    txn: &mut StateTransaction<'_>,
+    at: Timestamp,
+    by: Option<&Actor>,
+    command: &SpaceCommand,
+) -> ApplyResult {
     match command {
         SpaceCommand::Configure { space, patch, replace } => configure(txn, at, space, patch, *replace),
+        SpaceCommand::SkipTrash { space, skips } => {
+            txn.put::<Spaces>(space, &SpaceRecord { skips_trash: *skips, ..require_space(txn, space)? })?;
+            Ok(Outcome::Done)
+        }
         SpaceCommand::Delete { space } => delete_space(txn, at, space),
-        SpaceCommand::RemoveFile { space, key, material } => remove_file(txn, at, space, key, material),
+        SpaceCommand::RemoveFile { space, key, material } => {
+            remove_file(txn, Deleter::new(at, by, &Way::Recent), space, key, material)
+        }
     }
 }
 
@@ -65,25 +80,37 @@ fn configure(
     if is_new && meta(txn)?.protocol() >= since::NEW_SPACES_WITHOUT_SHARES {
         shares::apply::revoke_space(txn, name)?;
     }
-    let record = SpaceRecord { settings: after, created_at };
+    let skips_trash = existing.as_ref().is_some_and(|space| space.skips_trash);
+    let record = SpaceRecord { settings: after, created_at, skips_trash };
     txn.put::<Spaces>(name, &record)?;
     index_space(txn, name, existing.as_ref(), Some(&record))?;
     Ok(Outcome::Done)
 }
 
-fn delete_space(txn: &mut StateTransaction<'_>, at: Timestamp, name: &String) -> ApplyResult {
-    let Some(record) = txn.get_record::<Spaces>(name)? else {
-        return reject(Code::NotFound, format!("there is no space '{name}'"));
-    };
+pub(crate) fn require_space(txn: &StateTransaction<'_>, name: &String) -> Result<SpaceRecord, ApplyError> {
+    match txn.get_record::<Spaces>(name)? {
+        Some(record) => Ok(record),
+        None => reject(Code::NotFound, format!("there is no space '{name}'")),
+    }
+}
+
+pub(crate) fn require_removable(txn: &StateTransaction<'_>, name: &String) -> Result<SpaceRecord, ApplyError> {
+    let record = require_space(txn, name)?;
     let totals = txn.get_record::<SpaceTotals>(name)?.unwrap_or_default();
     if totals.replicas > 0 {
         let detail = match totals.replicas {
             1 => format!("1 material is still in the space '{name}': delete it first"),
             count => format!("{count} materials are still in the space '{name}': delete them first"),
         };
-        let trash = format!("Files in the trash count too: see 'microtome find --trashed --space {name}'");
+        let trash = format!("Files from 'materials trash' count too: see 'microtome find --trashed --space {name}'");
         return reject(Code::Conflict, format!("{detail}. {trash}"));
     }
+    Ok(record)
+}
+
+fn delete_space(txn: &mut StateTransaction<'_>, at: Timestamp, name: &String) -> ApplyResult {
+    let record = require_removable(txn, name)?;
+    leave_space(txn, at, name, usize::MAX)?;
     for address in &record.settings.former_addresses {
         txn.remove::<FormerAddresses>(address);
     }
@@ -99,13 +126,13 @@ fn delete_space(txn: &mut StateTransaction<'_>, at: Timestamp, name: &String) ->
 
 fn remove_file(
     txn: &mut StateTransaction<'_>,
-    at: Timestamp,
+    deleter: Deleter<'_>,
     space: &String,
     key: &String,
     material: &MaterialId,
 ) -> ApplyResult {
     match txn.get_record::<FilesByKey>(&(space.clone(), key.clone()))? {
-        Some(present) if present == *material => delete(txn, at, material),
+        Some(present) if present == *material => delete(txn, deleter, material).map(|_| Outcome::Done),
         Some(_) => reject(Code::PreconditionFailed, format!("the file under '{key}' has been replaced")),
         None => reject(Code::NotFound, format!("there is no file under '{key}' in the space '{space}'")),
     }

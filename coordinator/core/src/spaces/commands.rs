@@ -17,6 +17,8 @@ pub enum SpaceCommand {
         #[serde(rename = "anew")]
         replace: bool,
     },
+    /// Lets a space do without the trash, or use it again.
+    SkipTrash { space: String, skips: bool },
     /// Deletes a space's settings. Rejected unless the space is empty.
     #[serde(rename = "forget")]
     Delete { space: String },

@@ -17,7 +17,7 @@ use microtome_proto::{
 };
 
 /// Checks the quotas. An upload counts from its creation, so concurrent uploads cannot both take the remaining quota.
-pub(super) fn check_quota(
+pub(crate) fn check_quota(
     txn: &StateTransaction<'_>,
     terms: &StorageOptions,
     owner: Option<&Owner>,
@@ -75,7 +75,7 @@ pub(crate) fn update_totals(
     Ok(())
 }
 
-fn add<T: Table<Record = TotalsRecord>>(
+pub(crate) fn add<T: Table<Record = TotalsRecord>>(
     txn: &mut StateTransaction<'_>,
     key: &T::Key,
     size: u64,

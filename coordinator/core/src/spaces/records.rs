@@ -5,15 +5,16 @@ use crate::{
     state::{
         key_encoding,
         reader::{StateError, StateReader, TableReader as _},
-        tables::table,
+        tables::{is_default, table},
     },
 };
 use microtome_proto::{
-    MaterialId, Timestamp,
-    material::Owner,
+    CaseId, MaterialId, Timestamp,
+    material::{Owner, StorageOptions},
     space::{PUBLIC, SpaceSettings, Visibility},
 };
 use serde::{Deserialize, Serialize};
+use std::fmt;
 
 /// Encodes an owner for use in a key. Unambiguous for any token subject.
 pub fn owner_text(owner: &Owner) -> String {
@@ -30,6 +31,50 @@ pub struct SpaceRecord {
     /// When it was first configured.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub created_at: Option<Timestamp>,
+    /// Whether its files are deleted for good despite `keep_deleted`.
+    #[serde(skip_serializing_if = "is_default")]
+    pub skips_trash: bool,
+}
+
+/// A place that can have rules for its files.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum CaseOrSpace {
+    Case(CaseId),
+    Space(String),
+}
+
+impl CaseOrSpace {
+    pub fn of(terms: &StorageOptions) -> Option<Self> {
+        match &terms.case {
+            Some(case) => Some(Self::Case(case.clone())),
+            None => terms.space.clone().map(Self::Space),
+        }
+    }
+
+    /// Encodes it as the start of a key.
+    pub fn encode(&self) -> Vec<u8> {
+        match self {
+            Self::Case(id) => key_encoding::text(&format!("c{id}")),
+            Self::Space(name) => key_encoding::text(&format!("s{name}")),
+        }
+    }
+
+    /// Decodes the start of a key, and returns it with the remaining bytes.
+    pub(crate) fn take(bytes: &[u8]) -> Option<(Self, &[u8])> {
+        let (kind, bytes) = bytes.split_first()?;
+        let (text, rest) = key_encoding::take_text(bytes)?;
+        Some((if *kind == b'c' { Self::Case(text.parse().ok()?) } else { Self::Space(text) }, rest))
+    }
+}
+
+impl fmt::Display for CaseOrSpace {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Case(id) => id.fmt(f),
+            Self::Space(name) => write!(f, "the space '{name}'"),
+        }
+    }
 }
 
 table!(
@@ -96,5 +141,5 @@ pub fn space_or_default(view: &dyn StateReader, name: &str) -> Result<SpaceRecor
 /// Returns the settings of a space that was never configured.
 pub fn default_space(name: &str) -> SpaceRecord {
     let visibility = if name == PUBLIC { Visibility::Public } else { Visibility::Private };
-    SpaceRecord { settings: SpaceSettings { visibility, ..SpaceSettings::default() }, created_at: None }
+    SpaceRecord { settings: SpaceSettings { visibility, ..SpaceSettings::default() }, ..SpaceRecord::default() }
 }

@@ -19,7 +19,7 @@ use microtome_proto::{
     MaterialId,
     limits::FILE_KEY_LEN_MAX,
     page::{Page, PageQuery},
-    space::{FilesQuery, Space, SpaceFile, SpaceFiles},
+    space::{FilesQuery, FullSpace, Space, SpaceAdditions, SpaceFile, SpaceFiles},
 };
 
 /// Maximum number of spaces scanned per page. There are far fewer spaces than materials.
@@ -30,7 +30,7 @@ impl ClusterSnapshot<'_> {
     ///
     /// # Errors
     /// Fails if the state cannot be read.
-    pub fn space(&self, caller: &Subject, name: &str) -> Result<Option<Space>, StateError> {
+    pub fn space(&self, caller: &Subject, name: &str) -> Result<Option<FullSpace>, StateError> {
         let Ok(hidden) = decide(self.view, caller, Action::See, Resource::Space(name))? else { return Ok(None) };
         let key = name.to_owned();
         let totals = self.view.get_record::<SpaceTotals>(&key)?;
@@ -46,14 +46,16 @@ impl ClusterSnapshot<'_> {
             description.hide = description.hide.max(hidden);
         }
         let (created_at, materials, bytes) = (record.created_at, totals.replicas, totals.bytes);
-        Ok(Some(Space { name: key, description, created_at, materials, bytes }))
+        let mut added = SpaceAdditions::default();
+        added.skips_trash = record.skips_trash;
+        Ok(Some(FullSpace::new(Space { name: key, description, created_at, materials, bytes }, added)))
     }
 
     /// Lists by name the spaces in which the caller has any permission.
     ///
     /// # Errors
     /// Fails if the state cannot be read or the query is invalid.
-    pub fn spaces_for(&self, caller: &Subject, query: &PageQuery) -> Result<Page<Space>, PresentError> {
+    pub fn spaces_for(&self, caller: &Subject, query: &PageQuery) -> Result<Page<FullSpace>, PresentError> {
         let (limit, after) = (pagination::limit(query.limit)?, pagination::after::<Spaces>(&[], query)?);
         let mut described = self.view.scan_keys::<Spaces>(&[], after.as_ref()).peekable();
         let mut used = self.view.scan_keys::<SpaceTotals>(&[], after.as_ref()).peekable();

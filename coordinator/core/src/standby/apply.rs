@@ -13,6 +13,7 @@ use crate::{
     accounts::records::{Teams, Users},
     apply_error::{ApplyError, ApplyResult, reject},
     cluster::{id_allocation::meta, records::Meta},
+    deletions::{self, records::KeptCases},
     materials::{
         records::{Materials, PendingConcatenations},
         write_record::discard,
@@ -73,6 +74,12 @@ fn stand_by(
              'microtome cluster stand-by {source}' on it"
             ),
         );
+    }
+    if *contents == OwnContents::Replaced {
+        // The ids of their teams are about to mean others.
+        for case in txn.scan_keys::<KeptCases>(&[], None).collect::<Result<Vec<_>, _>>()? {
+            deletions::cases::take(txn, &case)?;
+        }
     }
     end_uploads(txn, at)?;
     analyses::take_runs_off_nodes(txn)?;

@@ -97,6 +97,7 @@ fn leave_place(
         Lineage { identity: lineage.identity.take(), parts: std::mem::take(&mut lineage.parts), ..Lineage::default() };
     file.set_aside = Some(Box::new(place));
     file.sequence = FIRST_SEQUENCE + next_counter(txn, |meta| &mut meta.material_last)?;
+    file.kept = None;
     file.package_of = None;
     file.request = None;
     file.used_at = None;
@@ -160,7 +161,11 @@ pub(crate) fn bring_back(
         after.spec.terms.key = former.key;
         keep_listed(txn, id, after)?;
     }
-    // They were hidden from this cluster's own standby, which learns only of what is written.
+    Ok(show_work_again(txn, id)?)
+}
+
+/// Writes the annotations and notes of a returning file again, because a standby learns only of what is written.
+pub(crate) fn show_work_again(txn: &mut StateTransaction<'_>, id: &MaterialId) -> Result<(), StateError> {
     for tag in [AnnotationsById::TAG, AnnotationHistory::TAG, Notes::TAG, SlideReaders::TAG] {
         let prefix = [vec![tag], key_encoding::material(id)].concat();
         for (key, record) in txn.scan(&prefix, None).collect::<Result<Vec<_>, _>>()? {

@@ -45,6 +45,8 @@ catalog! {
     batches::records { Batches, RunsByBatch, RunsByDedupKey }
     cluster::create_or_restore { Founding }
     cluster::records { Meta }
+    deletions::records { Deletions, KeptCases, KeptCasesByEnd, KeptFiles, KeptIds,
+        KeptTotals, KeptInPlace, KeptOnNode, KeptBytes }
     idempotency { Requests, RecentRequests }
     intake::records { IntakeRules, PendingIntake, Announcements, AnnouncedBarcodes, AwaitedKeys }
     listing::records { InScope }

@@ -301,7 +301,7 @@ fn lists_show_only_what_the_caller_may_read() {
     assert_eq!(ids(&Subject::anonymous()).len(), 0);
     let names = |subject: &Subject| {
         let page = world.snapshot().spaces_for(subject, &PageQuery::default()).unwrap();
-        page.items.into_iter().map(|space| space.name).collect::<Vec<_>>()
+        page.items.into_iter().map(|space| space.base.name).collect::<Vec<_>>()
     };
     assert_eq!(names(&member("lab")), ["lab", "public"]);
     assert_eq!(names(&Subject::administrator()), ["lab", "other", "public"]);

@@ -78,7 +78,8 @@ impl<'a> ArchiveKeeper<'a> {
     ) -> Result<Option<String>, Problem> {
         let (control, is_write) = (self.control, kind == ArchiveJobKind::Write);
         let is_wanted = |record: &MaterialRecord| {
-            !record.is_deleted() && (!is_write || matches!(record.archive_stage(), ArchiveStage::Copying { .. }))
+            !record.is_deleted_for_good()
+                && (!is_write || matches!(record.archive_stage(), ArchiveStage::Copying { .. }))
         };
         let Some(record) = control.stored::<Materials>(id)?.filter(is_wanted) else { return Ok(None) };
         let node = self.node_for(id, &record)?;

@@ -59,8 +59,9 @@ impl Control {
 
     /// Returns a material's description, if the state knows its archived copy.
     fn description_if_copy_is_known(&self, id: &MaterialId) -> Result<Option<VersionedDescription>, Problem> {
-        let record =
-            self.stored::<Materials>(id)?.filter(|record| record.verified_archive().is_some() && !record.is_deleted());
+        let record = self
+            .stored::<Materials>(id)?
+            .filter(|record| record.verified_archive().is_some() && !record.is_deleted_for_good());
         Ok(record.map(|record| record.versioned_description()))
     }
 

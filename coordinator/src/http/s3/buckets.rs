@@ -54,7 +54,7 @@ pub(super) async fn list(app: &App, share: ValidShare) -> S3Result<Vec<S3Bucket>
         let page = app.read_local(|snapshot| snapshot.spaces_for(&share.subject(), &query))?;
         for space in page.items {
             if app.read_state(|view| share.in_space(view, &space.name))?.is_some() {
-                buckets.push(S3Bucket { name: space.name, created_at: space.created_at.unwrap_or(created_at) });
+                buckets.push(S3Bucket { name: space.name.clone(), created_at: space.created_at.unwrap_or(created_at) });
             }
         }
         query.cursor = page.next_cursor;

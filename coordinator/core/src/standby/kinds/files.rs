@@ -169,7 +169,7 @@ fn write(
     after.description_version = u64::from(after.spec.lineage.is_described());
     let before = txn.get_record::<Materials>(id)?;
     if let Some(before) = &before {
-        if !before.is_deleted() && before.blake3 != after.blake3 {
+        if !before.is_deleted_for_good() && before.blake3 != after.blake3 {
             return reject(
                 Code::Conflict,
                 format!("{id} has other bytes here than at the other site: save one of the two, and delete it"),
@@ -178,7 +178,7 @@ fn write(
         after.replicas.clone_from(&before.replicas);
         after.description_version = before.description_version;
         after.part_versions.clone_from(&before.part_versions);
-        if !before.is_deleted() {
+        if !before.is_deleted_for_good() {
             after.archive.clone_from(&before.archive);
             after.source.clone_from(&before.source);
         }

@@ -198,10 +198,10 @@ pub(super) fn kind_of(key: &[u8]) -> Option<&'static Kind> {
 pub(super) fn exported<T: Mirrored>(view: &dyn StateReader, key: &T::Key) -> Result<Option<T::Portable>, StateError> {
     let Some(record) = view.get_record::<T>(key)? else { return Ok(None) };
     let Some(portable) = T::export(view, key, record)? else { return Ok(None) };
-    // What belongs to a file in a standby's trash stays there with it.
+    // What belongs to a deleted file in the trash stays there with it.
     if let Some(Topic::Material(id)) = T::parent(key, &portable)
         && (view.get_record::<AnnotationsToDelete>(&id)?.is_some()
-            || view.get_record::<Materials>(&id)?.is_some_and(|file| file.set_aside.is_some()))
+            || view.get_record::<Materials>(&id)?.is_some_and(|file| file.set_aside.is_some() || file.kept.is_some()))
     {
         return Ok(None);
     }

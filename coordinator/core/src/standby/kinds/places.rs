@@ -9,6 +9,7 @@ use crate::{
         records::{CaseRecord, Cases, MaterialsByCase, Teams},
     },
     apply_error::ApplyError,
+    deletions,
     intake::announcements::barcode_in_team,
     listing::scope_index::index_space,
     spaces::records::{FormerAddresses, SpaceRecord, Spaces},
@@ -142,6 +143,10 @@ impl Mirrored for Cases {
             }
             Announcements::import(txn, import, id, None)?;
             worklist::apply::forget(txn, &Topic::Case(id.clone()))?;
+        }
+        if after.is_some() {
+            // The other site has it, whatever this one has deleted.
+            deletions::cases::take(txn, id)?;
         }
         let version = before.map_or(0, |before| before.version);
         Ok(write_case(txn, id, after.map(|case| CaseRecord::from_portable(case, version)).as_ref())?)

@@ -1,0 +1,116 @@
+//! Keeps a deleted case with its notes, and brings it back. Its files follow it one by one.
+
+use super::{
+    apply::{Deleter, join, purge},
+    commands::Way,
+    records::{Deletions, KeptCase, KeptCases, KeptCasesByEnd, KeptInPlace, remove_if_empty},
+};
+use crate::{
+    accounts::{
+        case_numbers::cases_with_number,
+        cases::{self, require_case},
+        portable::write_case,
+        records::{CaseRecord, Teams},
+    },
+    apply_error::ApplyError,
+    audit::log::automatic,
+    intake::{announcements, records::Announcements},
+    recovery::described_cases::CasesToDescribe,
+    shares,
+    spaces::records::CaseOrSpace,
+    state::{
+        reader::{StateError, TableReader as _},
+        transaction::StateTransaction,
+    },
+    worklist::records::{Notes, Notices, Topic},
+};
+use microtome_proto::{CaseId, DeletionId, deletion::DeletionKind, portable_case::distinct_name, share::ShareTarget};
+
+/// Returns the deletion that can undo this.
+pub(crate) fn delete(
+    txn: &mut StateTransaction<'_>,
+    deleter: Deleter<'_>,
+    id: &CaseId,
+) -> Result<Option<DeletionId>, ApplyError> {
+    let mut deletion = None;
+    if *deleter.way == Way::ForGood {
+        let mut earlier = Vec::new();
+        for key in txn.scan_keys::<KeptInPlace>(&CaseOrSpace::Case(id.clone()).encode(), None) {
+            earlier.push(key?.1);
+        }
+        purge(txn, deleter.at, &automatic(), &earlier, "for good, with its case")?;
+    } else {
+        deletion = keep(txn, deleter, id)?;
+    }
+    cases::delete(txn, deleter.at, id)?;
+    Ok(deletion)
+}
+
+fn keep(txn: &mut StateTransaction<'_>, deleter: Deleter<'_>, id: &CaseId) -> Result<Option<DeletionId>, ApplyError> {
+    let case = CaseRecord { request: None, ..require_case(txn, id)? };
+    let Some((deletion, mut record)) = join(txn, Deleter { way: &Way::Apart, ..deleter }, DeletionKind::Case)? else {
+        return Ok(None);
+    };
+    record.case = Some(id.clone());
+    txn.put::<Deletions>(&deletion, &record)?;
+    let mut notes = Vec::new();
+    for entry in txn.scan_records::<Notes>(&Topic::Case(id.clone()).prefix(), None) {
+        let ((_, number), note) = entry?;
+        let waits = match &note.content.to {
+            Some(user) => txn.get_record::<Notices>(&(user.clone(), number))?.is_some(),
+            None => false,
+        };
+        notes.push((number, note, waits));
+    }
+    let announcement = txn.get_record::<Announcements>(id)?;
+    txn.put::<KeptCases>(id, &KeptCase { deletion: deletion.clone(), until: record.until, case, notes, announcement })?;
+    txn.put::<KeptCasesByEnd>(&(record.until, id.clone()), &())?;
+    Ok(Some(deletion))
+}
+
+/// Takes a case out of the trash. It is gone for good unless the caller writes it.
+pub(crate) fn take(txn: &mut StateTransaction<'_>, id: &CaseId) -> Result<Option<KeptCase>, StateError> {
+    let Some(kept) = txn.get_record::<KeptCases>(id)? else { return Ok(None) };
+    txn.remove::<KeptCases>(id);
+    txn.remove::<KeptCasesByEnd>(&(kept.until, id.clone()));
+    if let Some(mut deletion) = txn.get_record::<Deletions>(&kept.deletion)? {
+        deletion.case = None;
+        txn.put::<Deletions>(&kept.deletion, &deletion)?;
+    }
+    remove_if_empty(txn, &kept.deletion)?;
+    Ok(Some(kept))
+}
+
+/// Returns whether the case is back. Adds a remark for what is not as it was.
+pub(crate) fn bring_back(
+    txn: &mut StateTransaction<'_>,
+    id: &CaseId,
+    remarks: &mut Vec<String>,
+) -> Result<bool, ApplyError> {
+    let Some(KeptCase { mut case, notes, announcement, .. }) = take(txn, id)? else { return Ok(false) };
+    if txn.get_record::<Teams>(&case.team)?.is_none() {
+        remarks.push(format!("the case {} cannot return, because its team was deleted", case.name));
+        return Ok(false);
+    }
+    if !cases_with_number(txn, &case.team, &case.name)?.is_empty() {
+        let name = distinct_name(&case.name, id);
+        remarks.push(format!("a newer case has the number {}, so this one is named '{name}'", case.name));
+        case.name = name;
+    }
+    write_case(txn, id, Some(&case))?;
+    txn.put::<CasesToDescribe>(id, &None)?;
+    let topic = Topic::Case(id.clone());
+    for (number, note, waits) in notes {
+        if waits && let Some(user) = &note.content.to {
+            txn.put::<Notices>(&(user.clone(), number), &topic)?;
+        }
+        txn.put::<Notes>(&(topic.clone(), number), &note)?;
+    }
+    if let Some(announcement) = announcement
+        && !announcements::bring_back(txn, &case.team, id, &announcement)?
+    {
+        remarks.push(format!("the slides of {} are no longer announced, because another case awaits one", case.name));
+    }
+    shares::apply::remove_where(txn, |share| share.target == ShareTarget::Case(id.clone()))?;
+    Ok(true)
+}

@@ -1,0 +1,28 @@
+//! Keeps the state's period in step with the configuration, and ends the time of kept cases. Files end by expiry.
+
+use super::{commands::DeletionCommand, records::KeptCasesByEnd};
+use crate::{
+    cluster::records::Meta,
+    command::Command,
+    plan_context::PlanContext,
+    state::reader::{StateError, TableReader as _},
+};
+
+pub(crate) fn plan(ctx: &PlanContext<'_>) -> Result<Vec<Command>, StateError> {
+    let meta = ctx.view.get_record::<Meta>(&())?.unwrap_or_default();
+    let mut commands = Vec::new();
+    if meta.keep_deleted_s != ctx.limits.keep_deleted_s {
+        commands.push(Command::Deletion(DeletionCommand::SetPeriod { keep_s: ctx.limits.keep_deleted_s }));
+    }
+    if meta.suspends_expiry(ctx.at) {
+        return Ok(commands);
+    }
+    for key in ctx.view.scan_keys::<KeptCasesByEnd>(&[], None).take(ctx.limits.commands_max) {
+        let (until, case) = key?;
+        if until > ctx.at {
+            break;
+        }
+        commands.push(Command::Deletion(DeletionCommand::Purge { case: Some(case), materials: Vec::new() }));
+    }
+    Ok(commands)
+}

@@ -1,0 +1,92 @@
+//! Deletions that can be undone: `/v1/deletions`.
+
+use crate::{DeletionId, Timestamp};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+/// The response header that names the deletion by which a `DELETE` can be undone.
+pub const DELETION_HEADER: &str = "microtome-deletion";
+
+/// The query of a `DELETE` of a material or a case.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[non_exhaustive]
+pub struct DeleteOptions {
+    /// Bypasses the trash, or deletes what is in it.
+    pub for_good: Option<bool>,
+    /// Begins a deletion that only requests with its id join. Otherwise a caller's requests without a minute's pause are one.
+    pub apart: Option<bool>,
+    /// Joins this deletion of the caller's.
+    pub with: Option<DeletionId>,
+}
+
+/// How files came into the trash.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum DeletionKind {
+    /// Somebody has deleted them.
+    Files,
+    /// Other files have taken their keys.
+    Overwritten,
+    /// Somebody has deleted their case.
+    Case,
+}
+
+/// What one command has deleted, as far as it is still in the trash and the caller may bring it back.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[non_exhaustive]
+pub struct Deletion {
+    /// Its identifier.
+    pub id: DeletionId,
+    /// What was done.
+    pub kind: DeletionKind,
+    /// When its last file was deleted.
+    pub at: Timestamp,
+    /// When that file is deleted for good, at the latest.
+    pub until: Timestamp,
+    /// Who did it. Empty if that is not known.
+    pub by: String,
+    /// Whether the caller did.
+    pub is_own: bool,
+    /// Number of files, without the results that follow them.
+    pub files: u64,
+    /// Their size.
+    pub bytes: u64,
+    /// The names of the first few spaces and cases.
+    pub places: Vec<String>,
+    /// The keys or names of the first few files.
+    pub names: Vec<String>,
+}
+
+impl Deletion {
+    /// One without files.
+    pub const fn new(id: DeletionId, kind: DeletionKind, at: Timestamp, until: Timestamp) -> Self {
+        Self {
+            id,
+            kind,
+            at,
+            until,
+            by: String::new(),
+            is_own: false,
+            files: 0,
+            bytes: 0,
+            places: Vec::new(),
+            names: Vec::new(),
+        }
+    }
+}
+
+/// One step of undoing or purging a deletion.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[non_exhaustive]
+pub struct DeletionStep {
+    /// Number of files that are back, or deleted for good.
+    pub done: u64,
+    /// What has come back in another place or under another name.
+    pub remarks: Vec<String>,
+    /// For each file that stays in the trash, the reason.
+    pub refused: Vec<String>,
+    /// Repeat the request with this `cursor`. Absent after the last step.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub next_cursor: Option<String>,
+}
