@@ -1,4 +1,4 @@
-//! The API methods that carry the later fields of materials, cases, teams and intake rules.
+//! The API methods that carry the later fields of materials, cases, spaces, teams and intake rules.
 
 use crate::{Client, ClientError, generated_requests, transport::Call};
 use microtome_proto::{
@@ -8,6 +8,7 @@ use microtome_proto::{
     intake::{FullIntakeRule, FullPlannedFiling},
     material::{CreateMaterial, CreateMaterialAdditions, FullMaterial},
     share::{CreateShare, CreateShareAdditions, CreatedShare},
+    space::{FullPatchSpace, FullSpace},
 };
 use serde::de::DeserializeOwned;
 
@@ -20,6 +21,21 @@ impl Client {
     /// Like [`Self::case`].
     pub async fn case_extended(&self, id: &CaseId) -> Result<FullCase, ClientError> {
         self.send_json(&generated_requests::show_case(id)).await
+    }
+
+    /// Like [`Self::space`].
+    pub async fn space_extended(&self, name: &str) -> Result<FullSpace, ClientError> {
+        self.send_json(&generated_requests::show_space(name)).await
+    }
+
+    /// Like [`Self::put_space`].
+    pub async fn put_space_extended(&self, name: &str, patch: &FullPatchSpace) -> Result<FullSpace, ClientError> {
+        self.send_json(&generated_requests::describe_space(name, patch)?).await
+    }
+
+    /// Like [`Self::patch_space`].
+    pub async fn patch_space_extended(&self, name: &str, patch: &FullPatchSpace) -> Result<FullSpace, ClientError> {
+        self.send_json(&generated_requests::update_space(name, patch)?).await
     }
 
     /// Like [`Self::team`].

@@ -547,3 +547,7 @@ pub(crate) fn create_user_token(id: impl Display, body: &impl Serialize) -> Resu
 
 /// Shows the secret that signs the webhooks to an address.
 pub(crate) fn show_webhook_secret(body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::POST, "/v1/webhook-secrets").json(body) }
+
+pub(crate) fn list_deletions() -> Call { Call::new(Method::GET, "") }
+pub(crate) fn undo_deletion(id: impl Display) -> Call { Call::new(Method::GET, segment(id)) }
+pub(crate) fn purge_deletion(id: impl Display) -> Call { Call::new(Method::GET, segment(id)) }

@@ -20,6 +20,7 @@ mod client;
 mod cluster_administration;
 mod compat;
 mod credentials;
+mod deletions;
 mod destination;
 mod download;
 mod error;

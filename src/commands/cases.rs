@@ -2,6 +2,7 @@
 
 use super::arguments::names::{self, Names};
 use crate::{
+    commands::deletions::note_way_back,
     commands::{
         Context,
         arguments::lifetime::{self, Lifetime},
@@ -17,6 +18,7 @@ use microtome_proto::{
     CaseId,
     account::{Case, CaseState, CreateCase, PatchCase, PatchCaseStatus},
     case_number::number_key,
+    deletion::DeleteOptions,
     material::Material,
     note::CreateNote,
     search::CaseSearch,
@@ -107,6 +109,9 @@ pub(crate) enum CasesCommand {
     Rm {
         /// Case name or ID
         case: String,
+        /// Bypass the trash, so that this cannot be undone
+        #[arg(long)]
+        for_good: bool,
     },
 }
 
@@ -186,18 +191,35 @@ pub(crate) async fn run(context: &Context, command: CasesCommand) -> anyhow::Res
         CasesCommand::Notes { case, add, to } => {
             notes(context, &case, add.map(|text| CreateNote { text, to, annotation: None })).await
         }
-        CasesCommand::Rm { case } => {
-            let id = names::case(context, &case).await?;
-            let before = client.case(&id).await;
-            client.delete_case(&id).await?;
-            if let Ok(before) = before {
-                warn_of_free_number(context, &before).await;
-            }
-            context.terminal.done(&format!(
-                "deleted {case}; its materials are being removed, but published or held results elsewhere stay"
-            ))
-        }
+        CasesCommand::Rm { case, for_good } => remove(context, &case, for_good).await,
     }
+}
+
+async fn remove(context: &Context, case: &str, for_good: bool) -> anyhow::Result<()> {
+    let client = &context.client;
+    let id = names::case(context, case).await?;
+    let before = client.case(&id).await;
+    if let Ok(before) = &before {
+        let files = fetch_all_pages(async |query| client.materials_of_case(&id, &query).await).await?;
+        context.terminal.confirm(&format!(
+            "this deletes the case {} with its notes and {}{}",
+            names::with_name(id.as_str(), &before.name),
+            pluralise(files.len() as u64, "file", "files"),
+            if for_good { ", for good" } else { "" }
+        ))?;
+    }
+    let mut options = DeleteOptions::default();
+    options.for_good = for_good.then_some(true);
+    let deletion = client.delete_case_with(&id, &options).await?;
+    if let Ok(before) = before {
+        warn_of_free_number(context, &before).await;
+    }
+    if let Some(deletion) = &deletion {
+        note_way_back(deletion);
+    }
+    context
+        .terminal
+        .done(&format!("deleted {case}; its materials are being removed, but published or held results elsewhere stay"))
 }
 
 fn state_in_words(state: CaseState) -> String {

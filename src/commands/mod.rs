@@ -9,6 +9,7 @@ mod cluster;
 pub(crate) mod compat;
 mod completions_and_man;
 mod coordinators;
+mod deletions;
 #[cfg(servers)]
 mod demo;
 pub(crate) mod help;
@@ -45,7 +46,7 @@ use clap::{
     Args, Parser, Subcommand,
     builder::{OsStringValueParser, TypedValueParser as _},
 };
-use materials::{daily_verbs, find, put, watch};
+use materials::{daily_verbs, find, put, remove, watch};
 use microtome_client::{Client, ClientError, Credentials, Destination, check_address, transfer};
 use microtome_proto::internal::timer::Timer;
 use std::{
@@ -119,8 +120,8 @@ enum Command {
     Ls(daily_verbs::LsArgs),
     /// Search materials by name, barcode, case or uploader
     Find(find::FindArgs),
-    /// Delete materials and all their replicas
-    Rm(daily_verbs::RmArgs),
+    /// Delete materials
+    Rm(remove::RmArgs),
     /// Upload and analyse the new files of a folder
     Watch(watch::WatchArgs),
     /// Run a pipeline where the materials are stored
@@ -130,6 +131,9 @@ enum Command {
     /// Show, move, archive, hold and import stored files
     #[command(subcommand)]
     Materials(materials::MaterialsCommand),
+    /// Bring back what was deleted or overwritten
+    #[command(subcommand)]
+    Deletions(deletions::DeletionsCommand),
     /// Read local slide files, and exchange annotations
     #[command(subcommand)]
     Slides(slides::SlidesCommand),
@@ -296,11 +300,12 @@ pub(crate) async fn run(program: Cli) -> anyhow::Result<()> {
         Command::Get(options) => Box::pin(daily_verbs::get(context, options)).await,
         Command::Ls(options) => daily_verbs::list(context, options).await,
         Command::Find(options) => find::materials(context, options).await,
-        Command::Rm(options) => daily_verbs::remove(context, options).await,
+        Command::Rm(options) => remove::run(context, options).await,
         Command::Watch(options) => Box::pin(watch::run(context, options)).await,
         Command::Run(options) => runs::run(context, options).await,
         Command::Status(options) => status::run(context, &options).await,
         Command::Materials(options) => Box::pin(materials::run(context, options)).await,
+        Command::Deletions(options) => Box::pin(deletions::run(context, options)).await,
         Command::Slides(options) => Box::pin(slides::run(context, options)).await,
         Command::Cases(options) => Box::pin(cases::run(context, options)).await,
         Command::Spaces(options) => Box::pin(spaces::run(context, options)).await,

@@ -188,6 +188,9 @@ pub(crate) async fn run(context: &Context, command: UsersCommand) -> anyhow::Res
         UsersCommand::Rm { user, with_materials } => {
             let id = names::user(context, &user).await?;
             if with_materials {
+                context.terminal.confirm(&format!(
+                    "this deletes {user} and all files that they have sent to any space, with everybody's annotations on them"
+                ))?;
                 context.client.delete_user_with_materials(&id).await?;
                 return context
                     .terminal

@@ -76,6 +76,7 @@ impl ConfigLayers {
         let per_node = self.get_or(&cluster.copies_per_node_max, None, "CLUSTER_COPIES_PER_NODE_MAX", 8)?;
         let runs_per_user = self.get_or(&cluster.runs_per_user_max, None, "CLUSTER_RUNS_PER_USER_MAX", 0)?;
         let audit_entries = self.get_or(&cluster.audit_entries_max, None, "CLUSTER_AUDIT_ENTRIES_MAX", 1_000_000)?;
+        let keep_deleted = self.get(&cluster.keep_deleted, None, "CLUSTER_KEEP_DELETED")?;
         let heartbeat = self.get_or(&cluster.heartbeat_ms, None, "CLUSTER_HEARTBEAT_MS", 1000)?;
         let unreachable = self.get_or(&cluster.unreachable_after_ms, None, "CLUSTER_UNREACHABLE_AFTER_MS", 3000)?;
         let down = self.get_or(&cluster.down_after_ms, None, "CLUSTER_DOWN_AFTER_MS", 10_000)?;
@@ -115,6 +116,7 @@ impl ConfigLayers {
             copies_per_node_max: setting_validation::at_least_one("copies_per_node_max", &per_node)?,
             runs_per_user_max: runs_per_user.value,
             audit_entries_max: audit_entries.value,
+            keep_deleted_s: keep_deleted.map(|setting| setting.value.0.as_secs()),
             messages: self.messages()?,
             accounts: self.accounts()?,
             alerts: self.alerts()?,

@@ -57,6 +57,7 @@ pub(crate) struct ClusterSection {
     pub(crate) copies_max: ConfigValue<usize>,
     pub(crate) copies_per_node_max: ConfigValue<usize>,
     pub(crate) audit_entries_max: ConfigValue<u64>,
+    pub(crate) keep_deleted: ConfigValue<ConfigDuration>,
     pub(crate) runs_per_user_max: ConfigValue<usize>,
     pub(crate) heartbeat_ms: ConfigValue<u64>,
     pub(crate) unreachable_after_ms: ConfigValue<u64>,

@@ -52,7 +52,10 @@ impl ConcatenationRequest {
 impl Control {
     /// Claims the parts and reserves space for the result. Releases the parts if no node has enough space.
     pub(crate) async fn concatenate(&self, new: ConcatenationRequest) -> Result<MaterialId, Problem> {
-        let mut best = match self.concat_candidates(&new.parts)? {
+        let size = self.size_of(&new.parts)?;
+        let choose = || self.concat_candidates(&new.parts);
+        let mut best = match self.with_room(size, choose, |found| matches!(found, Some(Err(NoCandidate::Full)))).await?
+        {
             Some(Ok(best)) => preferred(&new.preference, best)?.into_iter(),
             Some(Err(reason)) => return self.existing_or_error(&new, Some(reason)),
             None => return self.existing_or_error(&new, None),

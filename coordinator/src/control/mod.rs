@@ -25,6 +25,7 @@ pub(crate) mod provider_checks;
 mod refills;
 mod repeated_uploads;
 mod reservations;
+mod room_from_trash;
 pub(crate) mod schedules;
 pub(crate) mod search_index;
 mod signed_descriptions;
@@ -146,6 +147,7 @@ impl Control {
                 copies_max: config.copies_max,
                 copies_per_node_max: config.copies_per_node_max,
                 runs_per_user_max: config.runs_per_user_max,
+                keep_deleted_s: config.keep_deleted_s,
                 ..PlannerLimits::default()
             },
             tick: Duration::from_millis((config.heartbeat_ms / 2).max(1)),

@@ -101,7 +101,8 @@ impl Control {
         let size = new.size.max(u64::from(new.size_deferred));
         let needs = UploadRequirements { size, part_from: new.part_from.as_deref(), preference: &new.preference };
         let metadata = new.metadata.as_deref();
-        let (first, others) = match self.candidates(needs)? {
+        let lacks_room = |found: &Result<_, Problem>| found.as_ref().is_err_and(|reason| reason.code == Code::NoSpace);
+        let (first, others) = match self.with_room(size, || self.candidates(needs), lacks_room).await? {
             Ok(mut best) => (best.remove(0).node, best),
             // A retry needs no real candidate, only a node id for the command.
             Err(reason) => match self.earlier_node(new.request.as_ref())? {

@@ -20,7 +20,7 @@ use axum::{
     middleware::Next,
     response::Response,
 };
-use microtome_proto::{Code, MaterialId, Problem, internal::ASKED_BY, token::Role};
+use microtome_proto::{Code, MaterialId, Problem, Timestamp, internal::ASKED_BY, token::Role};
 use microtome_server::auth::Caller;
 use std::{fmt::Display, str::FromStr, sync::Arc};
 
@@ -127,7 +127,10 @@ impl App {
 
     /// It is left to the caller to report a material that does not exist.
     pub(crate) fn require_on(&self, subject: &Subject, action: Action, id: &MaterialId) -> Result<(), Problem> {
-        let record = self.read_state(|view| view.get_record::<Materials>(id))?;
+        let mut record = self.read_state(|view| view.get_record::<Materials>(id))?;
+        if matches!(action, Action::See | Action::Read) {
+            record = record.map(|record| record.for_late_readers(Timestamp::now()));
+        }
         self.require(
             subject,
             action,

@@ -13,6 +13,7 @@ mod audit;
 mod batches;
 mod cluster;
 mod credentials;
+mod deletions;
 mod downloads;
 mod events;
 mod grants;

@@ -1,15 +1,15 @@
-//! `ls`, `show`, `get`, `rm`: the stored files.
+//! `ls`, `show` and `get`: the stored files.
 
 use super::{
     archive, dicom_download,
-    move_and_trash::{announce_results, describe_hold, describe_trash},
+    move_and_trash::{describe_hold, describe_trash},
 };
 use crate::{
     commands::{
         Context,
         arguments::{
             names::Names,
-            selection::{ChosenFiles, NO_MATCH, SelectionArgs},
+            selection::{NO_MATCH, SelectionArgs},
         },
     },
     progress::Progress,
@@ -77,18 +77,6 @@ pub(crate) struct GetArgs {
     /// Save a slide of any format as a new folder of DICOM files
     #[arg(long = "as", value_name = "FORMAT", value_parser = ["dicom"], ignore_case = true)]
     format: Option<String>,
-}
-
-/// Deletes materials.
-#[derive(Debug, Args)]
-// A whole space is not deleted by a slip.
-#[command(mut_arg("space", |space| space.requires("filter").help("Only the files of this space. Needs --filter, even with --prefix")))]
-pub(crate) struct RmArgs {
-    #[command(flatten)]
-    files: ChosenFiles,
-    /// Delete nothing, and show how many results would be deleted with the materials
-    #[arg(long)]
-    dry_run: bool,
 }
 
 /// Lists the materials.
@@ -429,54 +417,4 @@ fn default_output_path(material: &Material) -> anyhow::Result<PathBuf> {
         bail!("{} already exists: choose an output file with -o FILE", path.display());
     }
     Ok(path)
-}
-
-/// Deletes materials.
-pub(crate) async fn remove(context: &Context, options: RmArgs) -> anyhow::Result<()> {
-    let ids = options.files.ids(context).await?;
-    let [id] = ids.as_slice() else {
-        let mut tally = context.transfers().outcome_counter();
-        for id in &ids {
-            tally.count(id.as_str(), delete(context, id, options.dry_run).await)?;
-            if tally.is_cluster_unreachable() {
-                break;
-            }
-        }
-        return tally.finish(ids.len(), if options.dry_run { "checked" } else { "deleted" });
-    };
-    delete(context, id, options.dry_run).await
-}
-
-async fn delete(context: &Context, id: &MaterialId, is_dry_run: bool) -> anyhow::Result<()> {
-    if is_dry_run {
-        let results = context.client.result_counts(id).await.with_context(|| format!("cannot delete {id}"))?;
-        let material = context.client.material(id).await.with_context(|| format!("cannot delete {id}"))?;
-        if super::holds::is_held(&material, Timestamp::now()) {
-            bail!("cannot delete {} ({id}): it is on hold. See 'microtome materials show {id}'", material.name);
-        }
-        return if context.terminal.json {
-            context.terminal.record(&serde_json::json!({ "id": id, "deleted": false, "results": results }))
-        } else {
-            let path = material.terms.key.as_ref().unwrap_or(&material.name);
-            context.terminal.line(&format!(
-                "would delete {id} ({path}) and {} of its results, and keep {}",
-                results.removed, results.kept
-            ))
-        };
-    }
-    let found = context.client.material_extended(id).await;
-    // The server refuses a held file, and gives the reason.
-    if !found.as_ref().is_ok_and(|material| super::holds::is_held(material, Timestamp::now())) {
-        announce_results(context, id, "deleted").await.with_context(|| format!("cannot delete {id}"))?;
-    }
-    let is_in_source = found.is_ok_and(|material| material.added.source.is_some());
-    context.client.delete_material(id).await.with_context(|| format!("cannot delete {id}"))?;
-    if is_in_source {
-        note(&format!("the file of {id} stays in its source, so nothing is freed there. Scans will leave it out"));
-    }
-    if context.terminal.json {
-        context.terminal.record(&serde_json::json!({ "id": id, "deleted": true }))
-    } else {
-        context.terminal.line(&format!("deleted {id}"))
-    }
 }

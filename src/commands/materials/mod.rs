@@ -12,6 +12,7 @@ mod move_and_trash;
 mod placement;
 mod population;
 pub(super) mod put;
+pub(super) mod remove;
 pub(super) mod replication_wait;
 pub(super) mod watch;
 

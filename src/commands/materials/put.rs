@@ -2,6 +2,7 @@
 
 use super::replication_wait::{note_missing_nodes, wait_for_replicas};
 use crate::{
+    commands::deletions,
     commands::{
         Context,
         arguments::{
@@ -23,6 +24,7 @@ use microtome_client::{
     },
 };
 use microtome_proto::{
+    Timestamp,
     intake::{MismatchQuery, SLIDES_MAX},
     space::PUBLIC,
 };
@@ -87,10 +89,16 @@ pub(crate) async fn run(context: &Context, args: PutArgs) -> anyhow::Result<()> 
         }
     }
     let mut interrupt = Interrupt::listen()?;
-    if let [path] = files.as_slice() {
-        return print_stored(context, store_one(context, &transfers, &options, path, &mut interrupt).await?);
+    let start = Timestamp::now();
+    let stored = if let [path] = files.as_slice() {
+        print_stored(context, store_one(context, &transfers, &options, path, &mut interrupt).await?)
+    } else {
+        Box::pin(store_several(context, &transfers, &options, &files, &mut interrupt)).await
+    };
+    if stored.is_ok() && options.space.is_some() {
+        deletions::note_overwritten(context, start).await;
     }
-    Box::pin(store_several(context, &transfers, &options, &files, &mut interrupt)).await
+    stored
 }
 
 /// A file whose node is away comes last. The results keep the order of the arguments, by which scripts read them.

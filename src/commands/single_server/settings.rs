@@ -22,6 +22,7 @@ const FIRST_TEXT: &str = "\
 
 [cluster]
 population = 1
+keep_deleted = \"14d\"
 heartbeat_ms = 250
 relay = true
 

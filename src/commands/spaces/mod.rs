@@ -25,7 +25,7 @@ use microtome_proto::{
     Code,
     pipeline::PipelineLimits,
     redaction::Redaction,
-    space::{PatchSpace, Space, SpaceRole, Visibility},
+    space::{FullPatchSpace, FullSpace, PatchSpace, Space, SpaceRole, Visibility},
 };
 
 /// Manages spaces, their permissions and their quotas.
@@ -101,6 +101,9 @@ pub(crate) struct SetSpaceArgs {
     /// Delete materials that have not been read for this time, or 'none'
     #[arg(long, value_name = "TIME", value_parser = or_none::<Lifetime>)]
     idle_expires_in: Option<OptionalLimit<Lifetime>>,
+    /// Delete and overwrite the space's files for good, although the cluster has a trash
+    #[arg(long, value_name = "true|false")]
+    skip_trash: Option<bool>,
     /// URL path at which a previous system served the files, such as /v1/AUTH_lab/reports; requests below it are routed
     /// to this space; 'none' clears the list
     #[arg(long = "former-address", value_name = "PATH")]
@@ -147,7 +150,9 @@ pub(crate) async fn run(context: &Context, command: SpacesCommand) -> anyhow::Re
         SpacesCommand::Detach(SpaceNameArgs { name }) => sources::detach(context, &name).await,
         SpacesCommand::Sources => sources::list(context).await,
         SpacesCommand::Ls => list(context).await,
-        SpacesCommand::Show(SpaceNameArgs { name }) => print_space(context, &context.client.space(&name).await?).await,
+        SpacesCommand::Show(SpaceNameArgs { name }) => {
+            print_space(context, &context.client.space_extended(&name).await?).await
+        }
         SpacesCommand::Set(args) => Box::pin(set(context, &args)).await,
         SpacesCommand::Export(options) => Box::pin(export::run(context, *options)).await,
         SpacesCommand::Rm(SpaceNameArgs { name }) => remove(context, &name).await,
@@ -156,8 +161,9 @@ pub(crate) async fn run(context: &Context, command: SpacesCommand) -> anyhow::Re
 
 async fn set(context: &Context, args: &SetSpaceArgs) -> anyhow::Result<()> {
     let name = &args.name;
-    let patch = args.patch(context).await?;
-    let changed = match context.client.patch_space(name, &patch).await {
+    let mut patch = FullPatchSpace::new(args.patch(context).await?, Default::default());
+    patch.added.skips_trash = args.skip_trash;
+    let changed = match context.client.patch_space_extended(name, &patch).await {
         Err(error) if error.code() == Some(Code::NotFound) => {
             // Whoever takes a member away means a space that exists.
             if !args.no_members.is_empty()
@@ -166,7 +172,7 @@ async fn set(context: &Context, args: &SetSpaceArgs) -> anyhow::Result<()> {
                 return Err(NotFound(format!("there is no space '{name}', but there is '{other}'")).into());
             }
             new_space::announce(context, Some(name)).await?;
-            context.client.put_space(name, &patch).await?
+            context.client.put_space_extended(name, &patch).await?
         }
         changed => changed?,
     };
@@ -241,7 +247,7 @@ async fn list(context: &Context) -> anyhow::Result<()> {
     context.terminal.table(&["SPACE", "VISIBILITY", "MATERIALS", "SIZE", "QUOTA"], rows, &[2, 3, 4])
 }
 
-async fn print_space(context: &Context, space: &Space) -> anyhow::Result<()> {
+async fn print_space(context: &Context, space: &FullSpace) -> anyhow::Result<()> {
     if context.terminal.json {
         return context.terminal.document(space);
     }
@@ -261,6 +267,9 @@ async fn print_space(context: &Context, space: &Space) -> anyhow::Result<()> {
     ];
     pairs.extend(settings.expires_in_s.map(|seconds| ("expiry", lifetime::after_arrival(seconds))));
     pairs.extend(settings.idle_expires_in_s.map(|seconds| ("idle expiry", lifetime::after_last_read(seconds))));
+    if space.added.skips_trash {
+        pairs.push(("trash", "skipped: deletions and overwrites are final".to_owned()));
+    }
     pairs.extend(settings.former_addresses.iter().map(|address| ("former address", address.clone())));
     pairs.extend((!settings.hide.is_nothing()).then(|| ("hides", settings.hide.to_string())));
     pairs.extend(

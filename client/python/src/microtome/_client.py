@@ -155,9 +155,10 @@ class Client:
         _download.copy_to(self._transport, self.material(material), content, None)
         return content.getvalue()
 
-    def delete(self, material: MaterialRef) -> None:
-        """Deletes a material permanently."""
-        self._transport.send(Request("DELETE", _material_path(material)))
+    def delete(self, material: MaterialRef, *, for_good: bool = False) -> None:
+        """Deletes a material. A cluster with a trash keeps it there for a while, unless `for_good` is set."""
+        query = "?for_good=true" if for_good else ""
+        self._transport.send(Request("DELETE", _material_path(material) + query))
 
     def slide(self, material: MaterialRef, *, decode: Literal["client", "node"] = "client") -> Slide:
         """Opens a material as a `Slide`."""

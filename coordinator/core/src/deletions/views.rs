@@ -1,11 +1,12 @@
 //! Lists deletions, and the part of one that a caller may undo.
 
-use super::records::{DeletionRecord, Deletions, KeptCases, KeptFiles, KeptTotals};
+use super::records::{DeletionRecord, Deletions, KeptCases, KeptFiles, KeptInPlace, KeptTotals};
 use crate::{
     access::{Action, Place, Resource, Subject},
     accounts::{owners::subject_name, records::Cases},
     listing::pagination::{PresentError, filtered_page, page_within},
     materials::records::{MaterialRecord, Materials},
+    spaces::records::CaseOrSpace,
     state::{
         key_encoding,
         reader::{StateError, StateReader, TableReader as _},
@@ -153,6 +154,8 @@ pub fn portion(
         PresentError::Query(Box::new(Problem::new(Code::NotFound, detail)))
     };
     let is_first = cursor.is_none();
+    let query = PageQuery { limit: Some(STEP), cursor };
+    let (entries, next_cursor) = page_within::<KeptFiles>(view, &key_encoding::numbered(id.as_str()), &query)?;
     let Some(record) = view.get_record::<Deletions>(id)? else {
         return if is_first { Err(missing()) } else { Ok(Portion::default()) };
     };
@@ -160,8 +163,6 @@ pub fn portion(
         return Err(missing());
     }
     let case = own_case(view, caller, &record)?.map(|(case, _)| case);
-    let query = PageQuery { limit: Some(STEP), cursor };
-    let (entries, next_cursor) = page_within::<KeptFiles>(view, &key_encoding::numbered(id.as_str()), &query)?;
     let mut materials = Vec::new();
     for (_, id) in entries {
         let Some(file) = view.get_record::<Materials>(&id)? else { continue };
@@ -177,4 +178,8 @@ pub fn portion(
     // A case returns before its files, and goes for good after them, because it gives the right to them.
     let is_turn_of_case = !for_good || next_cursor.is_none();
     Ok(Portion { case: case.filter(|_| is_turn_of_case), materials, next_cursor })
+}
+
+pub fn keeps_files_of(view: &dyn StateReader, place: &CaseOrSpace) -> Result<bool, StateError> {
+    Ok(view.scan_keys::<KeptInPlace>(&place.encode(), None).next().transpose()?.is_some())
 }

@@ -10,7 +10,7 @@ use crate::{
 };
 use axum::{extract::State, http::StatusCode};
 use microtome_proto::{
-    Code, MaterialId, Problem,
+    Code, MaterialId, Problem, Timestamp,
     internal::{Located, Reader, TokenPurpose, TokenUse},
 };
 use microtome_server::extract::{Json, Path};
@@ -35,6 +35,7 @@ pub(in crate::http) async fn reader(
     let subject = app.subject_of_reader(reader)?;
     let record = app.read_state(|view| view.get_record::<Materials>(&id))?;
     let record = record.ok_or_else(|| Problem::new(Code::NotFound, format!("there is no material {id}")))?;
+    let record = record.for_late_readers(Timestamp::now());
     app.require(&subject, Action::Read, Resource::Material(&id, &record)).map(|()| StatusCode::NO_CONTENT)
 }
 

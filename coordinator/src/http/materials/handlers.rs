@@ -204,19 +204,6 @@ pub(crate) async fn update(
     app.material_for(&subject, &id).map(|material| json_for(&client, material))
 }
 
-pub(crate) async fn delete(
-    State(app): Shared,
-    Path(id): Path<MaterialId>,
-    RequestActor(by): RequestActor,
-) -> Result<StatusCode, Problem> {
-    app.require_known_holds(&id)?;
-    app.group.propose_by(by, Command::DeleteMaterial { material: id.clone() }).await?.into_result()?;
-    if let Ok(Some(deleted)) = app.read_local(|snapshot| snapshot.material(&id)) {
-        app.control.notify_nodes(deleted.replicas.iter().map(|replica| &replica.node));
-    }
-    Ok(StatusCode::ACCEPTED)
-}
-
 impl App {
     /// Returns a material, using a linearizable read.
     pub(crate) async fn material(&self, id: &MaterialId) -> Result<FullMaterial, Problem> {

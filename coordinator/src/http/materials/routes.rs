@@ -6,6 +6,7 @@ use crate::{
     http::{
         access::Requires,
         accounts::tokens,
+        deletions::{handlers::delete_material, routes::deletion_header},
         openapi::{
             common::{conditions, idempotency_key, location, material, next, page},
             handler_types::SchemaRef,
@@ -13,7 +14,7 @@ use crate::{
         },
     },
 };
-use microtome_proto::{Code, material::FullMaterial, token::IssuedToken};
+use microtome_proto::{Code, deletion::DeleteOptions, material::FullMaterial, token::IssuedToken};
 use serde_json::json;
 
 pub(crate) fn api_tag() -> ApiTag {
@@ -147,10 +148,12 @@ fn restore() -> Operation {
 
 fn delete() -> Operation {
     Operation::delete("/v1/materials/{id}", "deleteMaterial", "Deletes a material")
-        .handler(Requires::Material(Action::Delete), handlers::delete)
-        .text("Replicas are deleted in the background, including those on nodes that are currently offline.")
+        .handler(Requires::Material(Action::Delete), delete_material)
+        .text("Unless the trash keeps it, its replicas are deleted in the background, also on nodes that are offline now.")
         .with([material()])
+        .with(Parameter::fields_of::<DeleteOptions>())
         .returns_empty(202, "The material was deleted.")
+        .optional_headers([deletion_header()])
         .errors(&[Code::NotFound, Code::Conflict, Code::OnHold, Code::Gone])
 }
 

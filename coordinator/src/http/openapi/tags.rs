@@ -2,7 +2,7 @@
 
 use super::{route_declaration::ApiTag, server_routes};
 use crate::http::{
-    accounts, annotations, archives, audit, batches, cluster,
+    accounts, annotations, archives, audit, batches, cluster, deletions,
     downloads::{file_routes, image_routes},
     grants, intake, materials, nodes, pipelines, recovery, runs, search, shares, sites, sources, spaces, standby,
     studies, teams, uploads, users, worklist,
@@ -12,6 +12,7 @@ use crate::http::{
 pub(crate) fn all() -> Vec<ApiTag> {
     vec![
         materials::routes::api_tag(),
+        deletions::routes::api_tag(),
         uploads::routes::api_tag(),
         file_routes::api_tag(),
         image_routes::api_tag(),

@@ -27,9 +27,9 @@ use axum::{
     response::{IntoResponse as _, Response},
 };
 use microtome_proto::{
-    Code, Problem,
+    Code, Extended, Problem,
     page::{Page, PageQuery},
-    space::{ArrivalNotice, PatchSpace, Space},
+    space::{ArrivalNotice, FullPatchSpace, FullSpace},
 };
 use microtome_server::{
     ClientAddresses,
@@ -42,7 +42,7 @@ pub(crate) async fn list(
     State(app): Shared,
     Extension(subject): Extension<Subject>,
     Query(query): Query<PageQuery>,
-) -> Result<axum::Json<Page<Space>>, Problem> {
+) -> Result<axum::Json<Page<FullSpace>>, Problem> {
     app.group.linearize().await?;
     app.read_local(|snapshot| snapshot.spaces_for(&subject, &query)).map(axum::Json)
 }
@@ -52,7 +52,7 @@ pub(crate) async fn show(
     Extension(caller): Extension<Caller>,
     Extension(subject): Extension<Subject>,
     Path(name): Path<String>,
-) -> Result<axum::Json<Space>, Problem> {
+) -> Result<axum::Json<FullSpace>, Problem> {
     app.group.linearize().await?;
     let name = app.stored_space(&caller, &name)?;
     app.space(&subject, &name).map(axum::Json)
@@ -63,7 +63,7 @@ pub(crate) async fn put(
     Extension(caller): Extension<Caller>,
     Path(name): Path<String>,
     RequestActor(by): RequestActor,
-    Json(description): Json<PatchSpace>,
+    Json(description): Json<FullPatchSpace>,
 ) -> Result<Response, Problem> {
     app.group.linearize().await?;
     let name = app.stored_space(&caller, &name)?;
@@ -80,11 +80,12 @@ pub(crate) async fn patch(
     Extension(subject): Extension<Subject>,
     Path(name): Path<String>,
     RequestActor(by): RequestActor,
-    Json(patch): Json<PatchSpace>,
-) -> Result<axum::Json<Space>, Problem> {
+    Json(patch): Json<FullPatchSpace>,
+) -> Result<axum::Json<FullSpace>, Problem> {
     app.group.linearize().await?;
     let name = app.stored_space(&caller, &name)?;
-    if !patch.is_of_members() && !app.may(&subject, Action::Administer, Resource::Space(&name))? {
+    let is_of_members = patch.is_of_members() && patch.added.skips_trash.is_none();
+    if !is_of_members && !app.may(&subject, Action::Administer, Resource::Space(&name))? {
         return Err(forbidden(
             "only administrators of the cluster can change settings of a space other than its members",
         ));
@@ -134,6 +135,7 @@ pub(crate) async fn delete(
 ) -> Result<StatusCode, Problem> {
     app.group.linearize().await?;
     let name = app.stored_space(&caller, &name)?;
+    app.take_kept_files_out(&name).await?;
     app.group.propose_by(by, Command::Space(SpaceCommand::Delete { space: name })).await?.into_result()?;
     Ok(StatusCode::NO_CONTENT)
 }
@@ -142,21 +144,25 @@ impl App {
     pub(in crate::http) async fn configure_space(
         &self,
         name: String,
-        mut patch: PatchSpace,
+        patch: FullPatchSpace,
         replace: bool,
         by: Option<Actor>,
-    ) -> Result<Space, Problem> {
+    ) -> Result<FullSpace, Problem> {
+        let Extended { base: mut patch, added, .. } = patch;
         if let Some(addresses) = &mut patch.former_addresses {
             migrated_url_redirects::check(addresses)?;
         }
         validate::lifetime("expires_in_s", patch.expires_in_s.flatten())?;
         validate::lifetime("idle_expires_in_s", patch.idle_expires_in_s.flatten())?;
-        let command = Command::Space(SpaceCommand::Configure { space: name.clone(), patch, replace });
-        self.group.propose_by(by, command).await?.into_result()?;
+        let mut commands = vec![Command::Space(SpaceCommand::Configure { space: name.clone(), patch, replace })];
+        if let Some(skips) = added.skips_trash {
+            commands.push(Command::Space(SpaceCommand::SkipTrash { space: name.clone(), skips }));
+        }
+        self.propose_together(by, commands).await?;
         self.space(&Subject::administrator(), &name)
     }
 
-    fn space(&self, subject: &Subject, name: &str) -> Result<Space, Problem> {
+    fn space(&self, subject: &Subject, name: &str) -> Result<FullSpace, Problem> {
         self.read_local(|snapshot| snapshot.space(subject, name))?.ok_or_else(|| no_space(name))
     }
 }

@@ -141,17 +141,6 @@ pub(crate) async fn set_status(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// `DELETE /v1/cases/{id}`. The case's materials are deleted in the background.
-pub(crate) async fn delete(
-    State(app): Shared,
-
-    RequestActor(by): RequestActor,
-    Path(id): Path<CaseId>,
-) -> Result<StatusCode, Problem> {
-    app.group.propose_by(by, Command::Account(AccountCommand::DeleteCase { case: id })).await?.into_result()?;
-    Ok(StatusCode::ACCEPTED)
-}
-
 impl App {
     fn local_case(&self, id: &CaseId) -> Result<FullCase, Problem> {
         self.read_local(|snapshot| snapshot.case(id))?.ok_or_else(|| no_case(id))

@@ -5,6 +5,7 @@ use crate::{
     core::access::Action,
     http::{
         access::Requires,
+        deletions::{handlers::delete_case, routes::deletion_header},
         openapi::{
             common::{idempotency_key, link, location, next, page},
             handler_types::SchemaRef,
@@ -15,6 +16,7 @@ use crate::{
 use microtome_proto::{
     CaseId, Code, InvitationId, TeamId,
     account::{CreatedInvitation, SEARCH_CHARS_MAX, SEARCH_CHARS_MIN},
+    deletion::DeleteOptions,
 };
 use serde_json::json;
 
@@ -180,10 +182,12 @@ pub(crate) fn cases() -> ApiTag {
                 .returns_empty(204, "The status was set.")
                 .errors(&[Code::NotFound, Code::Gone, Code::Upgrading]),
             Operation::delete("/v1/cases/{id}", "deleteCase", "Deletes a case with all its materials")
-                .handler(Requires::Case(Action::Delete), cases::delete)
+                .handler(Requires::Case(Action::Delete), delete_case)
                 .text("The case immediately stops accepting materials. Its materials are deleted in the background.")
                 .with([case()])
+                .with(Parameter::fields_of::<DeleteOptions>())
                 .returns_empty(202, "The case was deleted.")
+                .optional_headers([deletion_header()])
                 .errors(&[Code::NotFound, Code::Conflict, Code::OnHold, Code::Gone]),
             Operation::get("/v1/cases/{id}/materials", "listMaterialsOfCase", "Lists the materials of a case")
                 .handler(Requires::Case(Action::Read), cases::materials)

@@ -1,0 +1,56 @@
+//! The API methods for deletions that can be undone.
+
+use crate::{Client, ClientError, generated_requests, transport::Call};
+use microtome_proto::{
+    CaseId, Code, DeletionId, MaterialId,
+    deletion::{DELETION_HEADER, DeleteOptions, Deletion, DeletionStep},
+    page::{Page, PageQuery},
+};
+
+impl Client {
+    /// Like [`Self::delete_material`]. Returns the deletion by which it can be undone.
+    pub async fn delete_material_with(
+        &self,
+        id: &MaterialId,
+        options: &DeleteOptions,
+    ) -> Result<Option<DeletionId>, ClientError> {
+        self.delete_with(generated_requests::delete_material(id), options).await
+    }
+
+    /// Like [`Self::delete_case`]. Returns the deletion by which it can be undone.
+    pub async fn delete_case_with(
+        &self,
+        id: &CaseId,
+        options: &DeleteOptions,
+    ) -> Result<Option<DeletionId>, ClientError> {
+        self.delete_with(generated_requests::delete_case(id), options).await
+    }
+
+    /// Fetches a page of `GET /v1/deletions`.
+    pub async fn deletions(&self, query: &PageQuery) -> Result<Page<Deletion>, ClientError> {
+        self.page(generated_requests::list_deletions(), query).await
+    }
+
+    /// One step of `POST /v1/deletions/{id}/undo`.
+    pub async fn undo_deletion(&self, id: &DeletionId, cursor: Option<&str>) -> Result<DeletionStep, ClientError> {
+        self.send_json(&generated_requests::undo_deletion(id).query("cursor", cursor)).await
+    }
+
+    /// One step of `POST /v1/deletions/{id}/purge`.
+    pub async fn purge_deletion(&self, id: &DeletionId, cursor: Option<&str>) -> Result<DeletionStep, ClientError> {
+        self.send_json(&generated_requests::purge_deletion(id).query("cursor", cursor)).await
+    }
+
+    async fn delete_with(&self, call: Call, options: &DeleteOptions) -> Result<Option<DeletionId>, ClientError> {
+        let call =
+            call.query("for_good", options.for_good).query("apart", options.apart).query("with", options.with.as_ref());
+        let mut maybe_applied = 0;
+        let response = match self.send_counting(&call, &mut maybe_applied).await {
+            Err(error) if maybe_applied > 0 && matches!(error.code(), Some(Code::NotFound | Code::Gone)) => {
+                return Ok(options.with.clone());
+            }
+            response => response?,
+        };
+        Ok(response.headers.get(DELETION_HEADER).and_then(|id| id.to_str().ok()?.parse().ok()))
+    }
+}

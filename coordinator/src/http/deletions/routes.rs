@@ -1,0 +1,57 @@
+//! `/v1/deletions`.
+
+use super::handlers;
+use crate::{
+    core::access::Action,
+    http::{
+        access::Requires,
+        openapi::{
+            common::{next, page, text},
+            handler_types::SchemaRef,
+            route_declaration::{ApiTag, Operation, Parameter},
+        },
+    },
+};
+use microtome_proto::{Code, DeletionId};
+use serde_json::Value;
+
+pub(crate) fn api_tag() -> ApiTag {
+    ApiTag {
+        name: "Deletions",
+        text: "What the trash keeps, if the cluster has the setting `keep_deleted`.",
+        operations: vec![
+            Operation::get(
+                "/v1/deletions",
+                "listDeletions",
+                "Lists the deletions that the caller may undo, newest first",
+            )
+            .handler(Requires::Cluster(Action::See), handlers::list)
+            .with(page())
+            .returns(200, "A page.")
+            .links([next("listDeletions")]),
+            step(
+                Operation::post("/v1/deletions/{id}/undo", "undoDeletion", "Brings back what a deletion has taken")
+                    .handler(Requires::Cluster(Action::See), handlers::undo),
+            ),
+            step(
+                Operation::post("/v1/deletions/{id}/purge", "purgeDeletion", "Makes a deletion final")
+                    .handler(Requires::Cluster(Action::See), handlers::purge),
+            )
+            .errors(&[Code::OnHold]),
+        ],
+    }
+}
+
+fn step(operation: Operation) -> Operation {
+    let [_, cursor] = page();
+    operation
+        .text("Takes up to 500 of the files that the caller could have deleted. Repeat it while there is a `next_cursor`.")
+        .with([Parameter::path("id", "The deletion.", SchemaRef::of::<DeletionId>(), "deletion-1"), cursor])
+        .returns(200, "What this step has done.")
+        .errors(&[Code::NotFound, Code::Conflict, Code::Upgrading])
+}
+
+/// The response header of a `DELETE` that can be undone.
+pub(crate) fn deletion_header() -> (&'static str, &'static str, Value) {
+    ("Microtome-Deletion", "The deletion by which this can be undone. Absent if it is final.", text())
+}

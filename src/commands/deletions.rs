@@ -1,0 +1,153 @@
+//! `deletions`: lists, undoes and purges what the trash keeps.
+
+use super::Context;
+use crate::{
+    progress::Progress,
+    terminal::{note, pluralise, size, time},
+};
+use anyhow::ensure;
+use clap::Subcommand;
+use comfy_table::Cell;
+use microtome_client::{ClientError, fetch_all_pages, transfer::failure::NotFound};
+use microtome_proto::{
+    DeletionId, Timestamp,
+    deletion::{Deletion, DeletionKind, DeletionStep},
+    page::PageQuery,
+};
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum DeletionsCommand {
+    /// List the deletions that you may undo, the newest first
+    Ls,
+    /// Bring back what one command has deleted or overwritten
+    Undo {
+        /// Deletion ID (see 'microtome deletions ls')
+        deletion: DeletionId,
+    },
+    /// Delete for good what the trash keeps of a deletion
+    Purge {
+        /// Deletion ID (see 'microtome deletions ls')
+        deletion: DeletionId,
+    },
+}
+
+pub(crate) async fn run(context: &Context, command: DeletionsCommand) -> anyhow::Result<()> {
+    let client = &context.client;
+    match command {
+        DeletionsCommand::Ls => list(context).await,
+        DeletionsCommand::Undo { deletion } => {
+            let found = find(context, &deletion).await?;
+            in_steps(context, &found, "restored", async |cursor| client.undo_deletion(&deletion, cursor).await).await
+        }
+        DeletionsCommand::Purge { deletion } => {
+            let found = find(context, &deletion).await?;
+            context.terminal.confirm(&format!("this deletes {} for good", describe(&found)))?;
+            in_steps(context, &found, "purged", async |cursor| client.purge_deletion(&deletion, cursor).await).await
+        }
+    }
+}
+
+async fn all(context: &Context) -> Result<Vec<Deletion>, ClientError> {
+    fetch_all_pages(async |query| context.client.deletions(&query).await).await
+}
+
+async fn find(context: &Context, id: &DeletionId) -> anyhow::Result<Deletion> {
+    let Some(found) = all(context).await?.into_iter().find(|deletion| deletion.id == *id) else {
+        let message = format!("the trash has nothing of {id} for you: 'microtome deletions ls' lists what it has");
+        return Err(NotFound(message).into());
+    };
+    Ok(found)
+}
+
+async fn list(context: &Context) -> anyhow::Result<()> {
+    let deletions = all(context).await?;
+    if context.terminal.json {
+        return context.terminal.document(&deletions);
+    }
+    if deletions.is_empty() {
+        note("there is no deletion that you can undo. 'microtome find --trashed' lists single files in the trash");
+        return Ok(());
+    }
+    let mut rows = Vec::new();
+    for deletion in &deletions {
+        let mut names = deletion.names.join(", ");
+        if deletion.files > deletion.names.len() as u64 {
+            names.push_str(", …");
+        }
+        rows.push(vec![
+            Cell::new(&deletion.id),
+            Cell::new(time(deletion.at)),
+            Cell::new(if deletion.by.is_empty() { "-" } else { &deletion.by }),
+            Cell::new(describe(deletion)),
+            Cell::new(size(deletion.bytes)),
+            Cell::new(time(deletion.until)),
+            Cell::new(names),
+        ]);
+    }
+    context.terminal.table(&["ID", "TIME", "BY", "WHAT", "SIZE", "KEPT UNTIL", "FILES"], rows, &[4])
+}
+
+fn describe(deletion: &Deletion) -> String {
+    let places = deletion.places.join(", ");
+    let files = match deletion.kind {
+        DeletionKind::Case => return format!("the case {places} with {}", pluralise(deletion.files, "file", "files")),
+        DeletionKind::Overwritten => pluralise(deletion.files, "overwritten file", "overwritten files"),
+        _ => pluralise(deletion.files, "file", "files"),
+    };
+    if places.is_empty() { files } else { format!("{files} in {places}") }
+}
+
+async fn in_steps(
+    context: &Context,
+    deletion: &Deletion,
+    done: &str,
+    take_step: impl AsyncFn(Option<&str>) -> Result<DeletionStep, ClientError>,
+) -> anyhow::Result<()> {
+    let progress = Progress::of_fraction(deletion.id.as_str());
+    let mut total = DeletionStep::default();
+    loop {
+        let step = take_step(total.next_cursor.as_deref()).await?;
+        total.done += step.done;
+        total.remarks.extend(step.remarks);
+        total.refused.extend(step.refused);
+        total.next_cursor = step.next_cursor;
+        if total.next_cursor.is_none() {
+            break;
+        }
+        progress.set_fraction(total.done as f64 / deletion.files as f64, &format!("{} files", total.done));
+    }
+    drop(progress);
+    for remark in total.remarks.iter().chain(&total.refused) {
+        note(remark);
+    }
+    if context.terminal.json {
+        context.terminal.document(&total)?;
+    } else {
+        let mut changed = deletion.clone();
+        changed.files = total.done;
+        context.terminal.line(&format!("{done} {}", describe(&changed)))?;
+    }
+    ensure!(total.refused.is_empty(), "files that stay in the trash: {}", total.refused.len());
+    Ok(())
+}
+
+/// Says how a deletion that has just been made is undone.
+pub(crate) fn note_way_back(id: &DeletionId) {
+    note(&format!("to undo this, run 'microtome deletions undo {id}'"));
+}
+
+/// Says which files the caller's uploads have overwritten since `start`, if the trash keeps them.
+pub(crate) async fn note_overwritten(context: &Context, start: Timestamp) {
+    // The upload has succeeded, whatever an earlier version or a token for uploads is told here.
+    let Ok(newest) = context.client.deletions(&PageQuery { limit: Some(8), cursor: None }).await else { return };
+    for deletion in newest.items {
+        if deletion.is_own && deletion.kind == DeletionKind::Overwritten && deletion.at >= start {
+            note(&format!(
+                "the trash has {}, such as {}: 'microtome deletions undo {}' brings back what was there",
+                describe(&deletion),
+                deletion.names.join(", "),
+                deletion.id
+            ));
+        }
+    }
+}

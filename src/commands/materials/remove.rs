@@ -1,0 +1,106 @@
+//! `rm`.
+
+use super::{holds::is_held, move_and_trash::announce_results};
+use crate::{
+    commands::{Context, arguments::selection::ChosenFiles, deletions::note_way_back},
+    terminal::note,
+};
+use anyhow::{Context as _, bail};
+use clap::Args;
+use microtome_proto::{DeletionId, MaterialId, Timestamp, deletion::DeleteOptions};
+
+#[derive(Debug, Args)]
+// A whole space is not deleted by a slip.
+#[command(mut_arg("space", |space| space.requires("filter").help("Only the files of this space. Needs --filter, even with --prefix")))]
+pub(crate) struct RmArgs {
+    #[command(flatten)]
+    files: ChosenFiles,
+    /// Delete nothing, and show how many results would be deleted with the materials
+    #[arg(long)]
+    dry_run: bool,
+    /// Bypass the trash, so that this cannot be undone
+    #[arg(long)]
+    for_good: bool,
+}
+
+pub(crate) async fn run(context: &Context, args: RmArgs) -> anyhow::Result<()> {
+    let action = match (args.dry_run, args.for_good) {
+        (true, _) => "check",
+        (false, true) => "delete for good",
+        (false, false) => "delete",
+    };
+    let ids = args.files.ids(context, action).await?;
+    let mut options = DeleteOptions::default();
+    options.for_good = args.for_good.then_some(true);
+    options.apart = Some(true);
+    let mut tally = context.transfers().outcome_counter();
+    let mut outcome = Ok(());
+    for id in &ids {
+        outcome = if args.dry_run { preview(context, id).await } else { delete(context, id, &mut options).await };
+        if ids.len() > 1 {
+            outcome = tally.count(id.as_str(), outcome);
+        }
+        if outcome.is_err() || tally.is_cluster_unreachable() {
+            break;
+        }
+    }
+    if let Some(deletion) = &options.with {
+        note_way_back(deletion);
+    }
+    if outcome.is_err() || ids.len() == 1 {
+        return outcome;
+    }
+    tally.finish(ids.len(), if args.dry_run { "checked" } else { "deleted" })
+}
+
+async fn preview(context: &Context, id: &MaterialId) -> anyhow::Result<()> {
+    let results = context.client.result_counts(id).await.with_context(|| format!("cannot delete {id}"))?;
+    let material = context.client.material(id).await.with_context(|| format!("cannot delete {id}"))?;
+    if is_held(&material, Timestamp::now()) {
+        bail!("cannot delete {} ({id}): it is on hold. See 'microtome materials show {id}'", material.name);
+    }
+    if context.terminal.json {
+        return context.terminal.record(&serde_json::json!({ "id": id, "deleted": false, "results": results }));
+    }
+    let path = material.terms.key.as_ref().unwrap_or(&material.name);
+    context
+        .terminal
+        .line(&format!("would delete {id} ({path}) and {} of its results, and keep {}", results.removed, results.kept))
+}
+
+/// Has the next file join the deletion that this one begins.
+async fn delete(context: &Context, id: &MaterialId, options: &mut DeleteOptions) -> anyhow::Result<()> {
+    let found = context.client.material_extended(id).await;
+    // The server refuses a held file, and gives the reason.
+    if !found.as_ref().is_ok_and(|material| is_held(material, Timestamp::now())) {
+        announce_results(context, id, "deleted").await.with_context(|| format!("cannot delete {id}"))?;
+    }
+    let deletion =
+        context.client.delete_material_with(id, options).await.with_context(|| format!("cannot delete {id}"))?;
+    if found.is_ok_and(|material| material.added.source.is_some()) {
+        note(&format!("the file of {id} stays in its source, so nothing is freed there. Scans will leave it out"));
+    }
+    if deletion.is_some() {
+        options.with.clone_from(&deletion);
+    }
+    print(context, id, deletion, options)
+}
+
+fn print(
+    context: &Context,
+    id: &MaterialId,
+    deletion: Option<DeletionId>,
+    options: &DeleteOptions,
+) -> anyhow::Result<()> {
+    if context.terminal.json {
+        let mut record = serde_json::json!({ "id": id, "deleted": true });
+        if let Some(deletion) = deletion {
+            record["deletion"] = deletion.as_str().into();
+        }
+        return context.terminal.record(&record);
+    }
+    if deletion.is_none() && options.with.is_some() {
+        note(&format!("the trash does not keep {id}"));
+    }
+    context.terminal.line(&format!("deleted {id}"))
+}
