@@ -15,12 +15,15 @@ pub struct Selection {
     pub prefix: Option<String>,
     /// Conditions such as `diagnosis in (ILC, IDC) and age >= 50`.
     pub filter: Option<String>,
+    /// Says that the files are about to be changed or deleted. A filter with an empty value is then refused.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub to_change: Option<bool>,
 }
 
 impl Selection {
     /// Each argument is the field of its name.
     pub const fn new(space: Option<String>, prefix: Option<String>, filter: Option<String>) -> Self {
-        Self { space, prefix, filter }
+        Self { space, prefix, filter, to_change: None }
     }
 }
 

@@ -1,16 +1,23 @@
 //! The options that say which files are meant.
 
-use crate::{commands::Context, progress::Progress, terminal::note};
+use super::names::Names;
+use crate::{
+    commands::Context,
+    progress::Progress,
+    terminal::{note, pluralise},
+};
 use clap::Args;
-use microtome_client::fetch_all_pages;
+use microtome_client::{fetch_all_pages, transfer::failure::WrongUsage};
 use microtome_proto::{
-    MaterialId,
+    CaseId, MaterialId,
     limits::PAGE_ITEMS_MAX,
+    material::Material,
     page::{Page, PageQuery},
     search::MaterialSearch,
     selection::{Selection, SelectionRow},
     worklist::VerdictQuery,
 };
+use std::collections::BTreeMap;
 
 #[derive(Debug, Args)]
 pub(crate) struct SelectionArgs {
@@ -34,25 +41,44 @@ impl SelectionArgs {
         Selection::new(self.space.clone(), self.prefix.clone(), self.filter.clone())
     }
 
+    /// Like [`Self::to_request`], but refuses what a variable without a value leaves behind.
+    pub(crate) fn to_change(&self) -> anyhow::Result<Selection> {
+        if self.prefix.as_ref().is_some_and(String::is_empty) {
+            let message = "--prefix is empty, so nothing was changed. If the whole space is meant, leave it out";
+            return Err(WrongUsage(message.to_owned()).into());
+        }
+        let mut selection = self.to_request();
+        selection.to_change = Some(true);
+        Ok(selection)
+    }
+
     /// Returns what `keep` makes of each selected file.
     pub(crate) async fn fetch<T>(&self, context: &Context, keep: impl Fn(SelectionRow) -> T) -> anyhow::Result<Vec<T>> {
-        let progress = Progress::of_fraction("selecting");
-        let mut query = PageQuery { limit: Some(PAGE_ITEMS_MAX), cursor: None };
-        let mut all = Vec::new();
-        loop {
-            let page = context.client.selection(&self.to_request(), &query).await?;
-            all.extend(page.items.into_iter().map(&keep));
-            query.cursor = page.next_cursor;
-            if query.cursor.is_none() {
-                drop(progress);
-                page.notes.iter().for_each(|text| note(text));
-                if all.is_empty() {
-                    note(NO_MATCH);
-                }
-                return Ok(all);
+        fetch(context, &self.to_request(), keep).await
+    }
+}
+
+async fn fetch<T>(
+    context: &Context,
+    selection: &Selection,
+    keep: impl Fn(SelectionRow) -> T,
+) -> anyhow::Result<Vec<T>> {
+    let progress = Progress::of_fraction("selecting");
+    let mut query = PageQuery { limit: Some(PAGE_ITEMS_MAX), cursor: None };
+    let mut all = Vec::new();
+    loop {
+        let page = context.client.selection(selection, &query).await?;
+        all.extend(page.items.into_iter().map(&keep));
+        query.cursor = page.next_cursor;
+        if query.cursor.is_none() {
+            drop(progress);
+            page.notes.iter().for_each(|text| note(text));
+            if all.is_empty() {
+                note(NO_MATCH);
             }
-            progress.set_fraction(all.len() as f64 / page.total as f64, &format!("{} files", all.len()));
+            return Ok(all);
         }
+        progress.set_fraction(all.len() as f64 / page.total as f64, &format!("{} files", all.len()));
     }
 }
 
@@ -69,39 +95,96 @@ pub(crate) struct ChosenFiles {
 }
 
 impl ChosenFiles {
-    /// All are listed before the first is changed, because a change may alter the selection.
-    pub(crate) async fn ids(self, context: &Context) -> anyhow::Result<Vec<MaterialId>> {
+    /// Returns the space, if all of one is chosen.
+    pub(crate) fn whole_space(&self) -> Option<&str> {
+        if self.selection.prefix.is_some() || self.selection.filter.is_some() {
+            return None;
+        }
+        self.selection.space.as_deref()
+    }
+
+    /// All are listed before the first is changed, because a change may alter the selection. A person is asked whether to
+    /// do the `action`, such as `delete`.
+    pub(crate) async fn ids(self, context: &Context, action: &str) -> anyhow::Result<Vec<MaterialId>> {
         if !self.selection.is_given() {
             return Ok(self.ids);
         }
-        confirmed(context, self.selection.fetch(context, |row| row.material.base.id).await?)
+        let files = fetch(context, &self.selection.to_change()?, |row| Chosen::of(row.material.base)).await?;
+        confirmed(context, action, files).await
     }
 
     pub(crate) async fn ids_in_trash(self, context: &Context) -> anyhow::Result<Vec<MaterialId>> {
         if !self.selection.is_given() {
             return Ok(self.ids);
         }
-        let ids = fetch_all_pages(async |PageQuery { limit, cursor }| {
+        let selection = self.selection.to_change()?;
+        let files = fetch_all_pages(async |PageQuery { limit, cursor }| {
             let search = MaterialSearch { trashed: Some(true), limit, cursor, ..MaterialSearch::default() };
-            let found = context
-                .client
-                .search_selection(&search, VerdictQuery { verdict: None }, &self.selection.to_request())
-                .await?
-                .base
-                .page;
+            let found =
+                context.client.search_selection(&search, VerdictQuery { verdict: None }, &selection).await?.base.page;
             // Results return with their slides.
             let files = found
                 .items
                 .into_iter()
                 .filter(|found| found.material.origin.is_none() || found.material.terms.key.is_some());
-            Ok(Page { items: files.map(|found| found.material.id).collect(), next_cursor: found.next_cursor })
+            Ok(Page { items: files.map(|found| Chosen::of(found.material)).collect(), next_cursor: found.next_cursor })
         });
-        confirmed(context, ids.await?)
+        confirmed(context, "restore", files.await?).await
     }
 }
 
-fn confirmed(context: &Context, ids: Vec<MaterialId>) -> anyhow::Result<Vec<MaterialId>> {
-    note(&format!("selected files: {}", ids.len()));
-    anyhow::ensure!(ids.is_empty() || context.terminal.goes_on()?, "nothing was changed");
-    Ok(ids)
+/// Number of places that a question names.
+const PLACES_NAMED_MAX: usize = 5;
+
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+enum Place {
+    Space(String),
+    Case(CaseId),
+    Elsewhere,
+}
+
+struct Chosen {
+    id: MaterialId,
+    place: Place,
+}
+
+impl Chosen {
+    fn of(material: Material) -> Self {
+        let place = match (material.terms.case, material.terms.space) {
+            (Some(case), _) => Place::Case(case),
+            (None, Some(space)) => Place::Space(space),
+            (None, None) => Place::Elsewhere,
+        };
+        Self { id: material.id, place }
+    }
+}
+
+async fn confirmed(context: &Context, action: &str, files: Vec<Chosen>) -> anyhow::Result<Vec<MaterialId>> {
+    note(&format!("selected files: {}", files.len()));
+    if !files.is_empty() {
+        context.terminal.confirm(&format!("to {action}: {}", places_of(context, &files).await))?;
+    }
+    Ok(files.into_iter().map(|file| file.id).collect())
+}
+
+async fn places_of(context: &Context, files: &[Chosen]) -> String {
+    let mut counts = BTreeMap::<&Place, u64>::new();
+    for file in files {
+        *counts.entry(&file.place).or_default() += 1;
+    }
+    let mut names = Names::default();
+    let mut parts = Vec::new();
+    for (place, count) in counts.iter().take(PLACES_NAMED_MAX) {
+        let place = match place {
+            Place::Space(space) => format!("the space '{space}'"),
+            Place::Case(case) => format!("the case {}", names.case(&context.client, case).await),
+            Place::Elsewhere => "no case or space".to_owned(),
+        };
+        parts.push(format!("{} in {place}", pluralise(*count, "file", "files")));
+    }
+    if counts.len() > PLACES_NAMED_MAX {
+        let others: u64 = counts.values().skip(PLACES_NAMED_MAX).sum();
+        parts.push(format!("and {others} in {} more places", counts.len() - PLACES_NAMED_MAX));
+    }
+    parts.join(", ")
 }

@@ -38,7 +38,8 @@ pub(crate) async fn archive(context: &Context, ArchiveArgs { materials, no_wait 
         }
         Ok(material)
     };
-    change_each(context, &materials.ids(context).await?, if no_wait { "queued" } else { "archived" }, change).await
+    change_each(context, &materials.ids(context, "archive").await?, if no_wait { "queued" } else { "archived" }, change)
+        .await
 }
 
 pub(crate) async fn unarchive(
@@ -49,7 +50,13 @@ pub(crate) async fn unarchive(
         let started = context.client.unarchive_material(id).await?;
         if no_wait { Ok(started) } else { wait_for_transfer(context, started).await }
     };
-    change_each(context, &materials.ids(context).await?, if no_wait { "queued" } else { "restored" }, change).await
+    change_each(
+        context,
+        &materials.ids(context, "restore from the archive").await?,
+        if no_wait { "queued" } else { "restored" },
+        change,
+    )
+    .await
 }
 
 /// Shows the progress until the material is neither being archived nor being restored.

@@ -108,7 +108,7 @@ impl AttachArgs {
         let name = self.file.display().to_string();
         let progress = Progress::of_fraction(&name);
         let follow = |step: &str, done| progress.set_fraction(done, if is_dry_run { "checking" } else { step });
-        let report = context.client.attach_sheet(&self.file, &self.selection.to_request(), &options, &follow).await;
+        let report = context.client.attach_sheet(&self.file, &self.selection.to_change()?, &options, &follow).await;
         report.with_context(|| format!("cannot attach {name}"))
     }
 }

@@ -49,7 +49,7 @@ pub(super) async fn set(context: &Context, options: SetArgs) -> anyhow::Result<(
             return Err(WrongUsage(format!("'{name}' is given twice")).into());
         }
     }
-    let ids = options.files.ids(context).await?;
+    let ids = options.files.ids(context, "change").await?;
     let progress = Progress::of_fraction("changing attributes");
     let mut total = AttributeChanges::default();
     let mut done = 0;

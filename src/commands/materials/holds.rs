@@ -65,7 +65,7 @@ async fn change(
     done: &str,
     patch: &PatchHold,
 ) -> anyhow::Result<()> {
-    let mut ids = files.ids(context).await?;
+    let mut ids = files.ids(context, "change the hold of").await?;
     if let Some(case) = case {
         ids.extend(materials_of(context, &names::case(context, &case).await?).await?);
     }

@@ -57,7 +57,7 @@ pub(crate) async fn move_to_case(context: &Context, options: MoveArgs) -> anyhow
         confirm_mismatches(context, &case, &MismatchQuery { names: Vec::new(), materials: vec![id.clone()] }).await?;
         Ok(context.client.move_material(id, &MoveMaterial { case: Some(case) }).await?)
     };
-    change_each(context, &options.materials.ids(context).await?, "moved", change).await
+    change_each(context, &options.materials.ids(context, "move").await?, "moved", change).await
 }
 
 /// Refuses to choose among several cases, because a slide in the wrong case belongs to the wrong patient.
@@ -87,7 +87,7 @@ pub(crate) async fn trash(context: &Context, files: ChosenFiles) -> anyhow::Resu
         announce_results(context, id, "moved to the trash").await?;
         Ok(context.client.trash_material(id).await?)
     };
-    change_each(context, &files.ids(context).await?, "trashed", trash).await
+    change_each(context, &files.ids(context, "move to the trash").await?, "trashed", trash).await
 }
 
 /// Says what will become of a material's results.

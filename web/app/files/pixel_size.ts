@@ -30,7 +30,7 @@ export async function correctSelection(selection: Query): Promise<void> {
   const ids: string[] = [];
   let cursor = "";
   do {
-    const path = withQuery("/v1/selection", { ...selection, limit: String(AT_ONCE), cursor });
+    const path = withQuery("/v1/selection", { ...selection, to_change: "true", limit: String(AT_ONCE), cursor });
     const page = await api.get<SelectionPage>(path);
     ids.push(...page.items.map((row) => row.material.id));
     cursor = page.next_cursor ?? "";

@@ -56,7 +56,9 @@ pub struct Selected {
 
 impl Selector {
     pub fn new(selection: &Selection) -> Result<Self, PresentError> {
-        let filter = selection.filter.as_deref().map(parser::parse).transpose().map_err(bad_filter)?;
+        let to_change = selection.to_change == Some(true);
+        let filter =
+            selection.filter.as_deref().map(|text| parser::parse(text, to_change)).transpose().map_err(bad_filter)?;
         Ok(Self {
             space: selection.space.clone(),
             prefix: selection.prefix.as_deref().unwrap_or_default().nfc().collect(),

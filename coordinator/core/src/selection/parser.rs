@@ -13,13 +13,14 @@ use std::ops::Bound::{Excluded, Included, Unbounded};
 const AFTER_COLUMN: [&str; 9] = ["in", "not", "is", "between", "contains", "starts", "ends", "and", "or"];
 const AFTER_VALUE: [&str; 2] = ["and", "or"];
 
-pub(super) fn parse(text: &str) -> Result<Filter, String> {
+/// A variable without a value looks like `pid = ""`, so a filter that is `to_change` files takes no empty value.
+pub(super) fn parse(text: &str, to_change: bool) -> Result<Filter, String> {
     if text.len() > FILTER_LEN_MAX {
         return Err(format!(
             "there are more than {FILTER_LEN_MAX} bytes: attach a long list as a column, and filter by that"
         ));
     }
-    let mut parser = Parser { rest: text, terms: 0, conditions: Vec::new() };
+    let mut parser = Parser { rest: text, to_change, terms: 0, conditions: Vec::new() };
     let logic = parser.any()?;
     if split_first(parser.rest)?.0 != Token::End {
         return Err(parser.expected("'and' or 'or'"));
@@ -28,6 +29,7 @@ pub(super) fn parse(text: &str) -> Result<Filter, String> {
 }
 
 struct Parser<'a> {
+    to_change: bool,
     rest: &'a str,
     terms: usize,
     conditions: Vec<(String, Test)>,
@@ -165,6 +167,12 @@ impl Parser<'_> {
 
     fn value(&mut self) -> Result<Literal, String> {
         let value = self.text(&AFTER_VALUE, "a value")?;
+        if self.to_change && value.text.trim().is_empty() {
+            return Err(
+                "a value is empty, so nothing was changed. If files without a value are meant, write 'is empty'"
+                    .to_owned(),
+            );
+        }
         if !value.is_quoted {
             if value.text.contains('*') {
                 return Err(
