@@ -551,3 +551,7 @@ pub(crate) fn show_webhook_secret(body: &impl Serialize) -> Result<Call, ClientE
 pub(crate) fn list_deletions() -> Call { Call::new(Method::GET, "") }
 pub(crate) fn undo_deletion(id: impl Display) -> Call { Call::new(Method::GET, segment(id)) }
 pub(crate) fn purge_deletion(id: impl Display) -> Call { Call::new(Method::GET, segment(id)) }
+
+pub(crate) fn list_holds() -> Call { Call::new(Method::GET, "") }
+pub(crate) fn list_held_materials() -> Call { Call::new(Method::GET, "") }
+pub(crate) fn change_hold(body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::GET, "").json(body) }

@@ -44,6 +44,7 @@ mod partial_download;
 mod proxy_errors;
 mod recovery;
 mod response_body;
+mod retention;
 mod runs;
 mod saved_clusters;
 mod search;

@@ -1,12 +1,13 @@
 //! Protection of materials against deletion.
 
 use crate::{
-    Timestamp,
+    CaseId, Timestamp,
     limits::{NAME_LEN_MAX, NAME_PATTERN},
     material::deserialize_present,
 };
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 
 /// While either field applies, a material cannot be deleted and does not expire.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -30,4 +31,50 @@ pub struct PatchHold {
     #[serde(default, deserialize_with = "deserialize_present", skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = NAME_LEN_MAX), regex(pattern = NAME_PATTERN))]
     pub legal_hold: Option<Option<String>>,
+}
+
+/// A hold on a case or a space. It covers what is there or arrives, even after that is moved away.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+#[non_exhaustive]
+pub struct PlaceHold {
+    /// The held case.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub case: Option<CaseId>,
+    /// The held space.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub space: Option<String>,
+    /// The name of either.
+    pub name: String,
+    /// The reasons of its legal holds, each with the time when it was placed.
+    pub legal_holds: BTreeMap<String, Timestamp>,
+    /// It is kept at least until then.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub keep_until: Option<Timestamp>,
+    /// Whether the last change has yet to reach some of its files. It does so in the background.
+    pub is_spreading: bool,
+}
+
+/// `POST /v1/holds`. Give a case or a space. Omitted fields change nothing.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+#[non_exhaustive]
+pub struct ChangePlaceHold {
+    /// The case.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub case: Option<CaseId>,
+    /// The space.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub space: Option<String>,
+    /// Places a legal hold with this reason, which all readers of the files see.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub legal_hold: Option<String>,
+    /// Keeps it at least until then. A later date stays.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub keep_until: Option<Timestamp>,
+    /// Ends the legal hold with this reason.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub release: Option<String>,
+    /// Removes the date.
+    pub release_date: bool,
 }

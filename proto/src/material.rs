@@ -279,6 +279,9 @@ pub struct MaterialAdditions {
     /// Set if its file lies in a source. Its population is 0 until it is given replicas.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub source: Option<crate::source::InSource>,
+    /// Its own part of `legal_hold` and `keep_until`. Set only if a case or a space holds it too.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub own_hold: Option<Hold>,
     /// In the list of the trash, the deletion that has put it there. Its id then leads to nothing.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub deletion: Option<crate::DeletionId>,

@@ -134,6 +134,9 @@ pub type FullSpace = Extended<Space, SpaceAdditions>;
 #[serde(default)]
 #[non_exhaustive]
 pub struct SpaceAdditions {
+    /// Set if the space itself is held.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub hold: Option<crate::hold::Hold>,
     /// Whether its deleted and overwritten files bypass the trash.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub skips_trash: bool,

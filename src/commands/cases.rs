@@ -7,7 +7,7 @@ use crate::{
         Context,
         arguments::lifetime::{self, Lifetime},
         intake::{missing_slides, note_mismatches, warn_of_free_number},
-        materials::{daily_verbs, find},
+        materials::{daily_verbs, find, move_and_trash::describe_hold},
     },
     terminal::{name_of, pluralise, time},
 };
@@ -268,6 +268,7 @@ async fn show(context: &Context, case: &str) -> anyhow::Result<()> {
         details.push(("assignee", work.assignee.as_ref().map_or("nobody", |user| &user.name).to_owned()));
         details.push(("priority", name_of(&work.priority)));
     }
+    details.extend(case.added.hold.as_ref().and_then(describe_hold).map(|hold| ("hold", hold)));
     for slide in missing {
         let pieces: Vec<_> = [slide.part, slide.block, slide.stain].into_iter().flatten().collect();
         details.push(("missing", format!("{} {}", slide.barcode, pieces.join(" "))));

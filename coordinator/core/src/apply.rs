@@ -30,7 +30,7 @@ use super::{
 use crate::{
     arrivals::{self, apply::Mover},
     deletions::{self, apply::Deleter, commands::Way},
-    standby, worklist,
+    holds, standby, worklist,
 };
 use microtome_proto::Timestamp;
 
@@ -124,7 +124,8 @@ fn dispatch(txn: &mut StateTransaction<'_>, proposal: &Proposal, command: &Comma
         Command::Space(command) => spaces::apply::apply(txn, at, by, command),
         Command::Retention(command) => retention::apply::apply(txn, at, command),
         Command::Pipeline(command) => dispatch_pipeline(txn, at, command),
-        Command::SetHold { material, patch } => retention::holds::set(txn, at, material, patch),
+        Command::SetHold { material, patch } => holds::files::set(txn, at, material, patch),
+        Command::Hold(command) => holds::places::apply(txn, at, command),
         Command::RecordAccesses { accesses } => audit::accesses::record(txn, at, accesses),
         Command::Audit(command) => audit::apply::apply(txn, at, command),
         Command::RecordBackupCheck { check } => last_backup::record_check(txn, at, check),

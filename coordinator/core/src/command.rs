@@ -24,8 +24,9 @@ use super::{
 };
 use crate::{
     accounts::provider_login::ProviderLogin, admission::commands::AdmissionCommand, arrivals::commands::ArrivalCommand,
-    attributes::apply::AttributeRows, deletions::commands::DeletionCommand, intake::commands::IntakeCommand,
-    sources::commands::SourceCommand, standby::commands::StandbyCommand, worklist::commands::WorklistCommand,
+    attributes::apply::AttributeRows, deletions::commands::DeletionCommand, holds::places::HoldCommand,
+    intake::commands::IntakeCommand, sources::commands::SourceCommand, standby::commands::StandbyCommand,
+    worklist::commands::WorklistCommand,
 };
 use microtome_proto::{
     CaseId, ClusterId, Generation, MaterialId, NodeId, RunId, Timestamp,
@@ -168,6 +169,7 @@ pub enum Command {
         material: MaterialId,
     },
     Deletion(DeletionCommand),
+    Hold(HoldCommand),
     /// Moves a material into a case, or out of its case.
     MoveToCase {
         material: MaterialId,

@@ -36,6 +36,7 @@ pub mod compat;
 pub mod concatenation;
 pub mod deletions;
 pub mod grants;
+pub mod holds;
 pub mod idempotency;
 pub mod intake;
 pub mod last_backup;

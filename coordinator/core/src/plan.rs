@@ -23,7 +23,7 @@ use super::{
     retention, runs,
     state::reader::{StateError, StateReader, TableReader as _},
 };
-use crate::{placement::room::Room, recovery::described_cases, standby::records::is_standby};
+use crate::{holds, placement::room::Room, recovery::described_cases, standby::records::is_standby};
 use microtome_proto::{MaterialId, Timestamp};
 use std::{collections::BTreeSet, mem};
 
@@ -93,6 +93,7 @@ fn plan_all(ctx: &PlanContext<'_>, cache: &mut PlannerCache) -> Result<Vec<Comma
     }
     if is_in_charge {
         commands.extend(runs::plan::plan(ctx, &mut room)?);
+        commands.extend(holds::places::plan(ctx.view)?);
     }
     commands.extend(deletions::plan::plan(ctx)?);
     commands.extend(retention::plan::plan(ctx)?);

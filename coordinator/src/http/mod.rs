@@ -32,6 +32,7 @@ mod recovery;
 mod relay;
 mod repeatable_request;
 mod response_url_rewriting;
+mod retention;
 mod router;
 mod runs;
 mod s3;

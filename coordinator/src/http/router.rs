@@ -173,6 +173,7 @@ mod tests {
                     "/v1/sources",
                     "/v1/standby",
                     "/v1/conflicts",
+                    "/v1/holds",
                     "/v1/materials/{id}/refill",
                 ]) =>
                 {

@@ -111,6 +111,9 @@ pub type FullCase = Extended<Case, CaseAdditions>;
 #[serde(default)]
 #[non_exhaustive]
 pub struct CaseAdditions {
+    /// Set if the case itself is held.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub hold: Option<crate::hold::Hold>,
     /// Its lasting identity.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub identity: Option<LastingId>,

@@ -45,6 +45,9 @@ impl FullMaterial {
             is_moved: _,
             placed_at: _,
             source: _,
+            deletion: _,
+            // A hold follows in a request of its own.
+            own_hold: _,
         } = self.added.clone();
         let request = CreateMaterial {
             name,

@@ -103,6 +103,11 @@ impl ChosenFiles {
         self.selection.space.as_deref()
     }
 
+    /// Whether it names no single file beside a whole place.
+    pub(crate) const fn is_only_place(&self) -> bool {
+        self.ids.is_empty()
+    }
+
     /// All are listed before the first is changed, because a change may alter the selection. A person is asked whether to
     /// do the `action`, such as `delete`.
     pub(crate) async fn ids(self, context: &Context, action: &str) -> anyhow::Result<Vec<MaterialId>> {

@@ -24,7 +24,7 @@ use microtome_client::{
     transfer::failure::{NotFound, WrongUsage},
 };
 use microtome_proto::{
-    Code, MaterialId, Timestamp,
+    Code, MaterialId,
     material::{Material, MaterialState},
     selection::SelectionRow,
     slide::SlideInfo,
@@ -236,7 +236,7 @@ pub(crate) async fn show(context: &Context, options: ShowArgs) -> anyhow::Result
         pairs.push(("source", describe_source(source)));
         pairs.extend(source.earlier.as_ref().map(|id| ("earlier version", id.to_string())));
     }
-    pairs.extend(describe_hold(&material).map(|hold| ("hold", hold)));
+    pairs.extend(describe_hold(&material.hold).map(|hold| ("hold", hold)));
     pairs.extend(material.owner.clone().map(|owner| ("sent by", owner)));
     pairs.extend(material.used_at.map(|used_at| ("last read", time(used_at))));
     pairs.extend(material.replicas.iter().find_map(|replica| replica.check.clone()).map(|check| ("check", check)));

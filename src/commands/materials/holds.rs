@@ -1,6 +1,6 @@
-//! `hold` and `release`.
+//! `hold` and `release`. Those of a whole case or space are in [`place_holds`].
 
-use super::move_and_trash::change_each;
+use super::{move_and_trash::change_each, place_holds};
 use crate::{
     commands::{
         Context,
@@ -11,11 +11,9 @@ use crate::{
 use clap::{ArgGroup, Args};
 use microtome_client::transfer::failure::NotFound;
 use microtome_proto::{
-    CaseId, Code, MaterialId, Timestamp,
-    hold::PatchHold,
-    limits::PAGE_ITEMS_MAX,
-    material::{Material, MaterialState},
-    search::MaterialSearch,
+    Code, MaterialId, Timestamp,
+    hold::{ChangePlaceHold, Hold, PatchHold},
+    material::{FullMaterial, Material, MaterialState},
 };
 
 #[derive(Debug, Args)]
@@ -23,7 +21,7 @@ use microtome_proto::{
 pub(crate) struct Selection {
     #[command(flatten)]
     files: ChosenFiles,
-    /// All materials that are in this case now, including those in the trash
+    /// This case, with its notes and all files that are in it or arrive. --space alone does the same for a space
     #[arg(long, conflicts_with_all = ["space", "filter"])]
     case: Option<String>,
 }
@@ -48,39 +46,77 @@ pub(crate) struct ReleaseArgs {
     /// Remove the date set with 'hold --until', instead of the legal hold
     #[arg(long)]
     date: bool,
+    /// End only the legal hold with this reason
+    #[arg(long, value_name = "REASON", conflicts_with = "date")]
+    legal: Option<String>,
+}
+
+impl Selection {
+    /// Returns a request that names the place, if a whole one is meant.
+    async fn place(&self, context: &Context) -> anyhow::Result<Option<ChangePlaceHold>> {
+        let mut place = ChangePlaceHold::default();
+        place.case = names::optional(context, self.case.as_deref(), names::case).await?;
+        place.space = self.files.whole_space().map(str::to_owned);
+        Ok((place != ChangePlaceHold::default()).then_some(place))
+    }
 }
 
 pub(crate) async fn hold(context: &Context, HoldArgs { materials, until, legal }: HoldArgs) -> anyhow::Result<()> {
-    change(context, materials, "held", &PatchHold { keep_until: until.map(Some), legal_hold: legal.map(Some) }).await
-}
-
-pub(crate) async fn release(context: &Context, ReleaseArgs { materials, date }: ReleaseArgs) -> anyhow::Result<()> {
-    let patch = PatchHold { keep_until: date.then_some(None), legal_hold: (!date).then_some(None) };
-    change(context, materials, "released", &patch).await
-}
-
-async fn change(
-    context: &Context,
-    Selection { files, case }: Selection,
-    done: &str,
-    patch: &PatchHold,
-) -> anyhow::Result<()> {
-    let mut ids = files.ids(context, "change the hold of").await?;
-    if let Some(case) = case {
-        ids.extend(materials_of(context, &names::case(context, &case).await?).await?);
+    let patch = PatchHold { keep_until: until.map(Some), legal_hold: legal.map(Some) };
+    if let Some(place) = materials.place(context).await? {
+        place_holds::hold(context, &place, &patch).await?;
+        if materials.files.is_only_place() {
+            return Ok(());
+        }
     }
-    change_each(context, &ids, done, async |id| {
+    change(context, &materials.files.ids(context, "hold").await?, "held", &patch).await
+}
+
+pub(crate) async fn release(context: &Context, args: ReleaseArgs) -> anyhow::Result<()> {
+    let ReleaseArgs { materials, date, legal } = args;
+    let patch = PatchHold { keep_until: date.then_some(None), legal_hold: (!date).then_some(None) };
+    if let Some(place) = materials.place(context).await? {
+        place_holds::release(context, &place, &patch, legal.clone()).await?;
+        if materials.files.is_only_place() {
+            return Ok(());
+        }
+    }
+    let ids = materials.files.ids(context, "release").await?;
+    if let Some(wanted) = legal {
+        for id in &ids {
+            if own_hold(&context.client.material_extended(id).await?).legal_hold.as_ref() != Some(&wanted) {
+                return Err(
+                    NotFound(format!("{id} has no legal hold '{wanted}' of its own: nothing was changed")).into()
+                );
+            }
+        }
+    }
+    change(context, &ids, "released", &patch).await
+}
+
+/// Returns the part of a file's hold that does not come from a case or a space.
+pub(super) fn own_hold(material: &FullMaterial) -> &Hold {
+    material.added.own_hold.as_ref().unwrap_or(&material.hold)
+}
+
+pub(super) async fn change(context: &Context, ids: &[MaterialId], done: &str, patch: &PatchHold) -> anyhow::Result<()> {
+    change_each(context, ids, done, async |id| {
         let replaced = replaced_reason(context, id, patch).await?;
         let material = hold_when_copied(context, id, &without_shortening(context, id, patch).await?).await?;
         if let Some(reason) = replaced {
             note(&format!(
-                "{} ({id}) was held for '{reason}'. That reason is replaced, and one release ends the hold. If both \
-                 claims stand, repeat the command with both in --legal",
+                "{} ({id}) was held for '{reason}'. That reason is replaced, because a single file has one legal hold. \
+                 A case or a space can have several",
                 material.name
             ));
         }
         if let Some(fate) = overdue_deletion(&material, Timestamp::now()) {
             note(&format!("{} ({id}) {fate}", material.name));
+        } else if patch.legal_hold == Some(None) && material.hold.legal_hold.is_some() {
+            note(&format!(
+                "{} ({id}) is still held by a case or a space: see 'microtome materials holds'",
+                material.name
+            ));
         } else if patch.legal_hold == Some(None) && material.hold.keep_until.is_some() {
             note(&format!(
                 "{} ({id}) still has a date until which it is kept: add --date to remove that",
@@ -94,8 +130,8 @@ async fn change(
 
 async fn replaced_reason(context: &Context, id: &MaterialId, patch: &PatchHold) -> anyhow::Result<Option<String>> {
     let Some(Some(wanted)) = &patch.legal_hold else { return Ok(None) };
-    match context.client.material(id).await?.hold.legal_hold {
-        Some(present) if present != *wanted => Ok(Some(present)),
+    match &own_hold(&context.client.material_extended(id).await?).legal_hold {
+        Some(present) if present != wanted => Ok(Some(present.clone())),
         _ => Ok(None),
     }
 }
@@ -105,7 +141,7 @@ pub(super) fn is_held(material: &Material, now: Timestamp) -> bool {
 }
 
 /// Says what becomes of a file that only its hold has kept.
-fn overdue_deletion(material: &Material, now: Timestamp) -> Option<&'static str> {
+pub(super) fn overdue_deletion(material: &Material, now: Timestamp) -> Option<&'static str> {
     if is_held(material, now) {
         return None;
     }
@@ -144,8 +180,8 @@ async fn hold_when_copied(context: &Context, id: &MaterialId, patch: &PatchHold)
 
 async fn without_shortening(context: &Context, id: &MaterialId, patch: &PatchHold) -> anyhow::Result<PatchHold> {
     let Some(wanted @ Some(_)) = patch.keep_until else { return Ok(patch.clone()) };
-    let material = context.client.material(id).await?;
-    let present = material.hold.keep_until;
+    let material = context.client.material_extended(id).await?;
+    let present = own_hold(&material).keep_until;
     if present > wanted {
         note(&format!(
             "{} ({id}) keeps its later date. To shorten its hold, first run 'microtome materials release --date'",
@@ -153,25 +189,4 @@ async fn without_shortening(context: &Context, id: &MaterialId, patch: &PatchHol
         ));
     }
     Ok(PatchHold { keep_until: Some(present.max(wanted)), ..patch.clone() })
-}
-
-async fn materials_of(context: &Context, case: &CaseId) -> anyhow::Result<Vec<MaterialId>> {
-    let mut ids = Vec::new();
-    for trashed in [false, true] {
-        let mut search = MaterialSearch {
-            case: Some(case.clone()),
-            trashed: Some(trashed),
-            limit: Some(PAGE_ITEMS_MAX),
-            ..MaterialSearch::default()
-        };
-        loop {
-            let page = context.client.search_materials(&search).await?;
-            ids.extend(page.items.into_iter().map(|found| found.material.id));
-            search.cursor = page.next_cursor;
-            if search.cursor.is_none() {
-                break;
-            }
-        }
-    }
-    if ids.is_empty() { Err(NotFound(format!("{case} does not exist or has no materials")).into()) } else { Ok(ids) }
 }

@@ -8,7 +8,8 @@ mod dicom_download;
 pub(super) mod find;
 mod holds;
 mod import;
-mod move_and_trash;
+pub(super) mod move_and_trash;
+mod place_holds;
 mod placement;
 mod population;
 pub(super) mod put;
@@ -42,10 +43,12 @@ pub(crate) enum MaterialsCommand {
     Archive(archive::ArchiveArgs),
     /// Restore materials from their archive
     Unarchive(archive::ArchiveArgs),
-    /// Protect materials against deletion, until a date or by a legal hold
+    /// Protect materials, a case or a space against deletion, until a date or by a legal hold
     Hold(holds::HoldArgs),
     /// End a legal hold
     Release(holds::ReleaseArgs),
+    /// List the held cases, spaces and materials
+    Holds,
     /// Change the number of replicas of stored materials
     Population(population::PopulationArgs),
     /// Explain why a material's replicas lie where they do
@@ -68,6 +71,7 @@ pub(super) async fn run(context: &Context, command: MaterialsCommand) -> anyhow:
         MaterialsCommand::Unarchive(options) => archive::unarchive(context, options).await,
         MaterialsCommand::Hold(options) => holds::hold(context, options).await,
         MaterialsCommand::Release(options) => holds::release(context, options).await,
+        MaterialsCommand::Holds => place_holds::list(context).await,
         MaterialsCommand::Population(options) => population::run(context, options).await,
         MaterialsCommand::Placement(options) => placement::run(context, options).await,
         MaterialsCommand::Import(options) => Box::pin(import::run(context, *options)).await,

@@ -15,6 +15,7 @@ use anyhow::{Context as _, bail};
 use clap::Args;
 use microtome_proto::{
     CaseId, Code, MaterialId, Timestamp,
+    hold::Hold,
     intake::MismatchQuery,
     material::{Content, Material, MoveMaterial, PatchMaterial},
     run::ResultCounts,
@@ -125,7 +126,7 @@ pub(crate) async fn change_each(
     for id in ids {
         let changed = change(id).await.with_context(|| format!("{id} was not {done}"));
         let outcome = match changed {
-            Ok(material) => print(context, done, &material, &mut names).await,
+            Ok(material) => print_change(context, done, &material, &mut names).await,
             Err(error) => Err(error),
         };
         if ids.len() == 1 {
@@ -139,7 +140,12 @@ pub(crate) async fn change_each(
     outcomes.finish(ids.len(), done)
 }
 
-async fn print(context: &Context, done: &str, material: &Material, names: &mut Names) -> anyhow::Result<()> {
+pub(super) async fn print_change(
+    context: &Context,
+    done: &str,
+    material: &Material,
+    names: &mut Names,
+) -> anyhow::Result<()> {
     if context.terminal.json {
         return context.terminal.record(material);
     }
@@ -148,7 +154,7 @@ async fn print(context: &Context, done: &str, material: &Material, names: &mut N
         (None, Some(case)) => format!(" in {}", names.case(&context.client, case).await),
         (None, None) => String::new(),
     };
-    let lifetime = match (describe_hold(material), material.terms.expires_at) {
+    let lifetime = match (describe_hold(&material.hold), material.terms.expires_at) {
         (Some(hold), _) => format!("; {hold}"),
         (None, Some(at)) if at <= Timestamp::now() => format!("; it expired at {}", time(at)),
         (None, Some(at)) => format!("; it expires at {}", time(at)),
@@ -161,8 +167,8 @@ pub(crate) fn describe_trash(until: Timestamp) -> String {
     format!("'microtome materials untrash' restores it until {}", time(until))
 }
 
-/// Says why a material cannot be deleted, if so.
-pub(crate) fn describe_hold(Material { hold, .. }: &Material) -> Option<String> {
+/// Says why a file or a place cannot be deleted, if so.
+pub(crate) fn describe_hold(hold: &Hold) -> Option<String> {
     let legal = hold.legal_hold.as_ref().map(|reason| format!("legal hold ({reason})"));
     let date = hold.keep_until.map(|until| format!("kept at least until {}", time(until)));
     legal.into_iter().chain(date).reduce(|legal, date| format!("{legal}, {date}"))

@@ -9,6 +9,7 @@ use super::{
         names::{self, Names},
         new_space,
     },
+    materials::move_and_trash::describe_hold,
 };
 use crate::{
     commands::arguments::lifetime::{self, Lifetime},
@@ -267,6 +268,7 @@ async fn print_space(context: &Context, space: &FullSpace) -> anyhow::Result<()>
     ];
     pairs.extend(settings.expires_in_s.map(|seconds| ("expiry", lifetime::after_arrival(seconds))));
     pairs.extend(settings.idle_expires_in_s.map(|seconds| ("idle expiry", lifetime::after_last_read(seconds))));
+    pairs.extend(space.added.hold.as_ref().and_then(describe_hold).map(|hold| ("hold", hold)));
     if space.added.skips_trash {
         pairs.push(("trash", "skipped: deletions and overwrites are final".to_owned()));
     }

@@ -64,7 +64,7 @@ async fn a_viewing_is_one_audit_entry_and_a_held_slide_cannot_be_deleted() {
     as_admin(&cluster, &["hold", "--case", case, "--legal", "Claim 17", "--until", "10y"]);
     let hold = cluster.http.patch(url(&format!("/v1/materials/{id}/hold"))).json(&json!({ "legal_hold": null }));
     assert_eq!(status_and_code(cluster.send(&hold.bearer_auth(&ada)).await).await, rejection(403, "forbidden"));
-    for release in [&["release", id.as_str()][..], &["release", id.as_str(), "--date"]] {
+    for release in [&["release", "--case", case][..], &["release", "--case", case, "--date"]] {
         for request in [
             cluster.http.delete(url(&format!("/v1/materials/{id}"))),
             cluster.http.post(url(&format!("/v1/materials/{id}/trash"))),
@@ -77,7 +77,7 @@ async fn a_viewing_is_one_audit_entry_and_a_held_slide_cannot_be_deleted() {
         assert!(cluster.nodes.iter().all(|node| Cluster::holds(node, &id)));
         as_admin(&cluster, release);
     }
-    let releases = audit(&cluster, &["--action", "release_material"]);
+    let releases = audit(&cluster, &["--action", "release_case"]);
     assert!(releases.len() == 2 && releases.iter().all(|entry| entry["by"] == "story"), "{releases:?}");
     as_admin(&cluster, &["rm", id.as_str()]);
     cluster.wait_until_gone(&id).await;

@@ -9,9 +9,11 @@ use super::{
 use crate::{
     apply_error::{ApplyError, ApplyResult, reject},
     cluster::{id_allocation::next_counter, records::has_grants},
+    holds::places::end_with_place,
     idempotency::{RequestRecord, Requests, key_reused, previous_request},
     materials::records::Materials,
     outcome::Outcome,
+    spaces::records::CaseOrSpace,
     state::{
         key_encoding,
         reader::{StateError, TableReader as _},
@@ -130,6 +132,7 @@ pub(crate) fn mark_unread(txn: &mut StateTransaction<'_>, case: &CaseId) -> Resu
 
 pub(crate) fn delete(txn: &mut StateTransaction<'_>, at: Timestamp, case: &CaseId) -> ApplyResult {
     let mut record = require_case(txn, case)?;
+    end_with_place(txn, at, &CaseOrSpace::Case(case.clone()))?;
     for entry in txn.scan_records::<MaterialsByCase>(&key_encoding::numbered(case.as_str()), None) {
         if let Some(reason) = txn.get_record::<Materials>(&entry?.1)?.and_then(|material| material.hold_reason(at)) {
             return reject(Code::OnHold, format!("{case} cannot be deleted: {reason}"));

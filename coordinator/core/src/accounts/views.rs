@@ -7,7 +7,9 @@ use super::records::{
 use crate::{
     access::Subject,
     cluster::records::Meta,
+    holds,
     listing::pagination::{PresentError, filtered_page, page, page_within},
+    spaces::records::CaseOrSpace,
     state::{
         key_encoding,
         reader::{StateError, TableReader as _},
@@ -128,7 +130,10 @@ impl ClusterSnapshot<'_> {
     pub fn case(&self, id: &CaseId) -> Result<Option<FullCase>, StateError> {
         let record = self.view.get_record::<Cases>(id)?.filter(|record| record.deleted_at.is_none());
         let cluster = self.cluster_id()?;
-        Ok(record.map(|record| present_case(&cluster, id.clone(), record)))
+        let Some(record) = record else { return Ok(None) };
+        let mut case = present_case(&cluster, id.clone(), record);
+        case.added.hold = holds::views::summary(self.view, &CaseOrSpace::Case(id.clone()))?;
+        Ok(Some(case))
     }
 
     /// Lists a team's cases, oldest first.

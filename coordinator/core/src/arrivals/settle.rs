@@ -11,6 +11,7 @@ use crate::{
     apply_error::ApplyError,
     attributes::entries::keep_attached,
     audit::{events::AuditEvent, log::append_automatic},
+    holds,
     materials::{
         lineage::Lineage,
         records::MaterialRecord,
@@ -78,7 +79,7 @@ pub(super) fn apply(
                 handover::record_scale(&mut upload.spec.lineage, scale);
             }
             Comparison::Differs if is_overwritten => {
-                retire_overwritten(txn, at, upload.spec.owner.as_ref(), &earlier_id, &earlier)?
+                retire_overwritten(txn, at, upload.spec.owner.as_ref(), &earlier_id, &earlier)?;
             }
             _ if is_overwritten => {
                 let mut kept = earlier.clone();
@@ -110,6 +111,7 @@ fn take_place(
     if upload.hold.legal_hold.is_none() {
         upload.hold.legal_hold.clone_from(&earlier.hold.legal_hold);
     }
+    holds::claims::inherit(txn, upload, earlier)?;
     upload.spec.population = upload.spec.population.max(earlier.spec.population);
     upload.spec.terms.expires_at = earlier.spec.terms.expires_at;
     upload.spec.terms.idle_s = earlier.spec.terms.idle_s;

@@ -148,6 +148,7 @@ impl ClusterSnapshot<'_> {
             shown.name = name;
             shown.terms = StorageOptions { space, key, case, ..StorageOptions::default() };
             shown.hold = Default::default();
+            shown.added.own_hold = None;
             shown.used_at = None;
             shown.added.placed_at = None;
             if shown.archive.take().is_some() {

@@ -24,6 +24,7 @@ use crate::{
     archive::commands::ArchiveCommand,
     arrivals::commands::ArrivalCommand,
     command::Command,
+    holds::places::HoldCommand,
     intake::commands::IntakeCommand,
     materials::{
         commands::{NewConcatenation, NewUpload},
@@ -38,9 +39,10 @@ use crate::{
     shares::commands::ShareCommand,
     sources::commands::SourceCommand,
     spaces::commands::SpaceCommand,
+    spaces::records::CaseOrSpace,
     worklist::commands::WorklistCommand,
 };
-use microtome_proto::{MaterialId, hold::PatchHold, node::Scheduling, share::S3Access};
+use microtome_proto::{MaterialId, hold::ChangePlaceHold, hold::PatchHold, node::Scheduling, share::S3Access};
 use serde_json::json;
 
 /// Describes a command for the server's log, if it has a single entry.
@@ -91,6 +93,10 @@ pub(super) fn coverage<'a>(command: &'a Command, outcome: &Outcome) -> Coverage<
         Command::TrashMaterial { material } => OldEntry(AuditEvent::new("trash_material", material)),
         Command::RestoreMaterial { material } => OldEntry(AuditEvent::new("restore_material", material)),
         Command::SetHold { material, patch } => describe_hold(material, patch).map_or(Unchanged, OldEntry),
+        Command::Hold(HoldCommand::Change { place, change }) => {
+            describe_place_hold(place, change).map_or(Unchanged, Entry)
+        }
+        Command::Hold(HoldCommand::Spread { .. }) => Exempt("brings a hold that has its entry to the files"),
         Command::Annotate(edits) => of_annotations(edits, outcome),
         Command::RecordAccesses { .. }
         | Command::SetAttributes(_)
@@ -367,6 +373,24 @@ fn describe_hold(material: &MaterialId, patch: &PatchHold) -> Option<AuditEvent>
     let detail = legal.into_iter().chain(date).reduce(|legal, date| format!("{legal}; {date}"))?;
     let releases = patch.legal_hold == Some(None) || patch.keep_until == Some(None);
     Some(AuditEvent::new(if releases { "release_material" } else { "hold_material" }, material).with(detail))
+}
+
+fn describe_place_hold(place: &CaseOrSpace, change: &ChangePlaceHold) -> Option<AuditEvent> {
+    let mut parts = Vec::new();
+    parts.extend(change.legal_hold.as_ref().map(|reason| format!("legal hold: {reason}")));
+    parts.extend(change.keep_until.map(|until| format!("keep until {until}")));
+    parts.extend(change.release.as_ref().map(|reason| format!("end of legal hold: {reason}")));
+    parts.extend(change.release_date.then(|| "no date".to_owned()));
+    if parts.is_empty() {
+        return None;
+    }
+    let event = match (place, change.release.is_some() || change.release_date) {
+        (CaseOrSpace::Case(id), false) => AuditEvent::new("hold_case", id),
+        (CaseOrSpace::Case(id), true) => AuditEvent::new("release_case", id),
+        (CaseOrSpace::Space(name), false) => AuditEvent::new("hold_space", name),
+        (CaseOrSpace::Space(name), true) => AuditEvent::new("release_space", name),
+    };
+    Some(event.with(parts.join("; ")))
 }
 
 /// Formats the number of materials and the first few ids.

@@ -97,7 +97,7 @@ pub(crate) fn apply(
         }
         DeletionCommand::GiveWay { materials } => give_way(txn, at, materials)?,
         DeletionCommand::LeaveSpace { space, records } => {
-            spaces::apply::require_removable(txn, space)?;
+            spaces::apply::require_removable(txn, at, space)?;
             leave_space(txn, at, space, *records)?;
         }
     }

@@ -1,7 +1,7 @@
 //! What makes a file the same file, wherever it is moved, sent again or lost.
 
 use super::records::MaterialRecord;
-use crate::{annotations::rescale::Scale, arrivals::records::Address};
+use crate::{annotations::rescale::Scale, arrivals::records::Address, holds::records::Claim};
 use microtome_proto::{
     LastingId, MaterialId, ShareId, Timestamp,
     arrival::Arrival,
@@ -59,6 +59,12 @@ pub struct Lineage {
     /// The earlier upload that it repeats or may complete, until the leader has [settled](crate::arrivals::settle) that.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub continues: Option<MaterialId>,
+    /// The holds of the places in which it is or was.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub claims: Vec<Claim>,
+    /// For a result under a key, a mark of the input from which it was made.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub made_from: Option<String>,
     /// A repeat is hidden, and stays only until its original is known to be intact.
     #[serde(skip_serializing_if = "Not::not")]
     pub is_repeat: bool,
@@ -80,6 +86,7 @@ impl Lineage {
             || self.departed_from.is_some()
             || self.is_placed_by_person
             || self.is_repeat
+            || !self.claims.is_empty()
     }
 
     pub(crate) fn add_to_description(&self, terms: &mut StorageOptions) {
@@ -118,6 +125,9 @@ impl MaterialRecord {
         added.completed_by.clone_from(&lineage.completed_by);
         added.predecessors.clone_from(&lineage.predecessors);
         added.placed_at = lineage.placed_at;
+        if !lineage.claims.is_empty() {
+            added.own_hold = Some(self.hold.clone());
+        }
         added.is_moved = lineage.departed_from.is_some();
         let address = self.arrival();
         let mut arrival = Arrival::default();

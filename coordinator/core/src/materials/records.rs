@@ -290,7 +290,8 @@ impl MaterialRecord {
 
     /// Explains why the material must not be deleted at this time, if so.
     pub fn hold_reason(&self, at: Timestamp) -> Option<String> {
-        match (&self.hold.legal_hold, self.hold.keep_until) {
+        let hold = self.whole_hold();
+        match (&hold.legal_hold, hold.keep_until) {
             (Some(reason), _) => Some(format!("'{}' is under a legal hold ({reason})", self.spec.name)),
             (None, Some(until)) if at < until => {
                 Some(format!("'{}' must be kept until {}", self.spec.name, time(until)))

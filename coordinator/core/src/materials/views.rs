@@ -298,6 +298,7 @@ fn present(
     let population_live = u32::try_from(live).unwrap_or(u32::MAX);
     let mut added = record.additions(&id);
     added.source = source;
+    let hold = record.whole_hold();
     added.deletion = record.kept().map(|kept| kept.deletion.clone());
     let material = Material {
         archive: archive_status(&id, &record, observations),
@@ -316,7 +317,7 @@ fn present(
         terms: record.spec.terms,
         owner,
         used_at: record.used_at.or(record.accessed_at),
-        hold: record.hold,
+        hold,
         check: record.check,
         content: record.content,
         trashed_until: record.trashed_until,

@@ -16,6 +16,7 @@ use crate::{
     },
     compat::since,
     deletions,
+    holds::{self, records::ClaimedFiles},
     idempotency::{RequestRecord, Requests},
     intake, listing,
     nodes::records::{NodeTotals, TotalsRecord},
@@ -113,6 +114,7 @@ pub(crate) fn store_material_alone(
             after.population_at_source = None;
         }
     }
+    holds::claims::update(txn, id, before, &mut after)?;
     // A file in a source can get a replica or a hold unasked: after a restore, or from a standby.
     if after.spec.population == 0 && (!after.replicas.is_empty() || after.hold_reason(at).is_some()) {
         after.spec.population = 1;
@@ -245,6 +247,9 @@ fn material_index(
     let Some(record) = record else { return Ok(index) };
     arrivals::records::add_to_index(&mut index, id, record)?;
     deletions::records::add_to_index(&mut index, id, record)?;
+    for claim in &record.spec.lineage.claims {
+        index.add::<ClaimedFiles>(&(claim.place.clone(), id.clone()), &())?;
+    }
     intake::records::add_to_index(&mut index, id, record)?;
     sources::index::add_to_index(&mut index, id, record)?;
     if !record.is_partial() {

@@ -1,11 +1,10 @@
-//! Expiry of materials by age and by idle time, and holds that prevent deletion.
+//! Expiry of materials by age and by idle time.
 //!
 //! The planner proposes an expiry, and `apply` checks again that it is due. An extension, a read or a run that is
 //! committed in between therefore keeps the material.
 
 pub mod apply;
 pub mod commands;
-pub mod holds;
 pub mod idle_expiry;
 pub mod plan;
 pub mod records;

@@ -15,8 +15,10 @@ impl MaterialRecord {
     /// because its node aborts it if it stalls. A pipeline package never expires.
     pub fn expiry(&self) -> Option<Timestamp> {
         let deadlines = [self.spec.terms.expires_at, self.trashed_until, self.idle_expiry()];
-        let deadline = Some(deadlines.into_iter().flatten().min()?).max(self.hold.keep_until);
-        deadline.filter(|_| !self.is_deleted_for_good() && self.package_of.is_none() && self.hold.legal_hold.is_none())
+        let earliest = deadlines.into_iter().flatten().min()?;
+        let hold = self.whole_hold();
+        let deadline = Some(earliest).max(hold.keep_until);
+        deadline.filter(|_| !self.is_deleted_for_good() && self.package_of.is_none() && hold.legal_hold.is_none())
     }
 
     /// Returns when the material expires unless it is read. This is at least the idle timeout after the last

@@ -13,6 +13,7 @@ use super::{
 use crate::{
     apply_error::{ApplyError, ApplyResult, reject},
     cluster::{id_allocation::next_generation, records::has_grants},
+    holds,
     idempotency::{RequestRecord, key_reused, previous_request},
     materials,
     materials::records::Materials,
@@ -197,7 +198,11 @@ pub(crate) fn done(
         ended_at: Some(at),
         ..before.clone()
     };
-    finish(txn, at, run, &before, &after)
+    let outcome = finish(txn, at, run, &before, &after)?;
+    for output in completion.outputs {
+        holds::claims::refresh(txn, at, &output.material)?;
+    }
+    Ok(outcome)
 }
 
 /// Publishes outputs under their keys. If two have the same key, changes nothing and returns the reason.

@@ -125,6 +125,7 @@ fn is_annotated(view: &dyn StateReader, id: &MaterialId) -> Result<bool, StateEr
 pub(super) fn has_work(view: &dyn StateReader, id: &MaterialId, record: &MaterialRecord) -> Result<bool, StateError> {
     // Its name, place, population and holds are parts of its description.
     Ok(!record.part_versions.is_empty()
+        || !record.spec.lineage.claims.is_empty()
         || !record.spec.terms.metadata.is_empty()
         || is_annotated(view, id)?
         || view.scan_keys::<Notes>(&Topic::Material(id.clone()).prefix(), None).next().is_some()

@@ -2,6 +2,7 @@
 
 use super::{
     commands::SpaceCommand,
+    records::CaseOrSpace,
     records::{FilesByKey, FormerAddresses, SpaceRecord, SpaceTotals, Spaces},
 };
 use crate::{
@@ -13,6 +14,7 @@ use crate::{
         apply::{Deleter, delete, leave_space},
         commands::Way,
     },
+    holds::places::{end_with_place, require_free},
     intake::apply::forget_space,
     listing::scope_index::index_space,
     outcome::Outcome,
@@ -94,8 +96,13 @@ pub(crate) fn require_space(txn: &StateTransaction<'_>, name: &String) -> Result
     }
 }
 
-pub(crate) fn require_removable(txn: &StateTransaction<'_>, name: &String) -> Result<SpaceRecord, ApplyError> {
+pub(crate) fn require_removable(
+    txn: &StateTransaction<'_>,
+    at: Timestamp,
+    name: &String,
+) -> Result<SpaceRecord, ApplyError> {
     let record = require_space(txn, name)?;
+    require_free(txn, at, &CaseOrSpace::Space(name.clone()), "it")?;
     let totals = txn.get_record::<SpaceTotals>(name)?.unwrap_or_default();
     if totals.replicas > 0 {
         let detail = match totals.replicas {
@@ -109,7 +116,8 @@ pub(crate) fn require_removable(txn: &StateTransaction<'_>, name: &String) -> Re
 }
 
 fn delete_space(txn: &mut StateTransaction<'_>, at: Timestamp, name: &String) -> ApplyResult {
-    let record = require_removable(txn, name)?;
+    let record = require_removable(txn, at, name)?;
+    end_with_place(txn, at, &CaseOrSpace::Space(name.clone()))?;
     leave_space(txn, at, name, usize::MAX)?;
     for address in &record.settings.former_addresses {
         txn.remove::<FormerAddresses>(address);

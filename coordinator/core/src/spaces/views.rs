@@ -1,8 +1,10 @@
 //! API representations of spaces and their files.
 
+use super::records::CaseOrSpace;
 use super::records::{FilesByKey, SpaceTotals, Spaces};
 use crate::{
     access::{Action, Resource, Subject, decide},
+    holds,
     listing::{pagination, pagination::PresentError},
     materials::{
         records::{MaterialRecord, Materials},
@@ -48,6 +50,7 @@ impl ClusterSnapshot<'_> {
         let (created_at, materials, bytes) = (record.created_at, totals.replicas, totals.bytes);
         let mut added = SpaceAdditions::default();
         added.skips_trash = record.skips_trash;
+        added.hold = holds::views::summary(self.view, &CaseOrSpace::Space(key.clone()))?;
         Ok(Some(FullSpace::new(Space { name: key, description, created_at, materials, bytes }, added)))
     }
 

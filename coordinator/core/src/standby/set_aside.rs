@@ -50,6 +50,7 @@ pub(super) fn set_aside(
     if !import.keeps_holds {
         // The first site deletes a file only after its hold has ended.
         after.hold = Hold::default();
+        after.spec.lineage.claims.clear();
     }
     leave_place(txn, import.at, import.terms.keep_s, &mut after)?;
     write_mirrored(txn, import.at, id, Some(&before), after)
@@ -93,8 +94,12 @@ fn leave_place(
     let MaterialSpec { terms, owner, lineage, .. } = &mut file.spec;
     let place =
         FormerPlace { case: terms.case.take(), space: terms.space.take(), key: terms.key.take(), owner: owner.take() };
-    **lineage =
-        Lineage { identity: lineage.identity.take(), parts: std::mem::take(&mut lineage.parts), ..Lineage::default() };
+    **lineage = Lineage {
+        identity: lineage.identity.take(),
+        claims: std::mem::take(&mut lineage.claims),
+        parts: std::mem::take(&mut lineage.parts),
+        ..Lineage::default()
+    };
     file.set_aside = Some(Box::new(place));
     file.sequence = FIRST_SEQUENCE + next_counter(txn, |meta| &mut meta.material_last)?;
     file.kept = None;

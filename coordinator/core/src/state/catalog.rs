@@ -47,6 +47,7 @@ catalog! {
     cluster::records { Meta }
     deletions::records { Deletions, KeptCases, KeptCasesByEnd, KeptFiles, KeptIds,
         KeptTotals, KeptInPlace, KeptOnNode, KeptBytes }
+    holds::records { PlaceHolds, SpreadingHolds, ClaimedFiles }
     idempotency { Requests, RecentRequests }
     intake::records { IntakeRules, PendingIntake, Announcements, AnnouncedBarcodes, AwaitedKeys }
     listing::records { InScope }

@@ -11,6 +11,7 @@ use crate::{
     },
     apply_error::{ApplyResult, reject},
     cluster::id_allocation::next_counter,
+    holds::places::require_free_notes,
     materials::write_record::require_material,
     outcome::Outcome,
     state::{
@@ -31,7 +32,10 @@ pub(crate) fn apply(txn: &mut StateTransaction<'_>, at: Timestamp, command: &Wor
             txn.put::<Cases>(&case, &CaseRecord { priority, ..require_case(txn, &case)? })?;
         }
         WorklistCommand::AddNote { topic, content } => return add_note(txn, at, topic, content),
-        WorklistCommand::DeleteNote { topic, number } => delete_note(txn, &(topic, number))?,
+        WorklistCommand::DeleteNote { topic, number } => {
+            require_free_notes(txn, at, &topic)?;
+            delete_note(txn, &(topic, number))?;
+        }
         WorklistCommand::DismissNotice { user, number } => {
             // Writing the note again puts it into the journal, so that its copies stop waiting too.
             if let Some(topic) = txn.get_record::<Notices>(&(user.clone(), number))?

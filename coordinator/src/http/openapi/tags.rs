@@ -4,15 +4,14 @@ use super::{route_declaration::ApiTag, server_routes};
 use crate::http::{
     accounts, annotations, archives, audit, batches, cluster, deletions,
     downloads::{file_routes, image_routes},
-    grants, intake, materials, nodes, pipelines, recovery, runs, search, shares, sites, sources, spaces, standby,
-    studies, teams, uploads, users, worklist,
+    grants, intake, materials, nodes, pipelines, recovery, retention, runs, search, shares, sites, sources, spaces,
+    standby, studies, teams, uploads, users, worklist,
 };
 
 /// Returns all tags in display order.
 pub(crate) fn all() -> Vec<ApiTag> {
     vec![
         materials::routes::api_tag(),
-        deletions::routes::api_tag(),
         uploads::routes::api_tag(),
         file_routes::api_tag(),
         image_routes::api_tag(),
@@ -42,6 +41,8 @@ pub(crate) fn all() -> Vec<ApiTag> {
         recovery::routes::api_tag(),
         sites::routes::api_tag(),
         standby::routes::api_tag(),
+        deletions::routes::api_tag(),
+        retention::routes::api_tag(),
         server_routes::api_tag(),
     ]
 }

@@ -55,7 +55,7 @@ fn no_route_leaves_out_added_fields() {
     let document = document(&tags::all(), true);
     let schemas = document["components"]["schemas"].as_object().unwrap();
     // Pages of all kinds have been released under one name.
-    for name in schemas.keys().filter(|name| *name != "Page") {
+    for name in schemas.keys().filter(|name| name.trim_end_matches(char::is_numeric) != "Page") {
         assert!(!schemas.contains_key(&format!("{name}2")), "the routes use two types that are named {name}");
     }
 }

@@ -10,8 +10,13 @@ use crate::{
     },
     apply_error::ApplyError,
     deletions,
+    holds::{
+        self,
+        records::{HoldRecord, PlaceHolds},
+    },
     intake::announcements::barcode_in_team,
     listing::scope_index::index_space,
+    spaces::records::CaseOrSpace,
     spaces::records::{FormerAddresses, SpaceRecord, Spaces},
     standby::{
         merge::{Versions, name_for},
@@ -175,6 +180,49 @@ impl Mirrored for Cases {
             versions.remarks.push(format!("both sites opened that number. This case is now named '{}'. If it is the same as {other}, move its slides there", case.name));
         }
         Ok(Some(case))
+    }
+}
+
+impl Mirrored for PlaceHolds {
+    type Portable = HoldRecord;
+
+    fn export(_: &dyn StateReader, _: &CaseOrSpace, hold: HoldRecord) -> Result<Option<HoldRecord>, StateError> {
+        Ok(Some(hold))
+    }
+
+    fn import(
+        txn: &mut StateTransaction<'_>,
+        _: &Import,
+        place: &CaseOrSpace,
+        hold: Option<HoldRecord>,
+    ) -> Result<(), ApplyError> {
+        Ok(holds::places::write(txn, place, &hold.unwrap_or_default())?)
+    }
+
+    fn title(_: &dyn StateReader, place: &CaseOrSpace, _: &HoldRecord) -> String {
+        format!("The hold on {place}")
+    }
+
+    fn with_protection_of(ours: &HoldRecord, theirs: &HoldRecord, _: Timestamp) -> Option<HoldRecord> {
+        let mut both = ours.clone();
+        both.strengthen(theirs);
+        (both != *ours).then_some(both)
+    }
+
+    /// If both sites have changed it, all that either of them holds stays held.
+    fn merge(
+        _: &mut StateTransaction<'_>,
+        _: &Import,
+        _: &CaseOrSpace,
+        versions: &mut Versions<HoldRecord>,
+    ) -> Result<Option<HoldRecord>, ApplyError> {
+        if versions.ours == versions.common {
+            return Ok(versions.theirs.clone());
+        }
+        let mut both = versions.ours.clone().unwrap_or_default();
+        both.strengthen(&versions.theirs.clone().unwrap_or_default());
+        versions.remarks.push("both sites changed it, and the holds of both stand".to_owned());
+        Ok(Some(both).filter(|both| *both != HoldRecord::default()))
     }
 }
 

@@ -1,12 +1,12 @@
-//! Sets and releases holds. `store_material` enforces them.
+//! Sets and releases the hold of a single file.
 
-use super::idle_expiry::used_by_runs;
 use crate::{
     accounts::cases::check_case_exists,
     apply_error::{ApplyResult, reject},
     cluster::records::has_grants,
     materials::write_record::{require_complete, store_material},
     outcome::Outcome,
+    retention::idle_expiry::used_by_runs,
     runs::records::Runs,
     state::{reader::TableReader as _, transaction::StateTransaction},
 };

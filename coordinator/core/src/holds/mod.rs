@@ -1,0 +1,10 @@
+//! Holds, which prevent deletion. `store_material` enforces them.
+//!
+//! A hold on a case or a space is a record of that place, and each file there carries a [claim](records::Claim) of it. So
+//! the hold goes wherever the file and its description go: to another case, to the nodes, an archive or a standby.
+
+pub(crate) mod claims;
+pub(crate) mod files;
+pub mod places;
+pub mod records;
+pub mod views;

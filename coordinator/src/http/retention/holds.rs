@@ -1,0 +1,53 @@
+//! `/v1/holds`.
+
+use crate::{
+    core::{
+        command::Command,
+        holds::{places::HoldCommand, views},
+    },
+    http::{Shared, access::RequestActor, response_url_rewriting::json_for, validate},
+};
+use axum::{Extension, extract::State};
+use microtome_proto::{
+    Problem, Timestamp,
+    hold::{ChangePlaceHold, PlaceHold},
+    material::FullMaterial,
+    page::{Page, PageQuery},
+};
+use microtome_server::{
+    ClientAddresses,
+    auth::Caller,
+    extract::{Json, Query},
+};
+
+pub(super) async fn places(
+    State(app): Shared,
+    Query(query): Query<PageQuery>,
+) -> Result<axum::Json<Page<PlaceHold>>, Problem> {
+    app.read(|snapshot| views::places(snapshot.view, &query)).await.map(axum::Json)
+}
+
+pub(super) async fn files(
+    State(app): Shared,
+    client: ClientAddresses,
+    Query(query): Query<PageQuery>,
+) -> Result<axum::Json<Page<FullMaterial>>, Problem> {
+    let page = app.read(|snapshot| views::files(&snapshot, Timestamp::now(), &query)).await?;
+    Ok(json_for(&client, page))
+}
+
+pub(super) async fn change(
+    State(app): Shared,
+    Extension(caller): Extension<Caller>,
+    RequestActor(by): RequestActor,
+    Json(change): Json<ChangePlaceHold>,
+) -> Result<axum::Json<PlaceHold>, Problem> {
+    if let Some(reason) = &change.legal_hold {
+        validate::name("legal_hold", reason)?;
+    }
+    app.group.linearize().await?;
+    let place = app.place_named(&caller, change.case.as_ref(), change.space.as_deref())?;
+    let command = Command::Hold(HoldCommand::Change { place: place.clone(), change });
+    app.group.propose_by(by, command).await?.into_result()?;
+    app.read_state(|view| views::of_place(view, &place)).map(axum::Json)
+}

@@ -1,0 +1,24 @@
+//! The rules of a case or a space on how long its files stay.
+
+mod holds;
+pub(super) mod routes;
+
+use crate::{
+    core::spaces::records::CaseOrSpace,
+    http::{App, validate},
+};
+use microtome_proto::{CaseId, Problem};
+use microtome_server::auth::Caller;
+
+impl App {
+    fn place_named(&self, caller: &Caller, case: Option<&CaseId>, space: Option<&str>) -> Result<CaseOrSpace, Problem> {
+        match (case, space) {
+            (Some(case), None) => Ok(CaseOrSpace::Case(case.clone())),
+            (None, Some(space)) => {
+                validate::space_name(space)?;
+                Ok(CaseOrSpace::Space(self.stored_space(caller, space)?))
+            }
+            _ => Err(validate::bad_request("give either 'case' or 'space'")),
+        }
+    }
+}

@@ -1,0 +1,215 @@
+//! Holds and releases a whole case or space, and lists all holds.
+
+use super::{
+    holds::{self, overdue_deletion, own_hold},
+    move_and_trash::{describe_hold, print_change},
+};
+use crate::{
+    commands::{Context, arguments::names::Names},
+    progress::Progress,
+    terminal::{note, pluralise, time},
+};
+use comfy_table::Cell;
+use microtome_client::{
+    fetch_all_pages,
+    transfer::failure::{NotFound, WrongUsage},
+};
+use microtome_proto::{
+    Code, MaterialId, Timestamp,
+    hold::{ChangePlaceHold, Hold, PatchHold, PlaceHold},
+    material::{FullMaterial, Material},
+    page::{Page, PageQuery},
+    search::MaterialSearch,
+};
+
+pub(super) async fn hold(context: &Context, place: &ChangePlaceHold, patch: &PatchHold) -> anyhow::Result<()> {
+    let files = files_in(context, place).await?;
+    if present_hold(context, place).await?.is_none() {
+        note("the coordinators are too old to hold a whole place: only the files that are there now are held");
+        return holds::change(context, &ids_of(&files), "held", patch).await;
+    }
+    let mut change = place.clone();
+    change.legal_hold = patch.legal_hold.clone().flatten();
+    change.keep_until = patch.keep_until.flatten();
+    let hold = spread(context, place, &change).await?;
+    if change.keep_until.is_some() && hold.keep_until > change.keep_until {
+        note(&format!(
+            "{} keeps its later date. To shorten its hold, first run 'microtome materials release --date'",
+            hold.name
+        ));
+    }
+    print_files(context, place, "held").await?;
+    note(&format!("{} is held with its notes, and with all that arrives: {}", title(&hold), describe(&hold)));
+    Ok(())
+}
+
+/// Also ends the equal holds of its single files, because version 0.8 held a case file by file.
+pub(super) async fn release(
+    context: &Context,
+    place: &ChangePlaceHold,
+    patch: &PatchHold,
+    reason: Option<String>,
+) -> anyhow::Result<()> {
+    let files = files_in(context, place).await?;
+    let Some(before) = present_hold(context, place).await? else {
+        return holds::change(context, &ids_of(&files), "released", patch).await;
+    };
+    let mut change = place.clone();
+    change.release_date = patch.keep_until.is_some();
+    if !change.release_date {
+        change.release = reason_to_end(&before, reason)?;
+    }
+    let mut single = Vec::new();
+    for file in files.iter().filter(|file| file.hold != Hold::default()) {
+        // A file that the trash keeps has no hold of its own, and its id leads to nothing.
+        if let Ok(file) = context.client.material_extended(&file.id).await
+            && is_ended_by(&change, &file)
+        {
+            single.push(file.base.id);
+        }
+    }
+    if let Some(reason) = change.release.as_ref().filter(|reason| !before.legal_holds.contains_key(*reason))
+        && single.is_empty()
+    {
+        let message =
+            format!("{} has no legal hold '{reason}': 'microtome materials holds' lists them", title(&before));
+        return Err(NotFound(message).into());
+    }
+    confirm_overdue(context, &files)?;
+    let after = spread(context, place, &change).await?;
+    for id in &single {
+        context.client.patch_hold(id, patch).await?;
+    }
+    print_files(context, place, "released").await?;
+    if !after.legal_holds.is_empty() || after.keep_until.is_some() {
+        note(&format!("{} is still held: {}", title(&after), describe(&after)));
+    }
+    Ok(())
+}
+
+/// Returns `None` if the place has no legal hold, and none is named.
+fn reason_to_end(hold: &PlaceHold, named: Option<String>) -> anyhow::Result<Option<String>> {
+    if named.is_none() && hold.legal_holds.len() > 1 {
+        let message = format!("{} has several holds, so name one with --legal: {}", title(hold), describe(hold));
+        return Err(WrongUsage(message).into());
+    }
+    Ok(named.or_else(|| hold.legal_holds.keys().next().cloned()))
+}
+
+fn is_ended_by(change: &ChangePlaceHold, file: &FullMaterial) -> bool {
+    let own = own_hold(file);
+    if change.release_date {
+        return own.keep_until.is_some();
+    }
+    own.legal_hold.is_some() && (change.release.is_none() || own.legal_hold == change.release)
+}
+
+fn confirm_overdue(context: &Context, files: &[Material]) -> anyhow::Result<()> {
+    let is_overdue = |file: &&Material| {
+        let released = Material { hold: Hold::default(), ..(*file).clone() };
+        overdue_deletion(&released, Timestamp::now()).is_some()
+    };
+    let count = files.iter().filter(is_overdue).count() as u64;
+    if count == 0 {
+        return Ok(());
+    }
+    let files = pluralise(count, "file has", "files have");
+    context.terminal.confirm(&format!("{files} expired, and will be deleted for good when the last hold ends"))
+}
+
+/// Returns `None` if the coordinators know no holds of places.
+async fn present_hold(context: &Context, place: &ChangePlaceHold) -> anyhow::Result<Option<PlaceHold>> {
+    match context.client.change_place_hold(place).await {
+        Err(error) if matches!(error.code(), Some(Code::NotFound | Code::Upgrading)) => Ok(None),
+        hold => Ok(Some(hold?)),
+    }
+}
+
+/// Makes a change, and waits until it has reached all files.
+async fn spread(context: &Context, place: &ChangePlaceHold, change: &ChangePlaceHold) -> anyhow::Result<PlaceHold> {
+    let _progress = Progress::of_fraction("reaching its files");
+    let mut hold = context.client.change_place_hold(change).await?;
+    while hold.is_spreading {
+        hold = context.client.change_place_hold(place).await?;
+    }
+    Ok(hold)
+}
+
+/// Returns the files of a place, also those in the trash.
+async fn files_in(context: &Context, place: &ChangePlaceHold) -> anyhow::Result<Vec<Material>> {
+    let client = &context.client;
+    let Some(case) = &place.case else {
+        let space = place.space.as_deref().unwrap_or_default();
+        client.space(space).await?;
+        return Ok(fetch_all_pages(async |query| client.materials_in(space, &query).await).await?);
+    };
+    client.case(case).await?;
+    let mut files = Vec::new();
+    for trashed in [false, true] {
+        let found = fetch_all_pages(async |PageQuery { limit, cursor }| {
+            let search = MaterialSearch {
+                case: Some(case.clone()),
+                trashed: Some(trashed),
+                limit,
+                cursor,
+                ..MaterialSearch::default()
+            };
+            let found = client.search_materials(&search).await?;
+            Ok(Page { items: found.items, next_cursor: found.next_cursor })
+        });
+        files.extend(found.await?.into_iter().map(|found| found.material));
+    }
+    Ok(files)
+}
+
+fn ids_of(files: &[Material]) -> Vec<MaterialId> {
+    files.iter().map(|file| file.id.clone()).collect()
+}
+
+async fn print_files(context: &Context, place: &ChangePlaceHold, done: &str) -> anyhow::Result<()> {
+    let mut names = Names::default();
+    for file in files_in(context, place).await? {
+        print_change(context, done, &file, &mut names).await?;
+        if let Some(fate) = overdue_deletion(&file, Timestamp::now()) {
+            note(&format!("{} ({}) {fate}", file.name, file.id));
+        }
+    }
+    Ok(())
+}
+
+fn title(hold: &PlaceHold) -> String {
+    format!("the {} {}", if hold.case.is_some() { "case" } else { "space" }, hold.name)
+}
+
+fn describe(hold: &PlaceHold) -> String {
+    let mut parts: Vec<_> = hold.legal_holds.keys().map(|reason| format!("legal hold ({reason})")).collect();
+    parts.extend(hold.keep_until.map(|until| format!("kept at least until {}", time(until))));
+    parts.join(", ")
+}
+
+pub(super) async fn list(context: &Context) -> anyhow::Result<()> {
+    let places = fetch_all_pages(async |query| context.client.held_places(&query).await).await?;
+    let files = fetch_all_pages(async |query| context.client.held_materials(&query).await).await?;
+    if context.terminal.json {
+        return context.terminal.document(&serde_json::json!({ "places": places, "materials": files }));
+    }
+    let mut rows = Vec::new();
+    for place in &places {
+        for (reason, since) in &place.legal_holds {
+            rows.push([title(place), format!("legal hold ({reason})"), time(*since)]);
+        }
+        if let Some(until) = place.keep_until {
+            rows.push([title(place), format!("kept at least until {}", time(until)), "-".to_owned()]);
+        }
+    }
+    for file in &files {
+        let hold = describe_hold(own_hold(file)).unwrap_or_default();
+        rows.push([format!("the file {} ({})", file.name, file.id), hold, "-".to_owned()]);
+    }
+    if rows.is_empty() {
+        note("nothing is held");
+        return Ok(());
+    }
+    let rows = rows.into_iter().map(|row| row.map(Cell::new).to_vec()).collect();
+    context.terminal.table(&["HELD", "HOLD", "SINCE"], rows, &[])
+}
