@@ -149,14 +149,35 @@ pub(crate) fn list_scope_changes() -> Call { Call::new(Method::GET, "/v1/copies/
 /// Stores notes, annotations and runs from another site.
 pub(crate) fn copy_work(body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::POST, "/v1/copies/work").json(body) }
 
+/// Lists the deletions that the caller may undo, newest first.
+pub(crate) fn list_deletions() -> Call { Call::new(Method::GET, "/v1/deletions") }
+
+/// Makes a deletion final.
+pub(crate) fn purge_deletion(id: impl Display) -> Call { Call::new(Method::POST, format!("/v1/deletions/{id}/purge", id = segment(id))) }
+
+/// Brings back what a deletion has taken.
+pub(crate) fn undo_deletion(id: impl Display) -> Call { Call::new(Method::POST, format!("/v1/deletions/{id}/undo", id = segment(id))) }
+
 /// Streams changes.
 pub(crate) fn listen() -> Call { Call::new(Method::GET, "/v1/events") }
+
+/// Gives stored files the expiry of their case or space, or counts them.
+pub(crate) fn apply_expiry(body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::POST, "/v1/expiry").json(body) }
 
 /// Lists grants, the newest first.
 pub(crate) fn list_grants() -> Call { Call::new(Method::GET, "/v1/grants") }
 
 /// Ends a grant.
 pub(crate) fn end_grant(id: impl Display) -> Call { Call::new(Method::DELETE, format!("/v1/grants/{id}", id = segment(id))) }
+
+/// Lists the held cases and spaces.
+pub(crate) fn list_holds() -> Call { Call::new(Method::GET, "/v1/holds") }
+
+/// Holds or releases a case or a space.
+pub(crate) fn change_hold(body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::POST, "/v1/holds").json(body) }
+
+/// Lists the materials with a hold of their own.
+pub(crate) fn list_held_materials() -> Call { Call::new(Method::GET, "/v1/holds/materials") }
 
 /// Lists the invitations to teams that the caller administers.
 pub(crate) fn list_invitations() -> Call { Call::new(Method::GET, "/v1/invitations") }
@@ -547,11 +568,3 @@ pub(crate) fn create_user_token(id: impl Display, body: &impl Serialize) -> Resu
 
 /// Shows the secret that signs the webhooks to an address.
 pub(crate) fn show_webhook_secret(body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::POST, "/v1/webhook-secrets").json(body) }
-
-pub(crate) fn list_deletions() -> Call { Call::new(Method::GET, "") }
-pub(crate) fn undo_deletion(id: impl Display) -> Call { Call::new(Method::GET, segment(id)) }
-pub(crate) fn purge_deletion(id: impl Display) -> Call { Call::new(Method::GET, segment(id)) }
-
-pub(crate) fn list_holds() -> Call { Call::new(Method::GET, "") }
-pub(crate) fn list_held_materials() -> Call { Call::new(Method::GET, "") }
-pub(crate) fn change_hold(body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::GET, "").json(body) }

@@ -2,6 +2,7 @@
 
 use crate::{Client, ClientError, generated_requests};
 use microtome_proto::{
+    expiry::{ApplyExpiry, ExpiryChanges},
     hold::{ChangePlaceHold, PlaceHold},
     material::FullMaterial,
     page::{Page, PageQuery},
@@ -16,6 +17,11 @@ impl Client {
     /// Fetches a page of `GET /v1/holds/materials`.
     pub async fn held_materials(&self, query: &PageQuery) -> Result<Page<FullMaterial>, ClientError> {
         self.page(generated_requests::list_held_materials(), query).await
+    }
+
+    /// One step of `POST /v1/expiry`.
+    pub async fn apply_expiry(&self, request: &ApplyExpiry) -> Result<ExpiryChanges, ClientError> {
+        self.send_json(&generated_requests::apply_expiry(request)?).await
     }
 
     /// `POST /v1/holds`.

@@ -29,6 +29,7 @@ pub mod copies;
 pub mod deletion;
 pub mod event;
 pub mod evidence;
+pub mod expiry;
 mod extended;
 pub mod grant;
 pub mod hold;

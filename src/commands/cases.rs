@@ -1,6 +1,10 @@
 //! `cases`: manages a team's cases.
 
-use super::arguments::names::{self, Names};
+use super::arguments::{
+    names::{self, Names},
+    optional_limit::{OptionalLimit, or_none},
+    stored_expiry::StoredExpiryArgs,
+};
 use crate::{
     commands::deletions::note_way_back,
     commands::{
@@ -44,17 +48,8 @@ pub(crate) enum CasesCommand {
         /// Case name or ID
         case: String,
     },
-    /// Change a case's name or description
-    Set {
-        /// Case name or ID
-        case: String,
-        /// New name
-        #[arg(long, value_name = "NAME")]
-        name: Option<String>,
-        /// New description
-        #[arg(long, value_name = "TEXT")]
-        description: Option<String>,
-    },
+    /// Change a case's name, description or expiry
+    Set(SetCaseArgs),
     /// Search cases, the latest activity first
     Find(find::FindCasesArgs),
     /// Set a case's state, or mark it as read or unread
@@ -133,6 +128,27 @@ pub(crate) struct AddCaseArgs {
     idle_expires_in: Option<Lifetime>,
 }
 
+/// See [`CasesCommand::Set`].
+#[derive(Debug, Args)]
+pub(crate) struct SetCaseArgs {
+    /// Case name or ID
+    case: String,
+    /// New name
+    #[arg(long, value_name = "NAME")]
+    name: Option<String>,
+    /// New description
+    #[arg(long, value_name = "TEXT")]
+    description: Option<String>,
+    /// Delete materials after this time, such as 30min, 12h, 7d or 6mo, or 'none'
+    #[arg(long, value_name = "TIME", value_parser = or_none::<Lifetime>)]
+    expires_in: Option<OptionalLimit<Lifetime>>,
+    /// Delete materials that have not been read for this time, or 'none'
+    #[arg(long, value_name = "TIME", value_parser = or_none::<Lifetime>)]
+    idle_expires_in: Option<OptionalLimit<Lifetime>>,
+    #[command(flatten)]
+    stored: StoredExpiryArgs,
+}
+
 pub(crate) async fn run(context: &Context, command: CasesCommand) -> anyhow::Result<()> {
     let client = &context.client;
     match command {
@@ -152,15 +168,7 @@ pub(crate) async fn run(context: &Context, command: CasesCommand) -> anyhow::Res
             let case = names::case(context, &case).await?;
             daily_verbs::show_list(context, &checked_files(context, &case).await?)
         }
-        CasesCommand::Set { case, name, description } => {
-            let patch = PatchCase { name, description, ..PatchCase::default() };
-            let before = client.case(&names::case(context, &case).await?).await?;
-            let after = client.patch_case(&before.id, &patch).await?;
-            if number_key(&before.name) != number_key(&after.name) {
-                warn_of_free_number(context, &before).await;
-            }
-            print_case(context, &after, Vec::new()).await
-        }
+        CasesCommand::Set(args) => set(context, args).await,
         CasesCommand::Find(options) => find::cases(context, options).await,
         CasesCommand::Mark { case, state, read, unread } => {
             client
@@ -193,6 +201,25 @@ pub(crate) async fn run(context: &Context, command: CasesCommand) -> anyhow::Res
         }
         CasesCommand::Rm { case, for_good } => remove(context, &case, for_good).await,
     }
+}
+
+async fn set(context: &Context, args: SetCaseArgs) -> anyhow::Result<()> {
+    let patch = PatchCase {
+        name: args.name,
+        description: args.description,
+        expires_in_s: lifetime::changed(context, args.expires_in)?,
+        idle_expires_in_s: lifetime::changed(context, args.idle_expires_in)?,
+    };
+    let before = context.client.case(&names::case(context, &args.case).await?).await?;
+    let after = context.client.patch_case(&before.id, &patch).await?;
+    if number_key(&before.name) != number_key(&after.name) {
+        warn_of_free_number(context, &before).await;
+    }
+    print_case(context, &after, Vec::new()).await?;
+    if args.stored.is_given() || args.expires_in.is_some() || args.idle_expires_in.is_some() {
+        args.stored.in_case(context, &after.id, &[]).await?;
+    }
+    Ok(())
 }
 
 async fn remove(context: &Context, case: &str, for_good: bool) -> anyhow::Result<()> {

@@ -1,5 +1,6 @@
 //! The periods after which files are deleted. A mistake in one cannot be undone, because expired files skip the trash.
 
+use super::optional_limit::OptionalLimit;
 use crate::{
     commands::Context,
     terminal::note,
@@ -33,6 +34,16 @@ pub(crate) fn confirmed(context: &Context, lifetime: Option<Lifetime>) -> anyhow
         anyhow::ensure!(context.terminal.goes_on()?, "nothing was changed");
     }
     Ok(Some(duration))
+}
+
+/// Like [`confirmed`], in seconds, for an option that may be left out or be 'none'.
+#[expect(clippy::option_option, reason = "it is the field of a patch")]
+pub(crate) fn changed(
+    context: &Context,
+    option: Option<OptionalLimit<Lifetime>>,
+) -> anyhow::Result<Option<Option<u64>>> {
+    let Some(OptionalLimit(lifetime)) = option else { return Ok(None) };
+    Ok(Some(confirmed(context, lifetime)?.map(|period| period.as_secs())))
 }
 
 pub(crate) fn after_arrival(seconds: u64) -> String {

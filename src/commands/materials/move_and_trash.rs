@@ -6,6 +6,7 @@ use crate::{
         arguments::{
             names::{self, Names},
             selection::ChosenFiles,
+            stored_expiry::StoredExpiryArgs,
         },
         intake::confirm_mismatches,
     },
@@ -21,7 +22,10 @@ use microtome_proto::{
     run::ResultCounts,
     search::CaseSearch,
 };
-use std::collections::BTreeMap;
+use std::{
+    collections::BTreeMap,
+    sync::{Mutex, PoisonError},
+};
 
 #[derive(Debug, Args)]
 pub(crate) struct RenameArgs {
@@ -41,6 +45,8 @@ pub(crate) struct MoveArgs {
     /// Move each file to the case that is named at the start of its name or barcode
     #[arg(long, conflicts_with = "case")]
     by_name: bool,
+    #[command(flatten)]
+    stored: StoredExpiryArgs,
 }
 
 pub(crate) async fn rename(context: &Context, RenameArgs { id, name }: RenameArgs) -> anyhow::Result<()> {
@@ -50,15 +56,22 @@ pub(crate) async fn rename(context: &Context, RenameArgs { id, name }: RenameArg
 
 pub(crate) async fn move_to_case(context: &Context, options: MoveArgs) -> anyhow::Result<()> {
     let given = names::optional(context, options.case.as_deref(), names::case).await?;
+    let arrived = Mutex::new(BTreeMap::<CaseId, Vec<MaterialId>>::new());
     let change = async |id: &MaterialId| {
         let case = match &given {
             Some(case) => case.clone(),
             None => matching_case(context, context.client.material(id).await?).await?,
         };
         confirm_mismatches(context, &case, &MismatchQuery { names: Vec::new(), materials: vec![id.clone()] }).await?;
-        Ok(context.client.move_material(id, &MoveMaterial { case: Some(case) }).await?)
+        let moved = context.client.move_material(id, &MoveMaterial { case: Some(case.clone()) }).await?;
+        arrived.lock().unwrap_or_else(PoisonError::into_inner).entry(case).or_default().push(id.clone());
+        Ok(moved)
     };
-    change_each(context, &options.materials.ids(context, "move").await?, "moved", change).await
+    let outcome = change_each(context, &options.materials.ids(context, "move").await?, "moved", change).await;
+    for (case, files) in arrived.into_inner().unwrap_or_else(PoisonError::into_inner) {
+        options.stored.in_case(context, &case, &files).await?;
+    }
+    outcome
 }
 
 /// Refuses to choose among several cases, because a slide in the wrong case belongs to the wrong patient.

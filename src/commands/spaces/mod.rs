@@ -8,6 +8,8 @@ use super::{
     arguments::{
         names::{self, Names},
         new_space,
+        optional_limit::{OptionalLimit, or_none},
+        stored_expiry::StoredExpiryArgs,
     },
     materials::move_and_trash::describe_hold,
 };
@@ -102,6 +104,8 @@ pub(crate) struct SetSpaceArgs {
     /// Delete materials that have not been read for this time, or 'none'
     #[arg(long, value_name = "TIME", value_parser = or_none::<Lifetime>)]
     idle_expires_in: Option<OptionalLimit<Lifetime>>,
+    #[command(flatten)]
+    stored: StoredExpiryArgs,
     /// Delete and overwrite the space's files for good, although the cluster has a trash
     #[arg(long, value_name = "true|false")]
     skip_trash: Option<bool>,
@@ -112,14 +116,6 @@ pub(crate) struct SetSpaceArgs {
     /// Let the space's writers install pipelines: 'default', limits such as memory_mb=16384,gpus=1, or 'none'
     #[arg(long, value_name = "LIMITS", value_parser = parse_pipeline_limits)]
     pipelines: Option<OptionalLimit<PipelineLimits>>,
-}
-
-/// A limit, or `None` if the argument was 'none'.
-#[derive(Debug, Clone, Copy)]
-struct OptionalLimit<T>(Option<T>);
-
-fn or_none<T: std::str::FromStr>(text: &str) -> Result<OptionalLimit<T>, T::Err> {
-    if text == "none" { Ok(OptionalLimit(None)) } else { text.parse().map(|value| OptionalLimit(Some(value))) }
 }
 
 fn parse_pipeline_limits(text: &str) -> Result<OptionalLimit<PipelineLimits>, String> {
@@ -177,7 +173,11 @@ async fn set(context: &Context, args: &SetSpaceArgs) -> anyhow::Result<()> {
         }
         changed => changed?,
     };
-    print_space(context, &changed).await
+    print_space(context, &changed).await?;
+    if args.stored.is_given() || args.expires_in.is_some() || args.idle_expires_in.is_some() {
+        args.stored.in_space(context, &changed.name).await?;
+    }
+    Ok(())
 }
 
 async fn remove(context: &Context, name: &str) -> anyhow::Result<()> {
@@ -198,17 +198,14 @@ impl SetSpaceArgs {
             VisibilityArg::Anonymous => Visibility::Anonymous,
         });
         let bytes = |limit: Option<OptionalLimit<Size>>| limit.map(|limit| limit.0.map(|size| size.0));
-        let seconds = |limit: OptionalLimit<Lifetime>| {
-            anyhow::Ok(lifetime::confirmed(context, limit.0)?.map(|span| span.as_secs()))
-        };
         let mut patch = PatchSpace {
             visibility,
             hide: self.hide,
             pipelines: self.pipelines.map(|limits| limits.0),
             quota_bytes: bytes(self.quota),
             quota_bytes_per_owner: bytes(self.quota_per_owner),
-            expires_in_s: self.expires_in.map(seconds).transpose()?,
-            idle_expires_in_s: self.idle_expires_in.map(seconds).transpose()?,
+            expires_in_s: lifetime::changed(context, self.expires_in)?,
+            idle_expires_in_s: lifetime::changed(context, self.idle_expires_in)?,
             former_addresses: (!self.former_addresses.is_empty())
                 .then(|| self.former_addresses.iter().filter(|address| *address != "none").cloned().collect()),
             ..PatchSpace::default()

@@ -6,6 +6,7 @@
 pub mod apply;
 pub mod commands;
 pub mod idle_expiry;
+pub mod place_rule;
 pub mod plan;
 pub mod records;
 pub mod reported_reads;

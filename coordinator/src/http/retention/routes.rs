@@ -1,6 +1,6 @@
 //! The routes for the holds and the expiry of cases and spaces.
 
-use super::holds;
+use super::{expiry, holds};
 use crate::{
     core::access::Action,
     http::{
@@ -35,6 +35,12 @@ pub(crate) fn api_tag() -> ApiTag {
                 .with(page())
                 .returns(200, "A page, which may be empty although another follows.")
                 .links([next("listHeldMaterials")]),
+            Operation::post("/v1/expiry", "applyExpiry", "Gives stored files the expiry of their case or space, or counts them")
+                .handler(Requires::Cluster(Action::See), expiry::apply)
+                .text("The period counts from a file's arrival. An older file gets 7 more days, or the period if that is shorter.")
+                .example(json!({ "space": "lab" }))
+                .returns(200, "The files that differ, among up to 500.")
+                .errors(&[Code::NotFound, Code::Conflict, Code::Gone]),
         ],
     }
 }
