@@ -142,6 +142,7 @@ fn dispatch(txn: &mut StateTransaction<'_>, proposal: &Proposal, command: &Comma
             idempotency::remember(txn, at, request)?;
             dispatch(txn, proposal, command)
         }
+        Command::RequireVersion { of, seen } => of.require_version(txn, seen).map(|()| Outcome::Done),
         Command::Together { commands } => {
             for command in commands {
                 let part = Proposal { at, by: proposal.by.clone(), command: command.clone() };

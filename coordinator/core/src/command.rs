@@ -26,7 +26,7 @@ use crate::{
     accounts::provider_login::ProviderLogin, admission::commands::AdmissionCommand, arrivals::commands::ArrivalCommand,
     attributes::apply::AttributeRows, deletions::commands::DeletionCommand, holds::places::HoldCommand,
     intake::commands::IntakeCommand, sources::commands::SourceCommand, standby::commands::StandbyCommand,
-    worklist::commands::WorklistCommand,
+    versions::Edited, worklist::commands::WorklistCommand,
 };
 use microtome_proto::{
     CaseId, ClusterId, Generation, MaterialId, NodeId, RunId, Timestamp,
@@ -346,6 +346,11 @@ pub enum Command {
     Once {
         request: RecentRequest,
         command: Box<Self>,
+    },
+    /// Changes nothing, and is rejected unless the record has one of these versions. It goes [`Self::Together`] with a change.
+    RequireVersion {
+        of: Edited,
+        seen: Vec<String>,
     },
     /// Applies all commands, or none if one is rejected. Each gets its own audit entries.
     Together {

@@ -67,6 +67,7 @@ pub mod standby;
 pub mod state;
 pub mod tables;
 mod time_in_words;
+pub mod versions;
 pub mod view_context;
 pub mod worklist;
 

@@ -66,6 +66,7 @@ pub(super) fn coverage<'a>(command: &'a Command, outcome: &Outcome) -> Coverage<
         | Command::ReplicaDamaged { .. }
         | Command::DropReplica { .. }
         | Command::ReplicaGone { .. } => Exempt("places, verifies or repairs replicas within the cluster"),
+        Command::RequireVersion { .. } => Exempt("changes nothing"),
         Command::RecordContents { .. } => Exempt("notes which files are slides"),
         Command::PurgeAnnotations { .. } => Exempt("finishes a deletion that has its entry"),
 

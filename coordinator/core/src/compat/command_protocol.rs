@@ -32,7 +32,10 @@ impl Command {
         match self {
             Self::Once { command, .. } => command.protocol().max(GRANTS),
             Self::Together { commands } => commands.iter().map(Self::protocol).fold(ARRIVALS, u32::max),
-            Self::Deletion(_) | Self::Hold(_) | Self::Space(SpaceCommand::SkipTrash { .. }) => UNDO,
+            Self::Deletion(_)
+            | Self::Hold(_)
+            | Self::RequireVersion { .. }
+            | Self::Space(SpaceCommand::SkipTrash { .. }) => UNDO,
             Self::Account(AccountCommand::CreateCase(new)) if new.identity.is_some() => ARRIVALS,
             Self::CreateMaterial(new) if !is_default(&new.spec.lineage) => ARRIVALS,
             Self::ConcatenateParts(new) if !is_default(&new.spec.lineage) => ARRIVALS,

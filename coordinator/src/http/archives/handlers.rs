@@ -6,8 +6,12 @@ use crate::{
         command::{Actor, Command},
         materials::records::{MaterialRecord, Materials},
         state::reader::TableReader as _,
+        versions::Edited,
     },
-    http::{App, Shared, access::RequestActor, response_url_rewriting::json_for, validate},
+    http::joint_changes::Seen,
+    http::{
+        App, Shared, access::RequestActor, audit::clinical_data::Reader, response_url_rewriting::json_for, validate,
+    },
 };
 use axum::{
     extract::State,
@@ -79,6 +83,8 @@ pub(super) async fn hold(
     client: ClientAddresses,
     Path(id): Path<MaterialId>,
     RequestActor(by): RequestActor,
+    reader: Reader,
+    seen: Seen,
     Json(patch): Json<PatchHold>,
 ) -> Result<axum::Json<FullMaterial>, Problem> {
     if let Some(Some(reason)) = &patch.legal_hold {
@@ -87,8 +93,12 @@ pub(super) async fn hold(
     if matches!(patch.legal_hold, Some(Some(_))) || matches!(patch.keep_until, Some(Some(_))) {
         app.copy_out_of_source(&id, by.clone()).await?;
     }
-    app.group.propose_by(by, Command::SetHold { material: id.clone(), patch }).await?.into_result()?;
-    Ok(json_for(&client, app.local_material(&id)?))
+    app.propose_edit(by, Edited::Material(id.clone()), seen, vec![Command::SetHold { material: id.clone(), patch }])
+        .await?;
+    // An empty change has no entry of its own.
+    let material = app.local_material(&id)?;
+    reader.got_file(&material);
+    Ok(json_for(&client, material))
 }
 
 /// Leaves out the cause, which names paths and servers that only administrators should see.

@@ -59,6 +59,7 @@ pub(crate) fn api_tag() -> ApiTag {
                 "Protects a material against deletion, or releases it",
             )
             .handler(Requires::Cluster(Action::Administer), handlers::hold)
+            .unless_changed()
             .with([material()])
             .text("A file in a source is copied first. Until then, the response is `unavailable`.")
             .example(json!({ "legal_hold": null }))

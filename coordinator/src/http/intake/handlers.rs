@@ -16,7 +16,9 @@ use crate::{
         materials::records::{MaterialRecord, Materials, MaterialsByAge},
         search::materials,
         state::reader::TableReader as _,
+        versions::Edited,
     },
+    http::joint_changes::Seen,
     http::{App, Shared, access::RequestActor, search::handlers::with_index, validate},
 };
 use axum::{Extension, extract::State, http::StatusCode};
@@ -51,6 +53,7 @@ pub(super) async fn file(
     Extension(caller): Extension<Caller>,
     RequestActor(by): RequestActor,
     Path(team): Path<TeamId>,
+    seen: Seen,
     Json(FileSlide { material, accession }): Json<FileSlide>,
 ) -> Result<StatusCode, Problem> {
     let (accession, subject) = (accession.trim().to_owned(), app.subject(&caller)?);
@@ -61,6 +64,7 @@ pub(super) async fn file(
         let reader = SlideReader::for_case(view, &team, &accession)?;
         CaseCheck::of_number(view, &reader, &accession)?.relation(&material, &record)
     })?;
+    let edited = Edited::Material(material.clone());
     let filing = Filing {
         material,
         from: record.spec.terms.case,
@@ -70,7 +74,7 @@ pub(super) async fn file(
         scan: None,
         relation,
     };
-    app.group.propose_by(by, Command::Intake(IntakeCommand::File(Box::new(filing)))).await?.into_result()?;
+    app.propose_edit(by, edited, seen, vec![Command::Intake(IntakeCommand::File(Box::new(filing)))]).await?;
     Ok(StatusCode::NO_CONTENT)
 }
 

@@ -28,9 +28,11 @@ pub(crate) fn api_tag() -> ApiTag {
                 .handler(Requires::Team(Action::Read), rules::rule)
                 .with([team()])
                 .returns(200, "The rule. Only the team's administrators see its recipients.")
+                .with_version()
                 .errors(&[Code::NotFound]),
             Operation::put("/v1/teams/{id}/intake", "setIntakeRule", "Replaces a team's intake rule")
                 .handler(Requires::Team(Action::Manage), rules::set_rule)
+                .unless_changed()
                 .with([team()])
                 .example(rule.clone())
                 .returns_empty(204, "It applies to slides that arrive from now on.")
@@ -43,6 +45,7 @@ pub(crate) fn api_tag() -> ApiTag {
                 .errors(&[Code::NotFound]),
             Operation::post("/v1/teams/{id}/intake/filings", "fileSlide", "Puts a slide into the case of a number")
                 .handler(Requires::Team(Action::Upload), handlers::file)
+                .unless_changed()
                 .with([team()])
                 .example(json!({ "material": "m-1", "accession": "S26-01234" }))
                 .returns_empty(204, "The slide is in that case.")

@@ -14,7 +14,9 @@ use crate::{
             sources::SlideReader,
         },
         state::reader::TableReader as _,
+        versions::Edited,
     },
+    http::joint_changes::{Seen, Versioned},
     http::{App, Shared, access::RequestActor, search::handlers::with_index, validate},
 };
 use axum::{Extension, extract::State, http::StatusCode};
@@ -36,13 +38,14 @@ pub(super) async fn rule(
     State(app): Shared,
     Extension(subject): Extension<Subject>,
     Path(team): Path<TeamId>,
-) -> Result<axum::Json<FullIntakeRule>, Problem> {
+) -> Result<Versioned<FullIntakeRule>, Problem> {
+    let version = app.version_header(&Edited::IntakeRule(team.clone()))?;
     let mut rule = stored_rule(&app, &team)?;
     // A webhook's address often has a secret in it.
     if !app.may(&subject, Action::Manage, Resource::Team(&team))? {
         rule.notify.clear();
     }
-    Ok(axum::Json(rule))
+    Ok((version, axum::Json(rule)))
 }
 
 /// Programs that do not know the later fields must not erase them.
@@ -88,6 +91,7 @@ pub(super) async fn set_rule(
     Extension(caller): Extension<Caller>,
     RequestActor(by): RequestActor,
     Path(team): Path<TeamId>,
+    seen: Seen,
     Json(mut rule): Json<FullIntakeRule>,
 ) -> Result<StatusCode, Problem> {
     app.check_notify(&rule.notify)?;
@@ -100,7 +104,13 @@ pub(super) async fn set_rule(
         app.require(&app.subject(&caller)?, Action::Administer, Resource::Cluster)?;
         *space = app.stored_space(&caller, space)?;
     }
-    app.group.propose_by(by, Command::Intake(IntakeCommand::SetRule { team, rule })).await?.into_result()?;
+    app.propose_edit(
+        by,
+        Edited::IntakeRule(team.clone()),
+        seen,
+        vec![Command::Intake(IntakeCommand::SetRule { team, rule })],
+    )
+    .await?;
     Ok(StatusCode::NO_CONTENT)
 }
 

@@ -18,7 +18,9 @@ use crate::{
         selection::{Among, Selector, filter::Filter},
         spaces::records::FilesByKey,
         state::reader::TableReader as _,
+        versions::Edited,
     },
+    http::joint_changes::{Seen, Versioned},
     http::{App, Shared, access::RequestActor, list_problem, response_url_rewriting::json_for, validate},
 };
 use axum::{
@@ -127,11 +129,12 @@ pub(crate) async fn show(
     Extension(subject): Extension<Subject>,
     client: ClientAddresses,
     Path(id): Path<MaterialId>,
-) -> Result<axum::Json<FullMaterial>, Problem> {
+) -> Result<Versioned<FullMaterial>, Problem> {
     app.group.linearize().await?;
+    let version = app.version_header(&Edited::Material(id.clone()))?;
     let material = app.material_for(&subject, &id)?;
     app.require_visible(&id)?;
-    Ok(json_for(&client, material))
+    Ok((version, json_for(&client, material)))
 }
 
 pub(crate) async fn create(
@@ -186,6 +189,7 @@ pub(crate) async fn update(
     client: ClientAddresses,
     Path(id): Path<MaterialId>,
     RequestActor(by): RequestActor,
+    seen: Seen,
     Json(patch): Json<PatchMaterial>,
 ) -> Result<axum::Json<FullMaterial>, Problem> {
     patch.name.as_deref().map_or(Ok(()), |name| validate::name("name", name))?;
@@ -200,7 +204,7 @@ pub(crate) async fn update(
             Command::Retention(RetentionCommand::Set { material, name, population, expires_at, idle_s })
         }
     };
-    app.group.propose_by(by, command).await?.into_result()?;
+    app.propose_edit(by, Edited::Material(id.clone()), seen, vec![command]).await?;
     app.material_for(&subject, &id).map(|material| json_for(&client, material))
 }
 

@@ -8,7 +8,9 @@ use crate::{
         materials::records::Materials,
         results::dependents::Dependents,
         state::reader::TableReader as _,
+        versions::Edited,
     },
+    http::joint_changes::Seen,
     http::{
         Shared,
         access::{RequestActor, forbidden},
@@ -32,6 +34,7 @@ pub(super) async fn move_to_case(
     Path(id): Path<MaterialId>,
     RequestActor(by): RequestActor,
     Extension(subject): Extension<Subject>,
+    seen: Seen,
     Json(MoveMaterial { case }): Json<MoveMaterial>,
 ) -> Result<axum::Json<FullMaterial>, Problem> {
     if let Some(case) = &case {
@@ -42,7 +45,8 @@ pub(super) async fn move_to_case(
             return Err(forbidden("outside a case, only its uploader would see the file: move it to another case"));
         }
     }
-    app.group.propose_by(by, Command::MoveToCase { material: id.clone(), case }).await?.into_result()?;
+    app.propose_edit(by, Edited::Material(id.clone()), seen, vec![Command::MoveToCase { material: id.clone(), case }])
+        .await?;
     Ok(json_for(&client, app.local_material(&id)?))
 }
 

@@ -98,12 +98,14 @@ fn show() -> Operation {
         .handler(Requires::Material(Action::See), handlers::show)
         .with([material()])
         .returns(200, "The material.")
+        .with_version()
         .errors(&[Code::NotFound])
 }
 
 fn update() -> Operation {
     Operation::patch("/v1/materials/{id}", "updateMaterial", "Changes a material's name, replica count or expiry")
         .handler(Requires::Material(Action::Change), handlers::update)
+        .unless_changed()
         .text("Omitted fields are unchanged. Replicas are created or deleted in the background.")
         .with([material()])
         .example(json!({ "population": 2 }))
@@ -114,6 +116,7 @@ fn update() -> Operation {
 fn move_to_case() -> Operation {
     Operation::put("/v1/materials/{id}/case", "moveMaterial", "Moves a material to another case")
         .handler(Requires::Material(Action::Move), move_and_trash::move_to_case)
+        .unless_changed()
         .text("It leaves its former case or space, together with its annotations and the outputs of its runs.")
         .with([material()])
         .example(json!({ "case": "case-1" }))

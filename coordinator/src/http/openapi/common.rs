@@ -107,6 +107,19 @@ impl Operation {
             .errors(&[Code::NotFound, Code::Restoring, Code::ArchiveUnavailable])
     }
 
+    /// Adds the version of an editable record to the last response.
+    pub(crate) fn with_version(self) -> Self {
+        self.optional_headers([("ETag", "Its version, for `If-Match` in a change.", text())])
+    }
+
+    /// Lets a change depend on the version that its sender has seen.
+    pub(crate) fn unless_changed(self) -> Self {
+        let meaning =
+            "The `ETag` with which the record was read. If somebody has changed it since, nothing is changed.";
+        self.with([Parameter::header("If-Match", meaning, SchemaRef::Inline(text()))])
+            .errors(&[Code::PreconditionFailed])
+    }
+
     /// Adds `ETag` and conditional requests.
     pub(crate) fn with_etag(self) -> Self {
         let tag = || ("ETag", "Identifies this exact content.", json!({ "type": "string", "pattern": "^\"[^\"]+\"$" }));

@@ -1,6 +1,9 @@
 //! Derives the schemas of JSON requests and responses from a handler's signature.
 
-use crate::http::access::RequestActor;
+use crate::http::{
+    access::RequestActor,
+    joint_changes::{Seen, Versioned},
+};
 use axum::{
     Extension,
     body::Body,
@@ -94,6 +97,12 @@ impl<T: JsonSchema> JsonBody for Created<T> {
     }
 }
 
+impl<T: JsonSchema> JsonBody for Versioned<T> {
+    fn schema() -> Option<SchemaRef> {
+        Some(SchemaRef::of::<T>())
+    }
+}
+
 impl<T: JsonBody> JsonBody for Result<T, Problem> {
     fn schema() -> Option<SchemaRef> {
         T::schema()
@@ -112,6 +121,7 @@ impl JsonBody for Parts {}
 impl JsonBody for RawQuery {}
 impl JsonBody for RequestActor {}
 impl JsonBody for Response {}
+impl JsonBody for Seen {}
 impl JsonBody for StatusCode {}
 
 #[derive(Clone)]

@@ -9,6 +9,7 @@ use crate::{
         spaces::commands::SpaceCommand,
     },
     http::App,
+    http::joint_changes::Seen,
 };
 use microtome_proto::{
     Code,
@@ -67,5 +68,5 @@ pub(super) async fn list(app: &App, share: ValidShare) -> S3Result<Vec<S3Bucket>
 
 pub(super) async fn create(app: &App, share: &ValidShare, name: &str, by: Option<Actor>) -> S3Result<()> {
     app.require_in(&share.subject(), Action::Administer, name)?;
-    Ok(app.configure_space(name.to_owned(), FullPatchSpace::default(), true, by).await.map(drop)?)
+    Ok(app.configure_space(name.to_owned(), FullPatchSpace::default(), true, Seen::default(), by).await.map(drop)?)
 }

@@ -12,7 +12,9 @@ use crate::{
             records::{FilesByKey, Spaces},
         },
         state::{key_encoding, reader::TableReader as _},
+        versions::Edited,
     },
+    http::joint_changes::{Seen, Versioned},
     http::{
         App, Shared,
         access::{RequestActor, forbidden},
@@ -52,10 +54,15 @@ pub(crate) async fn show(
     Extension(caller): Extension<Caller>,
     Extension(subject): Extension<Subject>,
     Path(name): Path<String>,
-) -> Result<axum::Json<FullSpace>, Problem> {
+) -> Result<Versioned<FullSpace>, Problem> {
     app.group.linearize().await?;
     let name = app.stored_space(&caller, &name)?;
-    app.space(&subject, &name).map(axum::Json)
+    let mut version = HeaderMap::new();
+    // It depends on the members, which others must not be able to guess.
+    if app.may(&subject, Action::Manage, Resource::Space(&name))? {
+        version = app.version_header(&Edited::Space(name.clone()))?;
+    }
+    Ok((version, axum::Json(app.space(&subject, &name)?)))
 }
 
 pub(crate) async fn put(
@@ -63,13 +70,14 @@ pub(crate) async fn put(
     Extension(caller): Extension<Caller>,
     Path(name): Path<String>,
     RequestActor(by): RequestActor,
+    seen: Seen,
     Json(description): Json<FullPatchSpace>,
 ) -> Result<Response, Problem> {
     app.group.linearize().await?;
     let name = app.stored_space(&caller, &name)?;
     let is_new =
         app.read_state(|view| view.get_record::<Spaces>(&name))?.is_none_or(|space| space.created_at.is_none());
-    let space = app.configure_space(name, description, true, by).await?;
+    let space = app.configure_space(name, description, true, seen, by).await?;
     let status = if is_new { StatusCode::CREATED } else { StatusCode::OK };
     Ok((status, axum::Json(space)).into_response())
 }
@@ -80,6 +88,7 @@ pub(crate) async fn patch(
     Extension(subject): Extension<Subject>,
     Path(name): Path<String>,
     RequestActor(by): RequestActor,
+    seen: Seen,
     Json(patch): Json<FullPatchSpace>,
 ) -> Result<axum::Json<FullSpace>, Problem> {
     app.group.linearize().await?;
@@ -90,7 +99,7 @@ pub(crate) async fn patch(
             "only administrators of the cluster can change settings of a space other than its members",
         ));
     }
-    app.configure_space(name, patch, false, by).await.map(axum::Json)
+    app.configure_space(name, patch, false, seen, by).await.map(axum::Json)
 }
 
 #[expect(clippy::too_many_arguments, reason = "they are extractors")]
@@ -146,6 +155,7 @@ impl App {
         name: String,
         patch: FullPatchSpace,
         replace: bool,
+        seen: Seen,
         by: Option<Actor>,
     ) -> Result<FullSpace, Problem> {
         let Extended { base: mut patch, added, .. } = patch;
@@ -158,7 +168,7 @@ impl App {
         if let Some(skips) = added.skips_trash {
             commands.push(Command::Space(SpaceCommand::SkipTrash { space: name.clone(), skips }));
         }
-        self.propose_together(by, commands).await?;
+        self.propose_edit(by, Edited::Space(name.clone()), seen, commands).await?;
         self.space(&Subject::administrator(), &name)
     }
 

@@ -54,10 +54,12 @@ pub(crate) fn api_tag() -> ApiTag {
                 .handler(Requires::Space(Action::See), handlers::show)
                 .with([space()])
                 .returns(200, "The space.")
+                .with_version()
                 .errors(&[Code::NotFound]),
             put(),
             Operation::patch("/v1/spaces/{space}", "updateSpace", "Changes a space")
                 .handler(Requires::Space(Action::Manage), handlers::patch)
+                .unless_changed()
                 .text(
                     "Omitted fields are unchanged, and null removes a value. Managers can change the members, and \
                        cluster administrators all settings.",
@@ -101,6 +103,7 @@ fn put() -> Operation {
     let links = || [link("show", "showSpace"), link("update", "updateSpace"), link("files", "listFilesOfSpace")];
     Operation::put("/v1/spaces/{space}", "describeSpace", "Creates a space or replaces its settings")
         .handler(Requires::Space(Action::Administer), handlers::put)
+        .unless_changed()
         .text("Omitted fields are reset to their defaults. For cluster administrators.")
         .with([space()])
         .example(json!({ "members": { "user:u-2": "manager" }, "quota_bytes": 1_000_000_000 }))

@@ -7,8 +7,10 @@ use crate::{
         command::Command,
         compat::since,
         outcome::Outcome,
+        versions::Edited,
         worklist::views::may_describe,
     },
+    http::joint_changes::{Seen, Versioned},
     http::{
         App, Shared, access::RequestActor, openapi::handler_types::Created, response_url_rewriting::json_for,
         users::handlers::unexpected, validate,
@@ -87,8 +89,9 @@ pub(crate) async fn create(
     Ok((StatusCode::CREATED, [(header::LOCATION, format!("/v1/cases/{}", case.id))], axum::Json(case)))
 }
 
-pub(crate) async fn show(State(app): Shared, Path(id): Path<CaseId>) -> Result<axum::Json<FullCase>, Problem> {
-    app.local_case(&id).map(axum::Json)
+pub(crate) async fn show(State(app): Shared, Path(id): Path<CaseId>) -> Result<Versioned<FullCase>, Problem> {
+    let version = app.version_header(&Edited::Case(id.clone()))?;
+    Ok((version, axum::Json(app.local_case(&id)?)))
 }
 
 pub(crate) async fn materials(
@@ -106,6 +109,7 @@ pub(crate) async fn update(
     Extension(subject): Extension<Subject>,
     RequestActor(by): RequestActor,
     Path(id): Path<CaseId>,
+    seen: Seen,
     Json(patch): Json<PatchCase>,
 ) -> Result<axum::Json<FullCase>, Problem> {
     let only_describes =
@@ -124,7 +128,7 @@ pub(crate) async fn update(
         expires_in_s: patch.expires_in_s.map(Option::unwrap_or_default),
         idle_expires_in_s: patch.idle_expires_in_s.map(Option::unwrap_or_default),
     });
-    app.group.propose_by(by, Command::Account(command)).await?.into_result()?;
+    app.propose_edit(by, Edited::Case(id.clone()), seen, vec![Command::Account(command)]).await?;
     app.local_case(&id).map(axum::Json)
 }
 

@@ -6,7 +6,9 @@ use crate::{
         accounts::commands::AccountCommand,
         command::Command,
         outcome::Outcome,
+        versions::Edited,
     },
+    http::joint_changes::{Seen, Versioned},
     http::{
         App, Shared,
         access::{RequestActor, forbidden},
@@ -72,8 +74,9 @@ pub(crate) async fn create(
     Ok((StatusCode::CREATED, [(header::LOCATION, format!("/v1/teams/{}", team.id))], axum::Json(team)))
 }
 
-pub(crate) async fn show(State(app): Shared, Path(id): Path<TeamId>) -> Result<axum::Json<FullTeam>, Problem> {
-    app.local_team(&id).map(axum::Json)
+pub(crate) async fn show(State(app): Shared, Path(id): Path<TeamId>) -> Result<Versioned<FullTeam>, Problem> {
+    let version = app.version_header(&Edited::Team(id.clone()))?;
+    Ok((version, axum::Json(app.local_team(&id)?)))
 }
 
 pub(crate) async fn update(
@@ -81,11 +84,12 @@ pub(crate) async fn update(
 
     RequestActor(by): RequestActor,
     Path(id): Path<TeamId>,
+    seen: Seen,
     Json(patch): Json<PatchTeam>,
 ) -> Result<axum::Json<FullTeam>, Problem> {
     patch.name.as_deref().map_or(Ok(()), |name| validate::name("name", name))?;
     let command = AccountCommand::UpdateTeam { team: id.clone(), name: patch.name };
-    app.group.propose_by(by, Command::Account(command)).await?.into_result()?;
+    app.propose_edit(by, Edited::Team(id.clone()), seen, vec![Command::Account(command)]).await?;
     app.local_team(&id).map(axum::Json)
 }
 

@@ -50,9 +50,11 @@ pub(crate) fn teams() -> ApiTag {
                 .handler(Requires::Team(Action::See), handlers::show)
                 .with([team()])
                 .returns(200, "The team.")
+                .with_version()
                 .errors(&[Code::NotFound]),
             Operation::patch("/v1/teams/{id}", "updateTeam", "Changes a team's name")
                 .handler(Requires::Team(Action::Change), handlers::update)
+                .unless_changed()
                 .with([team()])
                 .example(json!({ "name": "Neuropathology" }))
                 .returns(200, "The updated team.")
@@ -167,9 +169,11 @@ pub(crate) fn cases() -> ApiTag {
                 .handler(Requires::Case(Action::Read), cases::show)
                 .with([case()])
                 .returns(200, "The case.")
+                .with_version()
                 .errors(&[Code::NotFound]),
             Operation::patch("/v1/cases/{id}", "updateCase", "Changes a case")
                 .handler(Requires::Case(Action::Annotate), cases::update)
+                .unless_changed()
                 .text("Omitted fields are unchanged. Existing materials keep their expiry.")
                 .with([case()])
                 .example(json!({ "description": "Second opinion" }))

@@ -8,7 +8,9 @@ use crate::{
         },
         command::Command,
         outcome::Outcome,
+        versions::Edited,
     },
+    http::joint_changes::{Seen, Versioned},
     http::{
         App, Shared,
         access::RequestActor,
@@ -101,14 +103,16 @@ pub(crate) async fn create(
     Ok((StatusCode::CREATED, [(header::LOCATION, format!("/v1/users/{}", user.id))], axum::Json(user)))
 }
 
-pub(crate) async fn show(State(app): Shared, Path(id): Path<UserId>) -> Result<axum::Json<User>, Problem> {
-    app.local_user(&id).map(axum::Json)
+pub(crate) async fn show(State(app): Shared, Path(id): Path<UserId>) -> Result<Versioned<User>, Problem> {
+    let version = app.version_header(&Edited::User(id.clone()))?;
+    Ok((version, axum::Json(app.local_user(&id)?)))
 }
 
 pub(crate) async fn update(
     State(app): Shared,
     RequestActor(by): RequestActor,
     Path(id): Path<UserId>,
+    seen: Seen,
     Json(patch): Json<PatchUser>,
 ) -> Result<axum::Json<User>, Problem> {
     patch.name.as_deref().map_or(Ok(()), validate::user_name)?;
@@ -134,7 +138,7 @@ pub(crate) async fn update(
         let command = UserLifecycleCommand::UpdateProfile { user: id.clone(), display_name, email };
         commands.push(Command::Account(AccountCommand::Lifecycle(command)));
     }
-    app.propose_together(by, commands).await?;
+    app.propose_edit(by, Edited::User(id.clone()), seen, commands).await?;
     app.local_user(&id).map(axum::Json)
 }
 

@@ -32,9 +32,11 @@ pub(crate) fn api_tag() -> ApiTag {
                 .handler(Requires::User(Action::See), handlers::show)
                 .with([user()])
                 .returns(200, "The user.")
+                .with_version()
                 .errors(&[Code::NotFound]),
             Operation::patch("/v1/users/{id}", "updateUser", "Changes or disables a user")
                 .handler(Requires::Cluster(Action::Administer), handlers::update)
+                .unless_changed()
                 .text("Omitted fields are unchanged. At least one cluster administrator who can log in must remain.")
                 .with([user()])
                 .example(json!({ "disabled": true }))

@@ -8,12 +8,14 @@ use crate::{
         command::{Actor, Command},
         intake::commands::IntakeCommand,
         state::reader::TableReader as _,
+        versions::Edited,
         worklist::{
             commands::WorklistCommand,
             records::{NoteContent, Notes, SlideReaders, Topic},
             views,
         },
     },
+    http::joint_changes::Seen,
     http::{
         App, Shared,
         access::{RequestActor, forbidden},
@@ -42,6 +44,7 @@ pub(super) async fn assign(
     State(app): Shared,
     RequestActor(by): RequestActor,
     Path(case): Path<CaseId>,
+    seen: Seen,
     Json(patch): Json<PatchAssignment>,
 ) -> Result<StatusCode, Problem> {
     if patch.expected_slides.flatten().is_some_and(|slides| !(1..=SLIDES_MAX).contains(&(slides as usize))) {
@@ -56,9 +59,9 @@ pub(super) async fn assign(
         commands.push(Command::Intake(IntakeCommand::Expect { case: case.clone(), slides }));
     }
     if let Some(priority) = patch.priority {
-        commands.push(Command::Worklist(WorklistCommand::SetPriority { case, priority }));
+        commands.push(Command::Worklist(WorklistCommand::SetPriority { case: case.clone(), priority }));
     }
-    app.propose_together(by, commands).await?;
+    app.propose_edit(by, Edited::Case(case), seen, commands).await?;
     Ok(StatusCode::NO_CONTENT)
 }
 

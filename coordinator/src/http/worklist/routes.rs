@@ -34,6 +34,7 @@ pub(crate) fn api_tag() -> ApiTag {
         operations: vec![
             Operation::patch("/v1/cases/{id}/assignment", "assignCase", "Sets a case's assignee or priority")
                 .handler(Requires::Case(Action::Annotate), handlers::assign)
+                .unless_changed()
                 .with([case()])
                 .example(json!({ "priority": "urgent" }))
                 .returns_empty(204, "The case was changed.")
