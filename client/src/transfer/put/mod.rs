@@ -190,6 +190,11 @@ pub(crate) async fn send_file(
     let stored = upload.run().await.with_context(|| path.display().to_string())?;
     if stored.already_stored {
         context.note(&format!("{name} is already stored as {}: nothing was sent", stored.material.id));
+        for (key, value) in &options.store.metadata {
+            if stored.material.terms.metadata.get(key) != Some(value) {
+                context.note(&format!("{key}={value} was not set: 'microtome materials set' changes a stored file"));
+            }
+        }
         if asks_for_expiry {
             context.note(&format!("the requested expiry was not set: {name} stays as it is"));
         }

@@ -3,6 +3,7 @@
 use super::{commands::ArrivalCommand, records::Address, repeats, settle};
 use crate::{
     apply_error::{ApplyError, ApplyResult, reject},
+    attributes::entries::check_size,
     cluster::id_allocation::meta,
     compat::since,
     materials::{
@@ -11,7 +12,9 @@ use crate::{
         write_record::{release_key, require_complete, require_material, store_material},
     },
     outcome::Outcome,
-    results, schedules, shares,
+    results, schedules,
+    schedules::triggers::file_changed,
+    shares,
     spaces::{admit_and_publish::publish, records::FilesByKey},
     state::{reader::TableReader as _, transaction::StateTransaction},
 };
@@ -35,6 +38,19 @@ pub(crate) fn apply(txn: &mut StateTransaction<'_>, at: Timestamp, command: &Arr
             let mut after = before.clone();
             after.spec.lineage.is_withdrawn = true;
             store_material(txn, at, material, Some(&before), after)?;
+        }
+        ArrivalCommand::Restate { material, metadata } => {
+            let before = require_material(txn, material)?;
+            let mut after = before.clone();
+            after.spec.terms.metadata.extend(metadata.clone());
+            if let Err(reason) = check_size(&after.spec.terms.metadata) {
+                return reject(
+                    Code::BadRequest,
+                    format!("{material} has these bytes already, and with these values its {reason}"),
+                );
+            }
+            store_material(txn, at, material, Some(&before), after)?;
+            file_changed(txn, at, &before)?;
         }
         ArrivalCommand::Settle { upload, found } => settle::apply(txn, at, upload, *found)?,
     }

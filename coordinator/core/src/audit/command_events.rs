@@ -109,6 +109,9 @@ pub(super) fn coverage<'a>(command: &'a Command, outcome: &Outcome) -> Coverage<
         Command::Arrival(ArrivalCommand::Follow { material, request }) => {
             Entry(AuditEvent::new("move_material", material).with(request.case.as_str()))
         }
+        Command::Arrival(ArrivalCommand::Restate { material, .. }) => {
+            Entry(AuditEvent::new("repeat_upload", material).with("with other metadata"))
+        }
         Command::Arrival(ArrivalCommand::Withdraw { material }) => {
             Entry(AuditEvent::new("delete_former_key", material))
         }

@@ -4,6 +4,7 @@ use crate::{
     accounts::commands::AccountCommand,
     alerts::commands::AlertCommand,
     archive::commands::ArchiveCommand,
+    arrivals::commands::ArrivalCommand,
     command::Command,
     intake::commands::IntakeCommand,
     materials::spec::MaterialSpec,
@@ -35,6 +36,7 @@ impl Command {
             Self::Deletion(_)
             | Self::Hold(_)
             | Self::RequireVersion { .. }
+            | Self::Arrival(ArrivalCommand::Restate { .. })
             | Self::Space(SpaceCommand::SkipTrash { .. }) => UNDO,
             Self::Account(AccountCommand::CreateCase(new)) if new.identity.is_some() => ARRIVALS,
             Self::CreateMaterial(new) if !is_default(&new.spec.lineage) => ARRIVALS,

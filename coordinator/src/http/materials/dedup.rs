@@ -4,7 +4,9 @@ use super::handlers::UploadDetails;
 use crate::{
     core::{
         access::{Action, Resource, Subject},
+        arrivals::commands::ArrivalCommand,
         arrivals::{records::Address, repeats::Delivery, views::original_id},
+        command::Command,
         compat::since,
         materials::{
             dedup::{DedupQuery, find_duplicate},
@@ -21,6 +23,8 @@ use microtome_proto::{
     limits::SLIDE_PARTS_MAX,
     material::{Condition, CreateMaterial, CreateMaterialAdditions, StorageOptions},
     media_type::is_slide_archive,
+    protocol::UNDO,
+    site::REPLICATED_FROM,
 };
 
 impl App {
@@ -98,6 +102,13 @@ impl App {
         {
             self.set_population(details.by.clone(), &id, population).await?;
         }
+        if corrects_metadata(params, details, &record)
+            && self.group.protocol() >= UNDO
+            && self.may(subject, Action::Change, Resource::Material(&id, &record))?
+        {
+            let command = ArrivalCommand::Restate { material: id.clone(), metadata: details.terms.metadata.clone() };
+            self.group.propose_by(details.by.clone(), Command::Arrival(command)).await?.into_result()?;
+        }
         Ok(Some(id))
     }
 
@@ -160,6 +171,16 @@ impl App {
         }
         Ok(None)
     }
+}
+
+/// Equal bytes under another name are another file, and nothing that is sent reaches one that has left its place.
+fn corrects_metadata(params: &CreateMaterial, details: &UploadDetails, stored: &MaterialRecord) -> bool {
+    let is_copy = details.lineage.identity.is_some() || params.metadata.contains_key(REPLICATED_FROM);
+    let is_this_file = stored.spec.terms.key.is_some() || stored.spec.name == params.name;
+    if params.metadata.is_empty() || is_copy || !is_this_file || stored.spec.lineage.departed_from.is_some() {
+        return false;
+    }
+    details.terms.metadata.iter().any(|(name, value)| stored.spec.terms.metadata.get(name) != Some(value))
 }
 
 fn may_continue(
