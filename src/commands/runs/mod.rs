@@ -93,7 +93,7 @@ pub(super) struct CommonRunArgs {
     /// Space for the output files; by default they are stored with their inputs
     #[arg(long, value_name = "SPACE", requires = "key")]
     to: Option<String>,
-    /// Key for the output files, overwriting existing ones; placeholders: {name} {key} {output} {date} {run}
+    /// Key for the output files, which replace the same input's earlier ones; placeholders: {name} {key} {output} {date} {run}
     #[arg(long, value_name = "PATTERN", requires = "to")]
     key: Option<String>,
 }
@@ -103,9 +103,6 @@ impl CommonRunArgs {
     pub(super) async fn destination(&self, context: &Context) -> anyhow::Result<Option<Destination>> {
         let Some((space, key)) = self.to.clone().zip(self.key.clone()) else { return Ok(None) };
         new_space::announce(context, Some(&space)).await?;
-        if key.contains("{name}") && !key.contains("{key}") && !key.contains("{run}") {
-            note("with {name}, the results of files with equal names replace each other: {key} keeps folders apart");
-        }
         Ok(Some(Destination { space, key }))
     }
 

@@ -2,4 +2,5 @@
 
 pub mod apply;
 pub mod dependents;
+pub(crate) mod keys;
 pub mod sources;

@@ -182,6 +182,9 @@ pub(crate) fn done(
     {
         return fail(txn, at, run, &before, reason);
     }
+    for output in completion.outputs {
+        results::keys::keep_apart(txn, at, &before, &output.material)?;
+    }
     if let Err(reason) = publish_outputs(txn, at, completion.outputs)? {
         return fail(txn, at, run, &before, reason);
     }
