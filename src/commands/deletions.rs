@@ -1,4 +1,4 @@
-//! `deletions`: lists, undoes and purges what the trash keeps.
+//! `materials deletions`, `undo` and `purge`: what the trash keeps.
 
 use super::Context;
 use crate::{
@@ -18,15 +18,15 @@ use microtome_proto::{
 #[derive(Debug, Subcommand)]
 pub(crate) enum DeletionsCommand {
     /// List the deletions that you may undo, the newest first
-    Ls,
+    Deletions,
     /// Bring back what one command has deleted or overwritten
     Undo {
-        /// Deletion ID (see 'microtome deletions ls')
+        /// Deletion ID (see 'microtome materials deletions')
         deletion: DeletionId,
     },
     /// Delete for good what the trash keeps of a deletion
     Purge {
-        /// Deletion ID (see 'microtome deletions ls')
+        /// Deletion ID (see 'microtome materials deletions')
         deletion: DeletionId,
     },
 }
@@ -34,7 +34,7 @@ pub(crate) enum DeletionsCommand {
 pub(crate) async fn run(context: &Context, command: DeletionsCommand) -> anyhow::Result<()> {
     let client = &context.client;
     match command {
-        DeletionsCommand::Ls => list(context).await,
+        DeletionsCommand::Deletions => list(context).await,
         DeletionsCommand::Undo { deletion } => {
             let found = find(context, &deletion).await?;
             in_steps(context, &found, "restored", async |cursor| client.undo_deletion(&deletion, cursor).await).await
@@ -53,7 +53,8 @@ async fn all(context: &Context) -> Result<Vec<Deletion>, ClientError> {
 
 async fn find(context: &Context, id: &DeletionId) -> anyhow::Result<Deletion> {
     let Some(found) = all(context).await?.into_iter().find(|deletion| deletion.id == *id) else {
-        let message = format!("the trash has nothing of {id} for you: 'microtome deletions ls' lists what it has");
+        let message =
+            format!("the trash has nothing of {id} for you: 'microtome materials deletions' lists what it has");
         return Err(NotFound(message).into());
     };
     Ok(found)
@@ -133,7 +134,7 @@ async fn in_steps(
 
 /// Says how a deletion that has just been made is undone.
 pub(crate) fn note_way_back(id: &DeletionId) {
-    note(&format!("to undo this, run 'microtome deletions undo {id}'"));
+    note(&format!("to undo this, run 'microtome materials undo {id}'"));
 }
 
 /// Says which files the caller's uploads have overwritten since `start`, if the trash keeps them.
@@ -143,7 +144,7 @@ pub(crate) async fn note_overwritten(context: &Context, start: Timestamp) {
     for deletion in newest.items {
         if deletion.is_own && deletion.kind == DeletionKind::Overwritten && deletion.at >= start {
             note(&format!(
-                "the trash has {}, such as {}: 'microtome deletions undo {}' brings back what was there",
+                "the trash has {}, such as {}: 'microtome materials undo {}' brings back what was there",
                 describe(&deletion),
                 deletion.names.join(", "),
                 deletion.id

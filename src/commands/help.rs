@@ -25,7 +25,6 @@ const GROUPS: &[(&str, &[&str])] = &[
         "microtome NOUN VERB",
         &[
             "materials show m-0123",
-            "deletions undo deletion-7",
             "slides show slide.svs",
             "cases add Pathology S26-1202",
             "spaces set lab --quota 500GiB",

@@ -128,12 +128,9 @@ enum Command {
     Run(runs::RunArgs),
     /// Show whether all is well, and if not, what to do
     Status(status::StatusArgs),
-    /// Show, move, archive, hold and import stored files
+    /// Show, move, hold, import and bring back files
     #[command(subcommand)]
     Materials(materials::MaterialsCommand),
-    /// Bring back what was deleted or overwritten
-    #[command(subcommand)]
-    Deletions(deletions::DeletionsCommand),
     /// Read local slide files, and exchange annotations
     #[command(subcommand)]
     Slides(slides::SlidesCommand),
@@ -305,7 +302,6 @@ pub(crate) async fn run(program: Cli) -> anyhow::Result<()> {
         Command::Run(options) => runs::run(context, options).await,
         Command::Status(options) => status::run(context, &options).await,
         Command::Materials(options) => Box::pin(materials::run(context, options)).await,
-        Command::Deletions(options) => Box::pin(deletions::run(context, options)).await,
         Command::Slides(options) => Box::pin(slides::run(context, options)).await,
         Command::Cases(options) => Box::pin(cases::run(context, options)).await,
         Command::Spaces(options) => Box::pin(spaces::run(context, options)).await,

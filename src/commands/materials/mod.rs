@@ -17,7 +17,11 @@ pub(super) mod remove;
 pub(super) mod replication_wait;
 pub(super) mod watch;
 
-use super::{Context, table};
+use super::{
+    Context,
+    deletions::{self, DeletionsCommand},
+    table,
+};
 use crate::commands::arguments::selection::ChosenFiles;
 use clap::Subcommand;
 
@@ -39,6 +43,8 @@ pub(crate) enum MaterialsCommand {
     Trash(ChosenFiles),
     /// Restore materials from the trash
     Untrash(ChosenFiles),
+    #[command(flatten)]
+    Deletions(DeletionsCommand),
     /// Move materials to their archive now
     Archive(archive::ArchiveArgs),
     /// Restore materials from their archive
@@ -67,6 +73,7 @@ pub(super) async fn run(context: &Context, command: MaterialsCommand) -> anyhow:
         MaterialsCommand::Mv(options) => move_and_trash::move_to_case(context, options).await,
         MaterialsCommand::Trash(options) => move_and_trash::trash(context, options).await,
         MaterialsCommand::Untrash(options) => move_and_trash::untrash(context, options).await,
+        MaterialsCommand::Deletions(command) => Box::pin(deletions::run(context, command)).await,
         MaterialsCommand::Archive(options) => archive::archive(context, options).await,
         MaterialsCommand::Unarchive(options) => archive::unarchive(context, options).await,
         MaterialsCommand::Hold(options) => holds::hold(context, options).await,
