@@ -45,6 +45,7 @@ mod results;
 mod run_placement;
 mod runs;
 mod simulated_cluster;
+mod slips;
 mod spaces;
 mod stored_format;
 mod surplus_replicas;

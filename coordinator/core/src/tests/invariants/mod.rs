@@ -2,6 +2,7 @@
 
 mod listing;
 mod pipelines;
+mod trash_and_holds;
 mod worklist;
 
 use crate::{
@@ -97,11 +98,11 @@ pub(super) fn check_site(view: &MemoryState, is_mirrored: bool) {
         let deleted = material.deleted_at.is_some();
         if deleted {
             assert!(!material.replicas.is_empty(), "{id} is deleted and has no replicas, but still has a record");
-        } else if !material.is_partial() {
+        } else if !material.is_partial() && material.kept.is_none() {
             materials += 1;
             bytes += material.size;
         }
-        if let Some(space) = &material.spec.terms.space {
+        if let Some(space) = material.spec.terms.space.as_ref().filter(|_| material.kept.is_none()) {
             expected.add::<MaterialsBySpace>(&(space.clone(), material.sequence), &id);
             if !deleted {
                 let owner = material.spec.owner.as_ref().map(|owner| (space.clone(), owner_text(owner)));
@@ -112,7 +113,7 @@ pub(super) fn check_site(view: &MemoryState, is_mirrored: bool) {
                 }
             }
         }
-        if let Some(hash) = material.blake3.clone().filter(|_| !deleted && !material.is_partial()) {
+        if let Some(hash) = material.blake3.clone().filter(|_| !material.is_deleted() && !material.is_partial()) {
             expected.add::<MaterialsByHash>(
                 &(material.spec.terms.space.clone().unwrap_or_default(), hash, id.clone()),
                 &(),
@@ -207,6 +208,7 @@ pub(super) fn check_site(view: &MemoryState, is_mirrored: bool) {
     pipelines::check(view, &mut expected);
     worklist::check(view, is_mirrored);
     check_arrivals(view);
+    trash_and_holds::check(view);
     let derived = [
         DeletedByAge::TAG,
         MaterialsByCase::TAG,
@@ -340,8 +342,9 @@ fn expected_expiry(material: &MaterialRecord) -> Option<Timestamp> {
         used_at.plus_millis(idle_s * 1_000 + tenth_ms)
     });
     let ends = [material.spec.terms.expires_at, material.trashed_until, idle].into_iter().flatten();
-    let end = ends.min().map(|end| material.hold.keep_until.map_or(end, |until| end.max(until)));
-    end.filter(|_| material.hold.legal_hold.is_none() && material.deleted_at.is_none() && material.package_of.is_none())
+    let hold = material.whole_hold();
+    let end = ends.min().map(|end| hold.keep_until.map_or(end, |until| end.max(until)));
+    end.filter(|_| hold.legal_hold.is_none() && material.deleted_at.is_none() && material.package_of.is_none())
 }
 
 /// A pending concatenation has an exclusive claim on all its parts, which are complete. Every claim belongs to a

@@ -83,6 +83,9 @@ impl Model {
         };
         let size = record.as_ref().map_or(3, |record| record.size);
         let request = (c % 4 == 0).then(|| format!("key {}", b % 16));
+        if kind >= 244 {
+            return self.trash_or_hold(kind, material, b, c);
+        }
         let kind = kind % 110;
         if kind >= 106 {
             return self.recovery(node, material, b, c);

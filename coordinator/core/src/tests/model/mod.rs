@@ -3,6 +3,7 @@
 mod commands;
 mod pipelines;
 mod recovery;
+mod trash_and_holds;
 mod two_sites;
 
 pub(super) use pipelines::install_result;
@@ -176,6 +177,7 @@ impl Model {
                 // A hash mismatch.
                 Command::ReplicaVerified { material, .. } => material == taker,
                 Command::ReconcileInventory { .. } => is_whole,
+                Command::Deletion(_) => is_deleted,
                 // The pending concatenation was the pipeline's package.
                 Command::Pipeline(PipelineCommand::Uninstall { .. }) => is_deleted,
                 _ => false,
@@ -253,7 +255,7 @@ impl Model {
                     let ends_at = before.expiry().filter(|ends_at| *ends_at <= self.at());
                     ends_at.is_some_and(|ends_at| due.contains(&(id.clone(), ends_at)))
                 };
-                let is_intended = matches!(command, Command::DeleteMaterial { .. })
+                let is_intended = matches!(command, Command::DeleteMaterial { .. } | Command::Deletion(_))
                     || matches!(command, Command::Space(SpaceCommand::RemoveFile { .. }))
                     || matches!(command, Command::Retention(RetentionCommand::Expire { due }) if is_over(due))
                     || matches!(command, Command::Pipeline(PipelineCommand::Uninstall { .. }) if before.package_of.is_some())

@@ -1,0 +1,60 @@
+//! The indexes and totals of the trash and of holds follow from the files.
+
+use super::Expected;
+use crate::{
+    access::Place,
+    deletions::records::{Deletions, KeptBytes, KeptCases, KeptFiles, KeptIds, KeptInPlace, KeptOnNode, KeptTotals},
+    holds::records::ClaimedFiles,
+    materials::records::Materials,
+    nodes::records::TotalsRecord,
+    spaces::records::CaseOrSpace,
+    state::reader::{MemoryState, Table as _, TableReader as _},
+};
+use std::collections::{BTreeMap, BTreeSet};
+
+pub(super) fn check(view: &MemoryState) {
+    let mut expected = Expected::default();
+    let mut by_place = BTreeMap::<_, TotalsRecord>::new();
+    let mut by_node = BTreeMap::<_, TotalsRecord>::new();
+    let mut deletions: BTreeSet<_> =
+        view.scan_records::<KeptCases>(&[], None).map(|it| it.unwrap().1.deletion).collect();
+    for (id, file) in view.scan_records::<Materials>(&[], None).map(Result::unwrap) {
+        for claim in &file.spec.lineage.claims {
+            expected.add::<ClaimedFiles>(&(claim.place.clone(), id.clone()), &());
+        }
+        let Some(kept) = file.kept() else { continue };
+        assert!(file.is_complete() && file.trashed_until.is_some(), "{id}: {file:?}");
+        let count = |totals: &mut TotalsRecord| {
+            totals.replicas += 1;
+            totals.bytes += file.size;
+        };
+        expected.add::<KeptIds>(&id, &());
+        if let Some(place) = CaseOrSpace::of(&file.spec.terms) {
+            expected.add::<KeptInPlace>(&(place, id.clone()), &());
+        }
+        if !kept.follows_input {
+            deletions.insert(kept.deletion.clone());
+            expected.add::<KeptFiles>(&(kept.deletion.clone(), file.sequence), &id);
+            count(by_place.entry((kept.deletion.clone(), Place::of(&file))).or_default());
+        }
+        for replica in file.verified().filter(|_| file.hold_reason(kept.at).is_none()) {
+            expected.add::<KeptOnNode>(&(replica.node.clone(), kept.at, id.clone()), &file.size);
+            count(by_node.entry(replica.node.clone()).or_default());
+        }
+    }
+    by_place.iter().for_each(|(key, totals)| expected.add::<KeptTotals>(key, totals));
+    by_node.iter().for_each(|(node, totals)| expected.add::<KeptBytes>(node, totals));
+    let tags = [
+        ClaimedFiles::TAG,
+        KeptIds::TAG,
+        KeptInPlace::TAG,
+        KeptFiles::TAG,
+        KeptOnNode::TAG,
+        KeptTotals::TAG,
+        KeptBytes::TAG,
+    ];
+    let mut stored = view.clone();
+    stored.retain(|key, _| tags.contains(&key[0]));
+    assert!(stored == expected.0, "stored {stored:?}\nexpected {:?}", expected.0);
+    assert_eq!(view.scan_keys::<Deletions>(&[], None).map(Result::unwrap).collect::<BTreeSet<_>>(), deletions);
+}
