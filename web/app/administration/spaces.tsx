@@ -1,8 +1,10 @@
 // Spaces and their settings.
 
 import type { PatchSpace, Space, Visibility } from "../api/generated.ts";
+import { Edit } from "../api/edits.ts";
 import { serverPages } from "../api/paging.ts";
 import { inputProblem, Problem } from "../api/problem.ts";
+import { holdText, isExpiryChanged, offerExpiry } from "../files/place_rules.ts";
 import { folderPath } from "../files/folder_path.ts";
 import { createS3Key, HIDDEN, SHARE_ACTION, shareFiles } from "../files/share_dialog.ts";
 import { bytes, count, duration } from "../format.ts";
@@ -61,7 +63,7 @@ export function SpaceDetails({ id: name }: { id: string }): Child {
     (manages || needsLink) && [SHARE_ACTION, () => shareFiles(api, { space: name }, name, space.hide)],
     ["S3 key pair", () => createS3Key(api, name)],
     isAdministrator() && ["Edit", () => editSpace(space)],
-    isAdministrator() && ["Delete", () => confirm(`Delete ${name}?`, "Only an empty space can be deleted.", "Delete", remove)],
+    isAdministrator() && ["Delete", () => confirm(`Delete ${name}?`, "Only an empty space can be deleted. Its links, key pairs and schedules end with it.", "Delete", remove)],
   ];
   const ifSet = (value: number | undefined, format: (value: number) => string) => (value === undefined ? undefined : format(value));
   const facts = properties({
@@ -72,12 +74,14 @@ export function SpaceDetails({ id: name }: { id: string }): Child {
     "Quota per person": ifSet(space.quota_bytes_per_owner, bytes),
     "New files are deleted after": ifSet(space.expires_in_s, duration),
     "New files are deleted if unread for": ifSet(space.idle_expires_in_s, duration),
+    Held: holdText(space.hold),
     "Former addresses": space.former_addresses?.join(" "),
   });
   return [<Section title={space.name} buttons={actions}>{facts}</Section>, manages && <SpaceMembers space={space} />, isAdministrator() && <SpaceSource space={name} />];
 }
 
 async function editSpace(space?: Space): Promise<void> {
+  const edit = space && new Edit(api, apiPath(space.name), settingsOf(space), settingsOf);
   const saved = await openForm({
     title: space ? `Edit ${space.name}` : "New space",
     fields: {
@@ -95,12 +99,26 @@ async function editSpace(space?: Space): Promise<void> {
       }),
     },
     action: space ? "Save" : "Create",
-    send: ({ name, former, ...settings }) => {
-      const body: PatchSpace = { ...settings, former_addresses: former.split(/\s+/).filter(Boolean) };
-      return space ? api.patch<Space>(apiPath(name), body) : createSpace(name, body);
+    send: ({ name, former, ...others }) => {
+      const settings = { ...others, former_addresses: former.split(/\s+/).filter(Boolean) };
+      return edit ? edit.save(settings) : createSpace(name, settings);
     },
   });
-  if (saved) navigate(itemPath("spaces", saved.name));
+  if (!saved) return;
+  navigate(itemPath("spaces", saved.name));
+  if (space && isExpiryChanged(space, saved)) await offerExpiry({ space: saved.name });
+}
+
+function settingsOf(space: Space) {
+  return {
+    visibility: space.visibility,
+    hide: space.hide ?? "nothing",
+    quota_bytes: space.quota_bytes ?? null,
+    quota_bytes_per_owner: space.quota_bytes_per_owner ?? null,
+    expires_in_s: space.expires_in_s ?? null,
+    idle_expires_in_s: space.idle_expires_in_s ?? null,
+    former_addresses: space.former_addresses ?? [],
+  } satisfies PatchSpace;
 }
 
 async function createSpace(name: string, body: PatchSpace): Promise<Space> {

@@ -1,5 +1,6 @@
 // Teams and their members.
 
+import { Edit } from "../api/edits.ts";
 import type { CreateTeam, Me, PatchTeam, PutMember, Team, TeamMember, TeamRole, User } from "../api/generated.ts";
 import { fetchAll, serverPages } from "../api/paging.ts";
 import { nameOfLogin, personName } from "../cases/colleagues.ts";
@@ -81,11 +82,13 @@ async function createTeam(me: Me): Promise<void> {
 }
 
 function renameTeam(team: Team): Promise<unknown> {
+  const valuesOf = ({ name }: Team) => ({ name }) satisfies PatchTeam;
+  const edit = new Edit(api, `/v1/teams/${team.id}`, valuesOf(team), valuesOf);
   return openForm({
     title: `Rename ${team.name}`,
     fields: { name: text("Name", { value: team.name }) },
     action: "Save",
-    send: (values) => api.patch(`/v1/teams/${team.id}`, values satisfies PatchTeam),
+    send: (values) => edit.save(values),
   });
 }
 

@@ -1,5 +1,6 @@
 // One user, as administrators see them.
 
+import { Edit } from "../api/edits.ts";
 import type { PatchUser, User } from "../api/generated.ts";
 import { personName } from "../cases/colleagues.ts";
 import { localTime } from "../format.ts";
@@ -47,7 +48,7 @@ export function UserDetails({ id }: { id: string }): Child {
   const disable = () =>
     confirm(`Disable ${user.name}?`, "All their logins and tokens end. Their files are kept.", "Disable", () => save({ disabled: true }));
   const actions: Actions = [
-    ["Edit", () => editUser(user, save)],
+    ["Edit", () => editUser(user, path)],
     !user.service && !user.issuer && ["Set password", () => setPassword(user, save)],
     user.disabled ? ["Enable", () => save({ disabled: false })] : ["Disable", disable],
     ["Delete", () => deleteUser(user)],
@@ -55,7 +56,10 @@ export function UserDetails({ id }: { id: string }): Child {
   return [<Section title={personName(user)} buttons={actions}>{userProperties(user)}</Section>, <UserTeams user={user} />, sessionsSection(user)];
 }
 
-function editUser(user: User, save: Save): Promise<unknown> {
+function editUser(user: User, path: string): Promise<unknown> {
+  const valuesOf = ({ name, display_name, email, administrator }: User) =>
+    ({ name, display_name: display_name ?? null, email: email ?? null, administrator: administrator ?? false }) satisfies PatchUser;
+  const edit = new Edit(api, path, valuesOf(user), valuesOf);
   return openForm({
     title: `Edit ${user.name}`,
     fields: {
@@ -65,14 +69,7 @@ function editUser(user: User, save: Save): Promise<unknown> {
       administrator: checkbox("Administrator", user.administrator, "Can see and change everything"),
     },
     action: "Save",
-    // Only changes are sent, so that another administrator's changes are kept.
-    send: ({ name, displayName, email, administrator }) =>
-      save({
-        ...(name !== user.name && { name }),
-        ...(displayName !== (user.display_name ?? "") && { display_name: displayName || null }),
-        ...(email !== (user.email ?? "") && { email: email || null }),
-        ...(administrator !== (user.administrator ?? false) && { administrator }),
-      }),
+    send: ({ name, displayName, email, administrator }) => edit.save({ name, display_name: displayName || null, email: email || null, administrator }),
   });
 }
 

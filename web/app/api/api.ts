@@ -18,6 +18,8 @@ interface CallOptions {
   key?: string;
   signal?: AbortSignal;
   bearer?: string;
+  /** The version of the record that may be changed. */
+  version?: string | null;
 }
 
 const asText = (response: Response): Promise<string> => response.text();
@@ -94,8 +96,20 @@ export class Api {
     return (text === "" ? undefined : JSON.parse(text)) as T;
   }
 
-  async delete(path: string): Promise<void> {
-    await this.call("DELETE", path, asText);
+  /** Resolves to the deletion by which it can be undone, if any. */
+  async delete(path: string): Promise<string | null> {
+    return this.call("DELETE", path, async ({ headers }) => headers.get("Microtome-Deletion"));
+  }
+
+  /** Reads a record with the version that `writeVersion` takes. */
+  async getVersion<T>(path: string): Promise<{ record: T; version: string | null }> {
+    return this.call("GET", path, async (response) => ({ record: (await response.json()) as T, version: response.headers.get("ETag") }));
+  }
+
+  /** Fails with `precondition_failed` if the record no longer has that version. */
+  async writeVersion<T>(method: string, path: string, body: unknown, version: string | null): Promise<T> {
+    const text = await this.call(method, path, asText, { body, version });
+    return (text === "" ? undefined : JSON.parse(text)) as T;
   }
 
   /** Opens a streaming response. The timeout applies only to the headers. */
@@ -121,10 +135,11 @@ export class Api {
   }
 
   private async call<T>(method: string, path: string, readBody: (response: Response) => Promise<T>, options: CallOptions = {}): Promise<T> {
-    const { body, key, signal, bearer } = options;
+    const { body, key, signal, bearer, version } = options;
     const headers: Record<string, string> = { Accept: "application/json, */*;q=0.5", ...DIRECT, ...authorization(bearer) };
     if (body !== undefined) headers["Content-Type"] = body instanceof Blob ? "application/octet-stream" : "application/json";
     if (key !== undefined) headers["Idempotency-Key"] = key;
+    if (version) headers["If-Match"] = version;
     let lastProblem = new Problem(0, "unreachable", "No server available", "no coordinator is known", "Reload the page.");
     const startSequence = this.sequence;
     const failed = new Map<string, Failure>();

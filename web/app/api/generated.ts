@@ -62,6 +62,11 @@ export type AnySchema =
   | PatchCase
   | PatchCaseStatus
   | PatchMaterial
+  | ApplyExpiry
+  | ExpiryChanges
+  | Deletion
+  | DeletionStep
+  | Leftover
   | AnnotationPage
   | AnnotationVersion
   | ChangedAnnotations
@@ -127,6 +132,7 @@ export type Content =
   | {
       kind: "other";
     };
+export type DeletionId = string;
 export type LastingId = string;
 export type Generation = number;
 export type NodeId = string;
@@ -169,6 +175,7 @@ export type DefectKind =
 export type Verdict = "good" | "look";
 export type CasePriority = "routine" | "urgent";
 export type CaseState = "open" | "in_progress" | "closed";
+export type DeletionKind = "files" | "overwritten" | "case";
 export type EvidenceState = "failed" | "unknown" | "not_set_up" | "good";
 export type AlertKind =
   | "no_leader"
@@ -380,6 +387,7 @@ export interface Material {
   content?: Content;
   continues?: MaterialId;
   created_at: Timestamp;
+  deletion?: DeletionId;
   expires_at?: Timestamp;
   id: MaterialId;
   identity?: LastingId;
@@ -394,6 +402,7 @@ export interface Material {
   };
   name: string;
   origin?: Origin;
+  own_hold?: Hold;
   owner?: string;
   parts?: string[];
   placed_at?: Timestamp;
@@ -429,6 +438,10 @@ export interface CheckResult {
 export interface Origin {
   attempt: Generation;
   run: RunId;
+}
+export interface Hold {
+  keep_until?: Timestamp;
+  legal_hold?: string;
 }
 export interface Replica {
   check?: string;
@@ -767,6 +780,7 @@ export interface Space {
   hide_from?: {
     [k: string]: Redaction;
   };
+  hold?: Hold;
   idle_expires_in_s?: number;
   materials: number;
   members?: {
@@ -776,6 +790,7 @@ export interface Space {
   pipelines?: PipelineLimits;
   quota_bytes?: number;
   quota_bytes_per_owner?: number;
+  skips_trash?: boolean;
   visibility: Visibility;
 }
 export interface PipelineLimits {
@@ -958,6 +973,7 @@ export interface PatchSpace {
   pipelines?: PipelineLimits | null;
   quota_bytes?: number | null;
   quota_bytes_per_owner?: number | null;
+  skips_trash?: boolean | null;
   visibility?: Visibility | null;
 }
 export interface PatchTeam {
@@ -1074,6 +1090,7 @@ export interface Case {
   created_by: string;
   description?: string;
   expires_in_s?: number;
+  hold?: Hold;
   id: CaseId;
   identity?: LastingId;
   idle_expires_in_s?: number;
@@ -1144,6 +1161,45 @@ export interface PatchMaterial {
   idle_expires_in_s?: number | null;
   name?: string | null;
   population?: number | null;
+}
+export interface ApplyExpiry {
+  apply?: boolean;
+  case?: CaseId;
+  cursor?: number;
+  materials?: MaterialId[];
+  space?: string;
+}
+export interface ExpiryChanges {
+  extended: number;
+  first_new_end?: Timestamp;
+  first_old_end?: Timestamp;
+  next_cursor?: number;
+  refused: number;
+  shortened: number;
+}
+export interface Deletion {
+  at: Timestamp;
+  by: string;
+  bytes: number;
+  case?: CaseId;
+  files: number;
+  id: DeletionId;
+  is_own: boolean;
+  kind: DeletionKind;
+  names: string[];
+  places: string[];
+  until: Timestamp;
+}
+export interface DeletionStep {
+  done: number;
+  next_cursor?: string;
+  refused: string[];
+  remarks: string[];
+}
+export interface Leftover {
+  gives_access: boolean;
+  id: string;
+  text: string;
 }
 export interface AnnotationPage {
   items: AnnotationVersion[];

@@ -1,8 +1,12 @@
 // Creates, edits and deletes cases, and marks them as read.
 
 import type { Case, CaseState, CreateCase, FoundCase, Me, PatchAssignment, PatchCase, PatchCaseStatus, Team } from "../api/generated.ts";
+import { Edit } from "../api/edits.ts";
 import { fetchAll } from "../api/paging.ts";
 import { inputProblem } from "../api/problem.ts";
+import { findCases } from "../api/search.ts";
+import { offerWayBack } from "../files/deletions.tsx";
+import { isExpiryChanged, offerExpiry } from "../files/place_rules.ts";
 import { plural } from "../format.ts";
 import { api, navigate, searches } from "../services.ts";
 import { openForm, showMessage } from "../ui/dialog.tsx";
@@ -44,14 +48,29 @@ export async function createCase(): Promise<void> {
   if (created) navigate(`/cases/${created.id}`);
 }
 
-async function saveWithUndo(path: string, before: object, values: object, message: string): Promise<void> {
-  const earlier = Object.keys(values).map((name) => [name, Reflect.get(before, name) ?? (name === "description" ? "" : null)]);
-  await searches.after(api.patch(path, values));
-  offerUndo(message, path, () => searches.after(api.patch(path, Object.fromEntries(earlier))), false);
+type CaseEdit<Values extends object> = (shown: Values) => Edit<Case, Values>;
+
+/** The Undo is an edit too, so it does not overrule a colleague either. */
+function withUndo<Values extends object>(id: string, shown: Values, begin: CaseEdit<Values>): (wanted: Values, message: string) => Promise<Case> {
+  const edit = begin(shown);
+  return async (wanted, message) => {
+    const saved = await searches.after(edit.save(wanted));
+    offerUndo(message, `/v1/cases/${id}`, () => searches.after(begin(wanted).save(shown)), false);
+    return saved;
+  };
 }
 
-export function editCase(edited: Case): Promise<unknown> {
-  return openForm({
+function fieldsOf({ name, description = "", expires_in_s, idle_expires_in_s }: Case) {
+  return { name, description, expires_in_s: expires_in_s ?? null, idle_expires_in_s: idle_expires_in_s ?? null } satisfies PatchCase;
+}
+
+function caseSaver(edited: Case) {
+  return withUndo(edited.id, fieldsOf(edited), (shown) => new Edit(api, `/v1/cases/${edited.id}`, shown, fieldsOf));
+}
+
+export async function editCase(edited: Case): Promise<void> {
+  const save = caseSaver(edited);
+  const saved = await openForm({
     title: `Edit ${edited.name}`,
     fields: {
       name: text("Case number", { value: edited.name, hint: `If you change it, the next slide with the number ${edited.name} opens a new case` }),
@@ -63,41 +82,48 @@ export function editCase(edited: Case): Promise<unknown> {
     send: (values) => {
       // A barcode reader would rename the case, and save that with its Enter.
       if (values.name !== edited.name) refuseTypedText();
-      return saveWithUndo(`/v1/cases/${edited.id}`, edited, values satisfies PatchCase, `${edited.name} is saved${values.name === edited.name ? "" : ` as ${values.name}`}.`);
+      return save(values, `${edited.name} is saved${values.name === edited.name ? "" : ` as ${values.name}`}.`);
     },
   });
+  if (saved && isExpiryChanged(edited, saved)) await offerExpiry({ case: edited.id });
 }
 
-export function describeCase({ id, name, description }: Case): Promise<unknown> {
+export function describeCase(edited: Case): Promise<unknown> {
+  const save = caseSaver(edited);
   return openForm({
-    title: `Describe ${name}`,
-    fields: { description: prose("Description", description) },
+    title: `Describe ${edited.name}`,
+    fields: { description: prose("Description", edited.description) },
     action: "Save",
-    send: (values) => saveWithUndo(`/v1/cases/${id}`, { description }, values satisfies PatchCase, `${name} is saved.`),
+    send: (values) => save({ ...fieldsOf(edited), ...values }, `${edited.name} is saved.`),
   });
 }
 
 export function expectSlides(found: FoundCase): Promise<unknown> {
+  const { id } = found.case;
+  const valuesOf = (of: FoundCase | undefined) => ({ expected_slides: of?.expected_slides ?? null }) satisfies PatchAssignment;
+  const current = async () => valuesOf((await findCases(api, { id, limit: 1 })).items[0]);
+  const save = withUndo(id, valuesOf(found), (shown) => new Edit(api, `/v1/cases/${id}`, shown, current, (body) => ({ body, path: `/v1/cases/${id}/assignment` })));
   return openForm({
     title: "Expected slides",
     text: ["The assignee is told when all have arrived. Rescans do not count."],
     fields: { expected_slides: limit("Number of slides", 1, found.expected_slides) },
     action: "Save",
-    send: (values) => saveWithUndo(`/v1/cases/${found.case.id}/assignment`, found, values satisfies PatchAssignment, `${caseName(found.case)} expects ${values.expected_slides ?? "any number of"} slides.`),
+    send: (values) => save(values, `${caseName(found.case)} expects ${values.expected_slides ?? "any number of"} slides.`),
   });
 }
 
 export function deleteCase({ case: { id, name }, slide_count: slides }: FoundCase): Promise<unknown> {
   return openForm({
     title: `Delete ${name}?`,
-    text: [`This deletes its ${plural(slides, "slide")} and all its other files for good. They do not go to the trash.`],
+    text: [`This deletes its ${plural(slides, "slide")}, its other files and its notes. Only a cluster that keeps deleted files can undo that.`],
     fields: { typed: text("Type the case number") },
-    action: "Delete for good",
+    action: "Delete",
     danger: true,
     send: async ({ typed }) => {
       if (typed !== name.trim()) throw inputProblem("Nothing was deleted", "the number does not match", `Type ${name}.`);
-      await api.delete(`/v1/cases/${id}`);
+      const deletion = await api.delete(`/v1/cases/${id}`);
       navigate("/");
+      offerWayBack(deletion, `${name} was deleted.`);
     },
   });
 }

@@ -15,7 +15,7 @@ export function CaseHeader({ found, Heading, actions }: { found: FoundCase; Head
   return (
     <div class="case-header" key={found.case.id}>
       <div class="case-text">
-        <div class="case-title"><Heading><a href={`/cases/${found.case.id}`}>{caseName(found.case)}</a></Heading><Chip tone="busy" text={isUnread(found) && "Unread"} /></div>
+        <div class="case-title"><Heading><a href={`/cases/${found.case.id}`}>{caseName(found.case)}</a></Heading><Chip tone="busy" text={isUnread(found) && "Unread"} /><Chip tone="warn" text={found.case.hold && "Held"} /></div>
         <p class="case-description">{!namesHidden.value && found.case.description}</p>
         <p class="muted">{dotted(progressOf(found), Heading === "h1" && dotted(nameOfLogin(found.creator), localTime(found.active_at)))}</p>
         <OpenWorkChips found={found} />

@@ -1,6 +1,7 @@
 // Renames, moves, archives, deletes and restores a file, and sets its expiry, hold and number of copies.
 
 import { startRestore } from "../api/archive.ts";
+import { Edit } from "../api/edits.ts";
 import type { PatchHold, PatchMaterial } from "../api/generated.ts";
 import { describeResults } from "../api/result_counts.ts";
 import type { Material } from "../api/types.ts";
@@ -10,7 +11,7 @@ import { api, searches } from "../services.ts";
 import { type Action, ActionButtons, type Actions, available } from "../ui/actions.tsx";
 import { confirm, Dialog, openDialog, openForm } from "../ui/dialog.tsx";
 import { choice, DAY_S, limit, text } from "../ui/dialog_fields.tsx";
-import { moveFiles, renameFiles, restoreFiles, trashFiles } from "./selection_actions.tsx";
+import { changeEach, moveFiles, nameEdit, restoreFiles, trashFiles } from "./selection_actions.tsx";
 import { deletionInSource } from "./sources.ts";
 
 /** The server's limit. */
@@ -41,59 +42,76 @@ function actionsOn(material: Material): Actions {
   ];
 }
 
-function patch(id: string, changes: PatchMaterial): Promise<Material> {
-  return searches.after(api.patch(`/v1/materials/${id}`, changes));
-}
-
 function rename(file: Material): Promise<unknown> {
-  return openForm({ title: `Rename ${file.name}`, fields: { name: text("Name", { value: file.name }) }, action: "Rename", send: ({ name }) => renameFiles([file], [name]) });
+  const edit = nameEdit(file.id, file.name);
+  const send = ({ name }: { name: string }): Promise<void> => changeEach([file], "renamed", () => edit.save({ name }), () => nameEdit(file.id, name).save({ name: file.name }));
+  return openForm({ title: `Rename ${file.name}`, fields: { name: text("Name", { value: file.name }) }, action: "Rename", send });
 }
 
 async function deleteForGood(material: Material): Promise<unknown> {
   const { id, name } = material;
-  const send = (): Promise<void> => searches.after(api.delete(`/v1/materials/${id}`));
+  const send = (): Promise<unknown> => searches.after(api.delete(`/v1/materials/${id}?for_good=true`));
   return confirm(`Delete ${name} for good?`, `The file and its annotations cannot be restored. ${await describeResults(api, id)} ${deletionInSource([material])}`.trim(), "Delete for good", send);
 }
 
-function setExpiry({ id, name, expires_at: date, idle_s: idleS }: Material): Promise<unknown> {
-  const leftS = date === undefined ? undefined : Math.round((Date.parse(date) - Date.now()) / 1000);
-  return openForm({
-    title: `Expiry of ${name}`,
-    text: ["An expired file is deleted for good. Leave both fields empty to keep it."],
-    fields: { fixed: limit("Days from now", DAY_S, leftS), idle: limit("Days without use", DAY_S, idleS) },
-    action: "Save",
+function setExpiry(file: Material): Promise<unknown> {
+  const secondsUntil = (date: string): number => Math.round((Date.parse(date) - Date.now()) / 1000);
+  const leftS = file.expires_at === undefined ? undefined : secondsUntil(file.expires_at);
+  const valuesOf = ({ expires_at, idle_s }: Material) => ({ expires_at: expires_at ?? null, idle_expires_in_s: idle_s ?? null });
+  const edit = new Edit(api, `/v1/materials/${file.id}`, valuesOf(file), valuesOf, ({ expires_at: date, ...idle }) => {
+    const body: PatchMaterial = { ...idle };
+    if (date !== undefined) body.expires_in_s = date === null ? null : secondsUntil(date);
+    return { body };
+  });
+  const dateIn = (seconds: number | null): string | null => {
     // Sending an unchanged period would start it again.
-    send: ({ fixed, idle }) => patch(id, { ...(fixed !== leftS && { expires_in_s: fixed }), ...(idle !== idleS && { idle_expires_in_s: idle }) }),
+    if (seconds === leftS) return file.expires_at ?? null;
+    return seconds === null ? null : new Date(Date.now() + seconds * 1000).toISOString();
+  };
+  return openForm({
+    title: `Expiry of ${file.name}`,
+    text: ["An expired file is deleted for good. Leave both fields empty to keep it."],
+    fields: { fixed: limit("Days from now", DAY_S, leftS), idle: limit("Days without use", DAY_S, file.idle_s) },
+    action: "Save",
+    send: ({ fixed, idle }) => searches.after(edit.save({ expires_at: dateIn(fixed), idle_expires_in_s: idle })),
   });
 }
 
-function setHold({ id, name, legal_hold: reason = "", keep_until: until }: Material): Promise<unknown> {
-  const date = until === undefined ? "" : localDate(Date.parse(until) - 1);
+function setHold(file: Material): Promise<unknown> {
+  const valuesOf = (material: Material) => {
+    const { legal_hold = "", keep_until: until } = material.own_hold ?? material;
+    return { legal_hold: legal_hold ?? "", keep_until: until ? localDate(Date.parse(until) - 1) : "" };
+  };
+  const shown = valuesOf(file);
+  const edit = new Edit(api, `/v1/materials/${file.id}`, shown, valuesOf, ({ legal_hold: reason, keep_until: date }) => {
+    const body: PatchHold = {};
+    if (reason !== undefined) body.legal_hold = reason || null;
+    if (date !== undefined) body.keep_until = date ? new Date(`${date}T24:00`).toISOString() : null;
+    return { body, path: `/v1/materials/${file.id}/hold` };
+  });
   return openForm({
-    title: `Protect ${name}`,
-    text: ["Nobody can delete the file while either field applies. Empty a field to release the file. The audit log records both."],
+    title: `Protect ${file.name}`,
+    text: [
+      "Nobody can delete the file while either field applies. Empty a field to release the file. The audit log records both.",
+      file.own_hold && "A case or a space holds it too, whatever you enter here.",
+    ],
     fields: {
-      legal: text("Reason for a legal hold", { value: reason, optional: true }),
-      keep: text("Keep at least until", { value: date, optional: true, type: "date" }),
+      legal_hold: text("Reason for a legal hold", { value: shown.legal_hold, optional: true }),
+      keep_until: text("Keep at least until", { value: shown.keep_until, optional: true, type: "date" }),
     },
     action: "Save",
-    send: ({ legal, keep }) => {
-      const changes: PatchHold = {
-        ...(legal !== reason && { legal_hold: legal || null }),
-        ...(keep !== date && { keep_until: keep ? new Date(`${keep}T24:00`).toISOString() : null }),
-      };
-      return searches.after(api.patch(`/v1/materials/${id}/hold`, changes));
-    },
+    send: (values) => searches.after(edit.save(values)),
   });
 }
 
 function setCopies({ id, name, population }: Material): Promise<unknown> {
   const numbers = Object.fromEntries(Array.from({ length: COPIES_MAX }, (_, index) => [index + 1, String(index + 1)]));
+  const edit = new Edit(api, `/v1/materials/${id}`, { population }, (now: Material) => ({ population: now.population }));
   return openForm({
     title: `Copies of ${name}`,
     text: ["Each copy needs a node of its own. With one copy, a failed disk loses the file."],
     fields: { copies: choice<string>("Number of copies", numbers, String(population || 1)) },
     action: "Save",
-    send: ({ copies }) => patch(id, { population: Number(copies) }),
+    send: ({ copies }) => searches.after(edit.save({ population: Number(copies) })),
   });
 }

@@ -12,6 +12,7 @@ import { notices } from "../ui/notices.tsx";
 import { pathOf } from "../upload/file_origins.ts";
 import type { Folder } from "../upload/file_upload.ts";
 import { uploads } from "../upload/uploads.ts";
+import { offerWayBack } from "./deletions.tsx";
 
 /** Asks first if a file would replace one of the folder. */
 export async function uploadToFolder(folder: Folder, files: File[]): Promise<void> {
@@ -26,7 +27,7 @@ export async function uploadToFolder(folder: Folder, files: File[]): Promise<voi
 export async function deleteFile(api: Api, material: string, name: string, remark = ""): Promise<void> {
   const effect = `It is deleted for all members. ${await describeResults(api, material)} ${remark}`.trim();
   // By id, because the key may have been given to a newer file.
-  return confirm(`Delete ${name}?`, effect, "Delete", () => api.delete(`/v1/materials/${material}`));
+  return confirm(`Delete ${name}?`, effect, "Delete", async () => offerWayBack(await api.delete(`/v1/materials/${material}?apart=true`), `${name} was deleted.`));
 }
 
 export function notifyOfFiles({ space, prefix }: Folder): Promise<void> {

@@ -10,6 +10,7 @@ import { type Child, NavLinks } from "../ui/controls.tsx";
 import { ChoiceFilter, DayFilter, TextFilter } from "../ui/filters.tsx";
 import { useSearch } from "../ui/hooks.ts";
 import { UploadsPanel } from "../upload/uploads_panel.tsx";
+import { Deletions } from "./deletions.tsx";
 import { FileCards } from "./file_cards.tsx";
 
 const FILES_PER_PAGE = 48;
@@ -17,7 +18,7 @@ const FILES_PER_PAGE = 48;
 const LIST_PAGES: Record<List, { title: string; empty: string; query: Partial<MaterialQuery> }> = {
   slides: { title: "All slides", empty: "No slides yet.", query: { kind: "slide" } },
   files: { title: "Other files", empty: "Uploaded files that are not slides appear here.", query: { kind: "other" } },
-  trash: { title: "Trash", empty: "The trash is empty. Deleted files stay here for 24 hours.", query: { trashed: true } },
+  trash: { title: "Trash", empty: "The trash has no files.", query: { trashed: true } },
 };
 
 const LINKS = { "/": "Worklist", ...Object.fromEntries(LISTS.map((list) => [`/${list}`, LIST_PAGES[list].title])) };
@@ -39,6 +40,7 @@ function FileList({ list }: { list: List }): Child {
   return (
     <div class="library-page">
       <div class="library-head"><h1>{title}</h1></div>
+      {list === "trash" && <Deletions />}
       <div class="library-filters">
         <TextFilter title="Search" name="q" placeholder="Name, barcode, case or sender" />
         <DayFilter title="Day" name="day" />

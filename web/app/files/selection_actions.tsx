@@ -1,5 +1,6 @@
 // Moves, renames, deletes and restores any number of files, with undo.
 
+import { changeCurrent, Edit, type Write } from "../api/edits.ts";
 import type { FoundMaterial, MoveMaterial } from "../api/generated.ts";
 import { inputProblem, problemText } from "../api/problem.ts";
 import { describeResults } from "../api/result_counts.ts";
@@ -17,6 +18,7 @@ import { notices, offerUndo } from "../ui/notices.tsx";
 import { namesByPattern } from "./name_pattern.ts";
 import { inNaturalOrder } from "./slide_names.ts";
 import { correctPixelSize } from "./pixel_size.ts";
+import { offerExpiry } from "./place_rules.ts";
 import { deletionInSource } from "./sources.ts";
 
 export function selectionActions(selected: (FoundMaterial & { stain: string })[]): Actions {
@@ -48,40 +50,53 @@ export async function changeEach<T extends Pick<Material, "id" | "name">>(files:
   if (failures.size > 0) await showMessage(`Not changed: ${plural(failures.size, "file")}`, ...[...failures].map(([{ name }, thrown]) => `${name}: ${problemText(thrown)}`));
 }
 
+type Move = (file: Material) => Write;
+
+export function moveIfStillIn(id: string, seenCase: string | undefined, move: Write): Promise<Material> {
+  return changeCurrent<Material>(api, `/v1/materials/${id}`, (now) => {
+    if (now.case !== seenCase) throw inputProblem("Not moved", "somebody has moved it meanwhile", "Look where it is now.");
+    return move;
+  });
+}
+
 /** Like `changeEach`, for a move between cases. Neither it nor its Undo overrules where a colleague has put a file since. */
-export function moveEach(files: Material[], outcome: string, move: Change, moveBack?: Change): Promise<void> {
+export function moveEach(files: Material[], outcome: string, move: Move, moveBack?: Move): Promise<void> {
   const places = new Map(files.map((file) => [file.id, file.case]));
-  const placeOf = async (id: string): Promise<string | undefined> => (await api.get<Material>(`/v1/materials/${id}`)).case;
-  const unlessMoved = (change: Change): Change => async (file) => {
-    if ((await placeOf(file.id)) !== places.get(file.id)) throw inputProblem("Not moved", "somebody has moved it meanwhile", "Look where it is now.");
-    await change(file);
-    places.set(file.id, await placeOf(file.id).catch(() => "unknown"));
+  const unlessMoved = (write: Move): Change => async (file) => {
+    await moveIfStillIn(file.id, places.get(file.id), write(file));
+    places.set(file.id, await api.get<Material>(`/v1/materials/${file.id}`).then((moved) => moved.case, () => "unknown"));
   };
   return changeEach(files, outcome, unlessMoved(move), moveBack && unlessMoved(moveBack));
 }
 
-export function moveToCase(id: string, caseId: string | undefined): Promise<Material> {
-  return api.put(`/v1/materials/${id}/case`, { case: caseId ?? null } satisfies MoveMaterial);
+export function moveToCase(id: string, caseId: string | undefined): Write {
+  return { method: "PUT", path: `/v1/materials/${id}/case`, body: { case: caseId ?? null } satisfies MoveMaterial };
 }
 
-export function moveFiles(files: Material[]): Promise<unknown> {
+export async function moveFiles(files: Material[]): Promise<void> {
   const space = files.find((file) => file.space !== undefined)?.space;
-  const undo: Change | undefined = space === undefined ? (file) => moveToCase(file.id, file.case) : undefined;
-  return openForm({
+  const undo: Move | undefined = space === undefined ? (file) => moveToCase(file.id, file.case) : undefined;
+  const movedTo = await openForm({
     title: `Move ${subject(files)}`,
     text: ["The team of the case will see each file with its annotations, questions and results.", space && `Files leave the space ${space}. This cannot be undone.`],
     fields: { target: caseInput(files.some((file) => file.case)) },
     action: "Move",
     send: async ({ target }) => {
-      if (target && !(await confirmCase(target.id, "materials", files.map(({ id }) => id)))) return;
+      if (target && !(await confirmCase(target.id, "materials", files.map(({ id }) => id)))) return undefined;
       await moveEach(files, target ? `moved to ${target.name}` : "taken out of the case", ({ id }) => moveToCase(id, target?.id), undo);
+      return target?.id;
     },
   });
+  if (movedTo) await offerExpiry({ case: movedTo, materials: files.map(({ id }) => id) });
 }
 
-export function renameFiles(files: Material[], newNames: string[]): Promise<void> {
-  const rename = ({ id }: Material, name: string | undefined): Promise<unknown> => api.patch(`/v1/materials/${id}`, { name });
-  return changeEach(files, "renamed", (file) => rename(file, newNames[files.indexOf(file)]), (file) => rename(file, file.name));
+export function nameEdit(id: string, shown: string): Edit<Material, { name: string }> {
+  return new Edit(api, `/v1/materials/${id}`, { name: shown }, ({ name }: Material) => ({ name }));
+}
+
+function renameFiles(files: Material[], newNames: string[]): Promise<void> {
+  const newName = (file: Material): string => newNames[files.indexOf(file)] ?? file.name;
+  return changeEach(files, "renamed", (file) => nameEdit(file.id, file.name).save({ name: newName(file) }), (file) => nameEdit(file.id, newName(file)).save({ name: file.name }));
 }
 
 function renameByPattern(selected: (FoundMaterial & { stain: string })[]): Promise<unknown> {

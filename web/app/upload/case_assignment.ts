@@ -6,6 +6,7 @@ import { problemText } from "../api/problem.ts";
 import { findCases, NEEDS_A_CASE } from "../api/search.ts";
 import type { Material } from "../api/types.ts";
 import { fileSlide, readingText } from "../cases/intake/filing.tsx";
+import { moveIfStillIn } from "../files/selection_actions.tsx";
 
 /** Waits between requests while a node reads the file: a minute in all. */
 const READ_WAITS_MS = [100, 200, 200, 500, 500, 500, 1_000, 2_000, 5_000, 10_000, 20_000, 20_000];
@@ -36,7 +37,7 @@ export async function examine(api: Api, id: string, name: string): Promise<Arriv
     const filed = material.case === undefined ? undefined : await api.get<Case>(`/v1/cases/${material.case}`);
     if (filed?.name === NEEDS_A_CASE) return { ...arrival, warning: `Its case is not certain. It waits in “${NEEDS_A_CASE}”.` };
     if (filed && intake.mismatch && material.content?.kind !== "other" && !filedAnyway.has(`${filed.id} ${name}`)) {
-      await fileSlide(filed.team, id, NEEDS_A_CASE);
+      await moveIfStillIn(id, filed.id, fileSlide(filed.team, id, NEEDS_A_CASE));
       return { ...arrival, warning: `You chose ${filed.name}, but ${intake.doubt}. It waits in “${NEEDS_A_CASE}”.` };
     }
     if (intake.mismatch) return { ...arrival, warning: "Its name or barcode gives another case. Check that you chose the right one." };

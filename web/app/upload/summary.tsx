@@ -3,7 +3,7 @@
 import { useLayoutEffect } from "preact/hooks";
 import type { Material } from "../api/types.ts";
 import { RuleOffer } from "../cases/intake/rule_offer.tsx";
-import { moveToCase } from "../files/selection_actions.tsx";
+import { moveIfStillIn, moveToCase } from "../files/selection_actions.tsx";
 import { count, plural } from "../format.ts";
 import { api, searches, store } from "../services.ts";
 import { ActionButton } from "../ui/actions.tsx";
@@ -65,7 +65,7 @@ async function unassign(files: Arrival[]): Promise<void> {
   for (const { assigned, ...file } of files) {
     const current = await api.get<Material>(`/v1/materials/${file.id}`);
     // Somebody may have moved it to the right case in the meantime.
-    updateArrival({ ...file, material: current.case === assigned?.id ? await moveToCase(file.id, undefined) : current });
+    updateArrival({ ...file, material: current.case === assigned?.id ? await moveIfStillIn(file.id, current.case, moveToCase(file.id, undefined)) : current });
   }
 }
 

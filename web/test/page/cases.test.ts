@@ -241,7 +241,7 @@ test("the trash restores a file, or deletes it for good", async () => {
   await act(ada, "scan.svs", "Restore");
   await act(ada, "cut.svs", "Delete for good");
   await submit(ada);
-  await ada.getByText("The trash is empty.").waitFor();
+  await ada.getByText("The trash has no files.").waitFor();
   assert.equal((await stored("scan.svs")).trashed_until, undefined);
   await assert.rejects(cluster.call("POST", `/v1/materials/${id}/restore`), /gone|not_found/);
 });

@@ -1,5 +1,6 @@
 // Files slides by hand, and asks first if their names or barcodes say otherwise.
 
+import type { Write } from "../../api/edits.ts";
 import type { Case, LookupMatch, Mismatch, NumberReading, NumberSource, SlideIntake } from "../../api/generated.ts";
 import { findCases } from "../../api/search.ts";
 import type { Material } from "../../api/types.ts";
@@ -20,8 +21,8 @@ export function readingText({ accession, part = "", block = "", stain, source }:
   return `${[accession, part + block, stain].filter(Boolean).join(" ")} (${NUMBER_SOURCES[source]})`;
 }
 
-export function fileSlide(team: string, material: string, accession: string): Promise<void> {
-  return api.post(`/v1/teams/${team}/intake/filings`, { material, accession });
+export function fileSlide(team: string, material: string, accession: string): Write {
+  return { method: "POST", path: `/v1/teams/${team}/intake/filings`, body: { material, accession } };
 }
 
 async function confirmAgainst(found: Mismatch[], here: string): Promise<boolean> {

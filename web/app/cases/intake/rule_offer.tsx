@@ -36,7 +36,7 @@ export function RuleOffer({ names, as: Line }: { names: string[]; as: "li" | "di
     .map(
       ({ id, name, rule }): Action => [
         teams.length > 1 ? `Set up a rule for ${name}` : "Set up a rule",
-        () => addExample(id, { ...rule, [sender]: true }, guessPieces(example)),
+        () => addExample(id, rule, guessPieces(example), { [sender]: true }),
       ],
     );
   return (

@@ -1,6 +1,7 @@
 // A team's intake rule: set by example, with what it would do shown beforehand.
 
 import { properties, tableSection } from "../../administration/layout.tsx";
+import { changeCurrent, Edit } from "../../api/edits.ts";
 import type { IntakeRule, IntakeSource, NameExample, PlannedFiling } from "../../api/generated.ts";
 import { Problem } from "../../api/problem.ts";
 import { NEEDS_A_CASE } from "../../api/search.ts";
@@ -41,7 +42,7 @@ export function IntakeRuleSection({ team }: { team: string }): Child {
     id: (example) => JSON.stringify(example),
     columns: [["Example", ({ text }) => text], ["Accession number", ({ accession }) => accession], ["Part, block, stain", ({ part, block, stain }) => dotted(part, block, stain)]],
     empty: "Give one file name as an example, and slides find their case by themselves.",
-    actions: (example) => [["Remove", () => api.put(path, { ...rule, examples: rule.examples.filter((other) => other !== example), barcodes: rule.barcodes?.filter((other) => other !== example) })]],
+    actions: (example) => [["Remove", () => changeRule(path, (now) => withoutExample(now, example))]],
   };
   const hasRule = examplesOf(rule).length + rule.spaces.length > 0;
   const facts = properties({ "Takes slides from": dotted(rule.from_members && "members", rule.from_administrators && "administrators", ...rule.spaces) || "nobody", Ignores: rule.ignored_sources?.map((source) => SOURCES[source]).join(", "), "Tells of complete cases": rule.notify.join(" ") });
@@ -52,14 +53,29 @@ function examplesOf(rule: IntakeRule): NameExample[] {
   return [...rule.examples, ...(rule.barcodes ?? [])];
 }
 
+/** The server takes a rule only as a whole, so a change is made to the rule as it is now. */
+function changeRule(path: string, change: (now: IntakeRule) => IntakeRule): Promise<unknown> {
+  return changeCurrent<IntakeRule>(api, path, (now) => ({ method: "PUT", body: change(now) }));
+}
+
+function ruleEdit<Values extends object>(path: string, rule: IntakeRule, valuesOf: (rule: IntakeRule) => Values): Edit<IntakeRule, Values> {
+  return new Edit(api, path, valuesOf(rule), valuesOf, (changes, now) => ({ method: "PUT", body: { ...now, ...changes } }));
+}
+
+function withoutExample(rule: IntakeRule, example: NameExample): IntakeRule {
+  const differs = (other: NameExample): boolean => JSON.stringify(other) !== JSON.stringify(example);
+  return { ...rule, examples: rule.examples.filter(differs), barcodes: rule.barcodes?.filter(differs) ?? [] };
+}
+
 function editSources(path: string, rule: IntakeRule): Promise<unknown> {
+  const edit = ruleEdit(path, rule, (of) => ({ ignored_sources: of.ignored_sources ?? [] }));
   const sources = Object.keys(SOURCES) as IntakeSource[];
   return openForm({
     title: "Sources that count",
     text: ["A source that is turned off neither files a slide nor contradicts another source."],
     fields: Object.fromEntries(sources.map((source) => [source, checkbox(SOURCES[source], !rule.ignored_sources?.includes(source))])),
     action: "Save",
-    send: (counts) => api.put(path, { ...rule, ignored_sources: sources.filter((source) => !counts[source]) }),
+    send: (counts) => edit.save({ ignored_sources: sources.filter((source) => !counts[source]) }),
   });
 }
 
@@ -71,28 +87,30 @@ function plannedTable(planned: PlannedFiling[]): Child {
   return <Table label="What the rule does" source={planned} id={({ material }) => material} columns={COLUMNS} empty="There are no slides to try it on." />;
 }
 
-export function addExample(team: string, rule: IntakeRule, given: Record<string, string | undefined> = {}): Promise<unknown> {
+export function addExample(team: string, rule: IntakeRule, given: Record<string, string | undefined> = {}, sender: Partial<IntakeRule> = {}): Promise<unknown> {
   const pieces = {
     text: text("File name or barcode", { value: given["text"], hint: "Such as S26-01234_A1_HE.svs" }),
     accession: text("Accession number in it", { value: given["accession"], hint: "Such as S26-01234" }),
     ...Object.fromEntries(["part", "block", "stain"].map((piece) => [piece, text(capitalise(piece), { value: given[piece], optional: true })])),
   };
   const isBarcode = checkbox("The number is at fixed places among other characters", false, "As S26-01234 is in S26012340101");
-  const read = (): IntakeRule => {
+  const addTo = (rule: IntakeRule): IntakeRule => {
     const example = Object.fromEntries(Object.entries(pieces).map(([name, input]) => [name, input.read()])) as unknown as NameExample;
     const added = isBarcode.read() ? { barcodes: [...(rule.barcodes ?? []), { text: example.text, accession: example.accession }] } : { examples: [...rule.examples, example] };
-    return { ...rule, ...added, ...(examplesOf(rule).length === 0 && { from_members: true }) };
+    return { ...rule, ...sender, ...added, ...(examplesOf(rule).length === 0 && { from_members: true }) };
   };
+  const read = (): IntakeRule => addTo(rule);
   function Trial(): Child {
     const { last, error } = useLoad(() => (pieces.accession.read() ? preview(team, read()) : undefined), [JSON.stringify(read())]);
     return last ? plannedTable(last) : <p class="muted">{error}</p>;
   }
-  const about = (examplesOf(rule).length === 0 || "text" in given) && `Slides that members${rule.from_administrators ? " and administrators" : ""} upload outside a case will go to the team's cases.`;
+  const about = (examplesOf(rule).length === 0 || "text" in given) && `Slides that members${rule.from_administrators || sender.from_administrators ? " and administrators" : ""} upload outside a case will go to the team's cases.`;
   const fields = { ...pieces, isBarcode, changed: { element: <Trial />, read } };
-  return openForm({ title: "Add an example", text: [about], fields, action: "Save", send: ({ changed }) => api.put(`/v1/teams/${team}/intake`, changed) });
+  return openForm({ title: "Add an example", text: [about], fields, action: "Save", send: () => changeRule(`/v1/teams/${team}/intake`, addTo) });
 }
 
 function editSenders(path: string, rule: IntakeRule): Promise<unknown> {
+  const edit = ruleEdit(path, rule, ({ from_members, from_administrators, spaces, notify }) => ({ from_members, from_administrators: from_administrators === true, spaces, notify }));
   return openForm({
     title: "Senders and recipients",
     fields: {
@@ -102,7 +120,7 @@ function editSenders(path: string, rule: IntakeRule): Promise<unknown> {
       notify: text("Tell of complete cases", { value: rule.notify.join(" "), optional: true, hint: "Webhooks or mailto: addresses, separated by spaces" }),
     },
     action: "Save",
-    send: ({ members, administrators, spaces, notify }) => api.put(path, { ...rule, from_members: members, from_administrators: administrators, spaces: spaces.split(/\s*,\s*/).filter(Boolean), notify: notify.split(/\s+/).filter(Boolean) }),
+    send: ({ members, administrators, spaces, notify }) => edit.save({ from_members: members, from_administrators: administrators, spaces: spaces.split(/\s*,\s*/).filter(Boolean), notify: notify.split(/\s+/).filter(Boolean) }),
   });
 }
 
@@ -117,6 +135,6 @@ export function FileWaiting({ team }: { team: string }): Child {
     const done = await api.post<PlannedFiling>(`/v1/teams/${team}/intake/arrivals`, { material: id });
     if (done.doubt) throw new Problem(409, "conflict", "Not filed", done.doubt, "File it by hand.");
   };
-  const send = (): Promise<void> => changeEach(slides, "filed", apply, ({ id }) => fileSlide(team, id, NEEDS_A_CASE));
+  const send = (): Promise<void> => changeEach(slides, "filed", apply, ({ id }) => changeCurrent(api, `/v1/materials/${id}`, () => fileSlide(team, id, NEEDS_A_CASE)));
   return waiting.length > 0 && <ActionButtons of={[[title, () => openForm({ title, text: [plannedTable(waiting)], action: "File", send })]]} />;
 }
