@@ -159,6 +159,7 @@ fn soak() -> Outcome {
             pytest::after_build(&[])?.arg("test_network_histories.py").env("NETWORK_SEEDS", &seeds),
         )
     };
+    let slips = || step("slips", pytest::after_build(&[])?.arg("test_slips.py").env("SLIP_SEEDS", &seeds));
     let usual_forms = || {
         let mut checks = cargo();
         checks.args(["xtask", "test", "cargo-test", "scenarios", "pytest", "page"]);
@@ -168,7 +169,7 @@ fn soak() -> Outcome {
         )
     };
     // The first also installs the tools.
-    run_all(&[&usual_forms, &chaos, &simulated, &histories, &arrivals, &sources, &networks, &|| {
+    run_all(&[&usual_forms, &chaos, &simulated, &histories, &arrivals, &sources, &networks, &slips, &|| {
         openapi_conformance::check(&[])
     }])
 }

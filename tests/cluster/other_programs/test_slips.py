@@ -1,0 +1,154 @@
+"""Seeded slips by every protocol, with a restore and a standby. The rules' cases are tested in the core."""
+
+import os
+import random
+
+import pytest
+import requests
+from scanner_room import slide
+from servers import eventually
+from test_arrivals import points
+from test_identities import restore
+from two_sites import Site
+
+SEEDS = [int(seed) for seed in os.environ.get("SLIP_SEEDS", "1").split(",")]
+KEYS = ["scans/1.svs", "scans/2.svs"]
+
+
+class Desk(Site):
+    """The user "senior" has two annotated slides in the space "study", and one in a case."""
+
+    def __init__(self, folder):
+        super().__init__(folder)
+        self.environment["MICROTOME_CLUSTER_KEEP_DELETED"] = "14d"
+
+    def found(self):
+        super().found()
+        self.add_space("study", senior="writer", reader="writer")
+        self.slides = [self.annotated(key, "--space", "study", "--key", key) for key in KEYS]
+        self.slides.append(self.annotated("S26-12_A1.svs", "--case", "S26-12"))
+        self.run("cases", "notes", "S26-12", "--add", "The margin is free.")
+        return self
+
+    def annotated(self, name, *flags):
+        self.write(name, slide(name))
+        material = self.put(name, *flags, "--metadata", "pid=00123", "--token", self.tokens["senior"])
+        self.draw("senior", material, 7)
+        return material
+
+    def work(self):
+        slides = [
+            (self.content(id), points(self, id), self.get(f"materials/{id}")["metadata"]["pid"]) for id in self.slides
+        ]
+        return slides, self.notes("S26-12")
+
+    def readers(self):
+        return {(user, id) for user in self.tokens for id in self.slides if self.by(user, f"GET materials/{id}").ok}
+
+    def undo_all(self):
+        for deletion in self.json("materials", "deletions"):
+            self.run("materials", "undo", deletion["id"])
+
+    def key_of(self, material):
+        return self.get(f"materials/{material}")["key"]
+
+
+def wrong_id(desk):
+    assert "materials undo" in desk.says("rm", *desk.slides)[1]
+    assert desk.files("study") == []
+    assert desk.request(f"/v1/materials/{desk.slides[0]}").status_code == 404
+    assert desk.request(f"/v1/materials/{desk.slides[0]}", "DELETE").status_code == 404
+    assert not desk.by("senior", f"GET materials/{desk.slides[0]}/file").ok
+
+
+def wrong_case(desk):
+    desk.run("cases", "rm", "S26-12")
+    eventually(lambda: desk.json("materials", "deletions")[0]["files"] == 1)
+
+
+def wrong_key(desk):
+    desk.request(f"/v1/spaces/study/files/{desk.key_of(desk.slides[0])}", "DELETE").raise_for_status()
+
+
+def wrong_mirror(desk):
+    keys = [{"Key": desk.key_of(id)} for id in desk.slides[:2]]
+    assert len(desk.s3("study", "senior").delete_objects(Bucket="study", Delete={"Objects": keys})["Deleted"]) == 2
+
+
+def reused_name(desk):
+    desk.write(f"other/{desk.key_of(desk.slides[1])}", slide("another patient"))
+    printed = desk.says("put", "other/scans", "--space", "study", "--token", desk.tokens["reader"])[1]
+    assert "materials undo" in printed, printed
+    desk.undo_all()
+    desk.run("rm", desk.keys("study")[KEYS[1]], "--for-good")
+
+
+def empty_value(desk):
+    status, printed = desk.says("rm", "--filter", 'stain = "" or pid = " "')
+    assert (status != 0, "a value is empty" in printed) == (True, True), printed
+
+
+def other_letter_case(desk):
+    token = desk.run("cluster", "token", "--role", "uploader", "--space", "study")
+    assert desk.says("put", KEYS[0], "--space", "Study", "--token", token)[0] != 0
+    assert [space["name"] for space in desk.get("spaces")["items"]] == ["scans", "study"]
+
+
+def stale_form(desk):
+    desk.run("spaces", "set", "study", "--visibility", "public")
+    seen = desk.request("/v1/spaces/study").headers["ETag"]
+    desk.run("spaces", "set", "study", "--visibility", "private")
+    form = {"visibility": "public", "quota_bytes": 10**9}
+    headers = {"Authorization": f"Bearer {desk.token}", "If-Match": seen}
+    assert requests.patch(f"{desk.url}/v1/spaces/study", json=form, headers=headers).status_code == 412
+
+
+SLIPS = [wrong_id, wrong_case, wrong_key, wrong_mirror, reused_name, empty_value, other_letter_case, stale_form]
+
+
+@pytest.mark.parametrize("seed", SEEDS)
+def test_one_slip_loses_nothing_and_opens_nothing(tmp_path, seed):
+    with Desk(tmp_path) as desk:
+        work = desk.found().work()
+        readers = desk.readers()
+        for slip in random.Random(seed).sample(SLIPS, len(SLIPS)):
+            slip(desk)
+            assert desk.readers() <= readers, slip
+            assert len(desk.json("materials", "deletions")) <= 1, slip
+            desk.undo_all()
+            assert (desk.work(), desk.readers()) == (work, readers), slip
+
+        again = ["put", KEYS[0], "--space", "study", "--key", KEYS[0], "--once", "--metadata", "pid=00124"]
+        assert "nothing was sent" in desk.says(*again)[1]
+        assert desk.get(f"materials/{desk.slides[0]}")["metadata"]["pid"] == "00124"
+
+
+def assert_held(desk, *materials):
+    for command in [("rm", id, "--for-good") for id in materials] + [("cases", "rm", "S26-12")]:
+        assert "legal hold (Claim 17)" in desk.says(*command)[1], command
+
+
+def test_holds_and_the_trash_outlast_a_restore_and_a_take_over(tmp_path_factory):
+    with Desk(tmp_path_factory.mktemp("first")) as first, Desk(tmp_path_factory.mktemp("second")) as second:
+        work = first.found().work()
+        first.run("rm", first.slides[0])
+        first.run("cluster", "backup", "nightly")
+        first.run("materials", "hold", "--case", "S26-12", "--legal", "Claim 17")
+        eventually(lambda: any(b"Claim 17" in file.read_bytes() for file in (first.folder / "0").rglob("*") if file.is_file()))
+
+        restore(first, "nightly")
+        eventually(lambda: first.json("materials", "holds")["places"])
+        eventually(lambda: first.says("cluster", "review", "--end")[0] == 0)
+        first.undo_all()
+        assert first.work() == work
+        assert_held(first, first.slides[2])
+
+        first.replicate(second)
+        first.run("rm", first.slides[1])
+        first.replicate(second)
+        first.undo_all()
+        first.replicate(second)
+        second.run("cluster", "take-over")
+        second.slides = first.slides
+        assert second.work() == work
+        assert_held(second, first.slides[2], second.scan("late.svs", "--case", "S26-12"))
