@@ -33,10 +33,15 @@ def renumber(host, old, new):
     replace_address(host, old, new)
 
 
-def is_well_at(host, addresses):
-    status = json.loads(host.attempt("microtome status --json").stdout or "{}")
-    urls = {one["url"].split("//")[1] for one in status.get("cluster", {}).get("coordinators", [])}
-    return status.get("all_is_well") and urls == {f"{address}:7400" for address in addresses}
+def troubles(host, addresses):
+    done = host.attempt("microtome status --json")
+    if not done.stdout:
+        return [done.stderr]
+    status = json.loads(done.stdout)
+    found = [it["summary"] for it in status["evidence"] if it["state"] not in ("good", "not_set_up")]
+    urls = {one["url"].split("//")[1] for one in status["cluster"]["coordinators"]}
+    found.extend(urls ^ {f"{address}:7400" for address in addresses})
+    return found or (None if status["all_is_well"] else status["alerts"]["items"] or status)
 
 
 def test_one_coordinator_and_then_all_get_new_addresses(tmp_path):
@@ -53,12 +58,12 @@ def test_one_coordinator_and_then_all_get_new_addresses(tmp_path):
         renumber(servers[0], addresses[0], "192.0.2.11")
         addresses[0] = "192.0.2.11"
         servers[0].serve()
-        eventually(lambda: is_well_at(servers[0], addresses))
+        eventually(lambda: not troubles(servers[0], addresses))
         for server in servers:
             server.stop()
         for server in servers:
             server.serve()
-        eventually(lambda: is_well_at(servers[0], addresses))
+        eventually(lambda: not troubles(servers[0], addresses))
 
         for server in servers:
             server.stop()
@@ -71,7 +76,7 @@ def test_one_coordinator_and_then_all_get_new_addresses(tmp_path):
             for old, new in zip(["192.0.2.1", *addresses[1:]], moved, strict=True):
                 replace_address(server, old, new)
             server.serve()
-        eventually(lambda: is_well_at(servers[0], moved))
+        eventually(lambda: not troubles(servers[0], moved))
         servers[0].run(f"microtome get {material} -o copy; cmp copy hosts; microtome put password --wait")
 
 
