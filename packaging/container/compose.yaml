@@ -20,6 +20,8 @@ services:
     secrets: [cluster, first-password]
     environment:
       MICROTOME_CLUSTER_RELAY: "true"
+      # From the file .env, if that has it.
+      MICROTOME_CLUSTER_KEEP_DELETED:
       MICROTOME_AUTH_SECRET_FILE: /run/secrets/cluster
       MICROTOME_AUTH_FIRST_PASSWORD_FILE: /run/secrets/first-password
       MICROTOME_COORDINATORS: 1=http://coordinator:7400

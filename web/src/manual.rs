@@ -72,6 +72,7 @@ const PAGES: &[(&str, &str)] = pages![
     "standby.md",
     "resources.md",
     "retention.md",
+    "deleting.md",
     "s3.md",
     "scaling.md",
     "selections.md",

@@ -17,6 +17,8 @@ pytestmark = pytest.mark.needs("bwrap", "curl", "openssl")
 
 SCENES = Path(__file__).parent / "manual_scenes"
 PAGES = sorted(str(page.relative_to(DOCS)) for page in DOCS.rglob("*.md") if blocks(page, "console"))
+# Settings of the section [cluster], which a scene's file cannot open a second time.
+VARIABLES = {page: {"MICROTOME_CLUSTER_KEEP_DELETED": "14d"} for page in ["alerts.md", "deleting.md"]}
 
 
 @pytest.mark.parametrize("page", PAGES)
@@ -29,7 +31,10 @@ def test_page(page, tmp_path):
     (tmp_path / "report.pdf").write_text("%PDF-1.4\n")
     configured = settings.read_text().replace("$PWD", str(tmp_path)) if settings.exists() else ""
     differences = []
-    with Cluster(tmp_path, configured) as cluster, Terminal(tmp_path, cluster.environment) as terminal:
+    with (
+        Cluster(tmp_path, configured, **VARIABLES.get(page, {})) as cluster,
+        Terminal(tmp_path, cluster.environment) as terminal,
+    ):
         terminal.prepare(f"source '{SCENES}/common.sh'")
         if script.exists():
             terminal.prepare(f"source '{script}'")

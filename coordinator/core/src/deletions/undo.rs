@@ -78,7 +78,7 @@ fn check(txn: &StateTransaction<'_>, id: &MaterialId, file: &MaterialRecord) -> 
     if let Some(case) = &terms.case
         && let Some(kept) = txn.get_record::<KeptCases>(case)?
     {
-        let detail = format!("its case was deleted: first run 'microtome deletions undo {}'", kept.deletion);
+        let detail = format!("its case was deleted: first run 'microtome materials undo {}'", kept.deletion);
         return reject(Code::Conflict, detail);
     }
     if let Some(space) = &terms.space
