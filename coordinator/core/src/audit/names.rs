@@ -5,11 +5,13 @@ use super::{
     records::{Audit, AuditRecord},
 };
 use crate::{
+    accounts::records::CaseRecord,
     accounts::{
         owners::subject_name,
         records::{Cases, Teams, Users},
     },
     batches::records::Batches,
+    deletions::records::KeptCases,
     nodes::records::Nodes,
     runs::records::Runs,
     schedules::records::Schedules,
@@ -59,7 +61,7 @@ impl<'a> Names<'a> {
                 ShareTarget::Case(id) => self.set_case(id.as_str(), entry)?,
                 ShareTarget::Space(_) | ShareTarget::AllSpaces => {}
             }
-        } else if let Some(case) = self.find::<Cases>(&object)? {
+        } else if let Some(case) = self.find_case(&object)? {
             (entry.case, entry.case_name, entry.object_name) = (object, case.name.clone(), case.name);
         } else {
             entry.object_name = self.of_other(&object)?.unwrap_or_default();
@@ -75,6 +77,14 @@ impl<'a> Names<'a> {
 
     fn find<T: Table<Key: FromStr>>(&self, id: &str) -> Result<Option<T::Record>, StateError> {
         self.find_with(id, |view, id| view.get_record::<T>(id))
+    }
+
+    /// Also one in the trash, whose history must reach to its end.
+    fn find_case(&self, id: &str) -> Result<Option<CaseRecord>, StateError> {
+        match self.find::<Cases>(id)? {
+            None => Ok(self.find::<KeptCases>(id)?.map(|kept| kept.case)),
+            found => Ok(found),
+        }
     }
 
     fn find_with<Id: FromStr, Record>(
@@ -154,6 +164,6 @@ impl<'a> Names<'a> {
     }
 
     pub(super) fn of_case(&self, id: &str) -> Result<String, StateError> {
-        Ok(self.find::<Cases>(id)?.map(|case| case.name).unwrap_or_default())
+        Ok(self.find_case(id)?.map(|case| case.name).unwrap_or_default())
     }
 }

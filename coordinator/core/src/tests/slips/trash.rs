@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::{
+    audit::records::Audit,
     deletions::room::{Relief, for_upload},
     spaces::records::{SpaceTotals, Spaces},
     tests::{
@@ -138,4 +139,16 @@ fn the_oldest_deleted_files_give_way_to_a_repair() {
     lab.world.beat_as(&full, report(5 * GIB));
     lab.world.plan_and_execute();
     assert!(!lab.is_kept(&deleted));
+}
+
+#[test]
+fn the_audit_log_names_a_case_that_is_purged() {
+    let mut lab = Lab::new();
+    let materials = vec![lab.upload_to_case()];
+    let number = lab.world.snapshot().case(&lab.case).unwrap().unwrap().base.name;
+    lab.world.accept(delete_case(&lab.case));
+    lab.wait(0);
+    lab.world.accept(Command::Deletion(DeletionCommand::Purge { case: Some(lab.case.clone()), materials }));
+    let newest = lab.world.view.scan_records::<Audit>(&[], None).take(2).map(|entry| entry.unwrap().1.case_name);
+    assert_eq!(newest.collect::<Vec<_>>(), [number.as_str(); 2]);
 }
