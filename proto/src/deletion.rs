@@ -42,7 +42,7 @@ pub struct Deletion {
     pub kind: DeletionKind,
     /// When its last file was deleted.
     pub at: Timestamp,
-    /// When that file is deleted for good, at the latest.
+    /// When its files begin to be deleted for good: at the end of their time in the trash, or at their own expiry.
     pub until: Timestamp,
     /// Who did it. Empty if that is not known.
     pub by: String,

@@ -174,11 +174,13 @@ fn try_to_keep(
         }
         // Whoever deletes a file in the trash means it.
         _ if file.trashed_until.is_some() => return Ok(None),
-        _ => match join(txn, deleter, kind)? {
+        _ => match join(txn, deleter, kind, file.spec.terms.space.as_ref())? {
             Some((deletion, record)) => (deletion, record.until),
             None => return Ok(None),
         },
     };
+    // Expiry stays final, so the trash promises no more than the file's own date.
+    let until = file.expiry().map_or(until, |end| end.min(until));
     let kept = Kept { deletion, at: deleter.at, kind, follows_input: false, was_trashed: false, openness: None };
     results::apply::keep_in_folder_runs(txn, id, file, false)?;
     keep(txn, id, file, kept.clone(), until)?;
@@ -233,9 +235,12 @@ pub(super) fn join(
     txn: &mut StateTransaction<'_>,
     deleter: Deleter<'_>,
     kind: DeletionKind,
+    space: Option<&String>,
 ) -> Result<Option<(DeletionId, DeletionRecord)>, StateError> {
+    // One upload overwrites in one space. Removing a user deletes in many.
+    let space = space.filter(|_| kind == DeletionKind::Overwritten);
     let Some(keep_s) = meta(txn)?.keep_deleted_s else { return Ok(None) };
-    let id = match earlier_deletion(txn, deleter, kind)? {
+    let id = match earlier_deletion(txn, deleter, kind, space)? {
         Some(id) => id,
         None => DeletionId::from_counter(next_counter(txn, |meta| &mut meta.deletion_last)?),
     };
@@ -246,6 +251,7 @@ pub(super) fn join(
         until: deleter.at.plus_millis(keep_s.saturating_mul(1_000)),
         is_apart: *deleter.way != Way::Recent,
         case: None,
+        space: space.cloned(),
     };
     txn.put::<Deletions>(&id, &record)?;
     Ok(Some((id, record)))
@@ -255,8 +261,10 @@ fn earlier_deletion(
     txn: &StateTransaction<'_>,
     deleter: Deleter<'_>,
     kind: DeletionKind,
+    space: Option<&String>,
 ) -> Result<Option<DeletionId>, StateError> {
-    let is_own = |earlier: &DeletionRecord| earlier.by == deleter.by && earlier.kind == kind;
+    let is_own =
+        |earlier: &DeletionRecord| earlier.by == deleter.by && earlier.kind == kind && earlier.space.as_ref() == space;
     match deleter.way {
         Way::With(id) => Ok(txn.get_record::<Deletions>(id)?.filter(is_own).map(|_| id.clone())),
         Way::Recent => {

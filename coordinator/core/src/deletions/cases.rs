@@ -48,7 +48,8 @@ pub(crate) fn delete(
 
 fn keep(txn: &mut StateTransaction<'_>, deleter: Deleter<'_>, id: &CaseId) -> Result<Option<DeletionId>, ApplyError> {
     let case = CaseRecord { request: None, ..require_case(txn, id)? };
-    let Some((deletion, mut record)) = join(txn, Deleter { way: &Way::Apart, ..deleter }, DeletionKind::Case)? else {
+    let Some((deletion, mut record)) = join(txn, Deleter { way: &Way::Apart, ..deleter }, DeletionKind::Case, None)?
+    else {
         return Ok(None);
     };
     record.case = Some(id.clone());

@@ -52,6 +52,9 @@ pub struct DeletionRecord {
     pub is_apart: bool,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub case: Option<CaseId>,
+    /// Where files were overwritten.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub space: Option<String>,
 }
 
 /// A deleted case, with what its deletion removes.

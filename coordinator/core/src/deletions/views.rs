@@ -81,10 +81,15 @@ fn present(
     }
     for entry in view.scan_records::<KeptFiles>(&prefix, None).take(NAMES_SCANNED_MAX) {
         let (_, id) = entry?;
-        if deletion.names.len() < NAMED_MAX
-            && let Some(file) = view.get_record::<Materials>(&id)?
-            && may_undo(view, caller, &id, &file)?
-        {
+        let Some(file) = view.get_record::<Materials>(&id)? else { continue };
+        if !has_case && !may_undo(view, caller, &id, &file)? {
+            continue;
+        }
+        // The oldest files come first, and expire first.
+        if let Some(end) = file.expiry() {
+            deletion.until = deletion.until.min(end);
+        }
+        if deletion.names.len() < NAMED_MAX {
             deletion.names.push(file.spec.terms.key.unwrap_or(file.spec.name));
         }
     }

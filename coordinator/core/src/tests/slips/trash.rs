@@ -152,3 +152,22 @@ fn the_audit_log_names_a_case_that_is_purged() {
     let newest = lab.world.view.scan_records::<Audit>(&[], None).take(2).map(|entry| entry.unwrap().1.case_name);
     assert_eq!(newest.collect::<Vec<_>>(), [number.as_str(); 2]);
 }
+
+#[test]
+fn the_trash_promises_no_time_beyond_an_expiry() {
+    let mut lab = Lab::new();
+    let tomorrow = lab.world.at().plus_millis(DAY_MS);
+    let file = lab.upload(StorageOptions { expires_at: Some(tomorrow), ..in_space("study", "1") });
+    lab.world.accept(delete(&file));
+    assert_eq!(lab.world.material(&file).trashed_until, Some(tomorrow));
+    assert_eq!(lab.deletions(&Subject::administrator())[0].until, tomorrow);
+}
+
+#[test]
+fn overwrites_in_two_spaces_are_two_deletions() {
+    let mut lab = Lab::new();
+    for space in ["a", "a", "a", "b", "b"] {
+        lab.upload(in_space(space, "1"));
+    }
+    assert_eq!(lab.deletions(&Subject::administrator()).iter().map(|it| it.files).collect::<Vec<_>>(), [1, 2]);
+}
