@@ -11,6 +11,7 @@ use comfy_table::Cell;
 use microtome_client::{ClientError, fetch_all_pages, transfer::failure::NotFound};
 use microtome_proto::{
     DeletionId, Timestamp,
+    case_number::number_key,
     deletion::{Deletion, DeletionKind, DeletionStep},
     page::PageQuery,
 };
@@ -128,6 +129,10 @@ async fn in_steps(
         changed.files = total.done;
         context.terminal.line(&format!("{done} {}", describe(&changed)))?;
     }
+    ensure!(
+        total.done > 0 || deletion.files == 0 || !total.refused.is_empty(),
+        "you may not delete these files for good: ask their uploader or a manager"
+    );
     ensure!(total.refused.is_empty(), "files that stay in the trash: {}", total.refused.len());
     Ok(())
 }
@@ -144,10 +149,30 @@ pub(crate) async fn note_overwritten(context: &Context, start: Timestamp) {
     for deletion in newest.items {
         if deletion.is_own && deletion.kind == DeletionKind::Overwritten && deletion.at >= start {
             note(&format!(
-                "the trash has {}, such as {}: 'microtome materials undo {}' brings back what was there",
+                "the trash has {}, such as {}: 'microtome materials undo {}' brings the earlier files back beside the new ones",
                 describe(&deletion),
                 deletion.names.join(", "),
                 deletion.id
+            ));
+        }
+    }
+}
+
+/// Says if a text has the number of a deleted case, which no search finds.
+pub(crate) async fn note_deleted_cases(context: &Context, text: &str) {
+    let wanted = number_key(text);
+    if wanted.is_empty() {
+        return;
+    }
+    for deletion in all(context).await.unwrap_or_default() {
+        let Some(number) = deletion.places.first().filter(|_| deletion.kind == DeletionKind::Case) else { continue };
+        if number_key(number) == wanted
+            || text.split([' ', ',', '(', ')', '"', '=']).any(|word| word.eq_ignore_ascii_case(number))
+        {
+            let id = &deletion.id;
+            note(&format!(
+                "{} is in the trash: 'microtome materials undo {id}' brings it back, and 'materials purge {id}' erases it",
+                describe(&deletion)
             ));
         }
     }

@@ -1,6 +1,7 @@
 //! Finds cases, teams, schedules and users by name as well as by id, and the names to show beside ids.
 
 use crate::commands::Context;
+use crate::commands::deletions::note_deleted_cases;
 use anyhow::Context as _;
 use microtome_client::{
     Client, ClientError, fetch_all_pages,
@@ -113,8 +114,12 @@ pub(crate) async fn case(context: &Context, text: &str) -> anyhow::Result<CaseId
         }
         context.client.search_cases(&search).await.map(|page| Page { items: page.items, next_cursor: page.next_cursor })
     });
-    find("case", text, async { Ok(cases.await?.into_iter().map(|found| (found.case.id, found.case.name)).collect()) })
-        .await
+    let candidates = async { Ok(cases.await?.into_iter().map(|found| (found.case.id, found.case.name)).collect()) };
+    let found = find("case", text, candidates).await;
+    if found.as_ref().is_err_and(anyhow::Error::is::<NotFound>) {
+        note_deleted_cases(context, text).await;
+    }
+    found
 }
 
 pub(crate) async fn team(context: &Context, text: &str) -> anyhow::Result<TeamId> {

@@ -3,13 +3,14 @@
 use super::names::Names;
 use crate::{
     commands::Context,
+    commands::deletions::note_deleted_cases,
     progress::Progress,
     terminal::{note, pluralise},
 };
 use clap::Args;
-use microtome_client::{fetch_all_pages, transfer::failure::WrongUsage};
+use microtome_client::{ClientError, fetch_all_pages, transfer::failure::WrongUsage};
 use microtome_proto::{
-    CaseId, MaterialId,
+    CaseId, Code, MaterialId,
     limits::PAGE_ITEMS_MAX,
     material::Material,
     page::{Page, PageQuery},
@@ -103,9 +104,8 @@ impl ChosenFiles {
         self.selection.space.as_deref()
     }
 
-    /// Whether it names no single file beside a whole place.
-    pub(crate) const fn is_only_place(&self) -> bool {
-        self.ids.is_empty()
+    pub(crate) const fn has_ids(&self) -> bool {
+        !self.ids.is_empty()
     }
 
     /// All are listed before the first is changed, because a change may alter the selection. A person is asked whether to
@@ -114,7 +114,27 @@ impl ChosenFiles {
         if !self.selection.is_given() {
             return Ok(self.ids);
         }
-        let files = fetch(context, &self.selection.to_change()?, |row| Chosen::of(row.material.base)).await?;
+        let files = self.live(context).await?;
+        self.check_prefix(&files)?;
+        confirmed(context, action, files).await
+    }
+
+    /// Like [`Self::ids`], with the matching files in the trash, such as earlier versions.
+    pub(crate) async fn ids_to_erase(self, context: &Context, action: &str) -> anyhow::Result<Vec<MaterialId>> {
+        if !self.selection.is_given() {
+            return Ok(self.ids);
+        }
+        note_deleted_cases(context, self.selection.filter.as_deref().unwrap_or_default()).await;
+        let mut files = match (self.live(context).await, self.trashed(context).await) {
+            (Ok(live), Ok(trashed)) => live.into_iter().chain(trashed).collect(),
+            // A column may have values on only one side.
+            (Ok(files), Err(error)) | (Err(error), Ok(files)) if is_bad_request(&error) && !files.is_empty() => files,
+            (Ok(none), Err(error)) if is_bad_request(&error) => none,
+            (Err(error), _) | (_, Err(error)) => return Err(error),
+        };
+        self.check_prefix(&files)?;
+        // An input takes its results along, so they come first.
+        files.sort_by_key(|file| !file.is_result);
         confirmed(context, action, files).await
     }
 
@@ -122,20 +142,66 @@ impl ChosenFiles {
         if !self.selection.is_given() {
             return Ok(self.ids);
         }
-        let selection = self.selection.to_change()?;
-        let files = fetch_all_pages(async |PageQuery { limit, cursor }| {
-            let search = MaterialSearch { trashed: Some(true), limit, cursor, ..MaterialSearch::default() };
-            let found =
-                context.client.search_selection(&search, VerdictQuery { verdict: None }, &selection).await?.base.page;
-            // Results return with their slides.
-            let files = found
-                .items
-                .into_iter()
-                .filter(|found| found.material.origin.is_none() || found.material.terms.key.is_some());
-            Ok(Page { items: files.map(|found| Chosen::of(found.material)).collect(), next_cursor: found.next_cursor })
-        });
-        confirmed(context, "restore", files.await?).await
+        confirmed(context, "restore", self.trashed(context).await?).await
     }
+
+    /// Counts the files in the trash that a selection would have, as far as that can be told.
+    pub(crate) async fn count_in_trash(&self, context: &Context) -> Option<usize> {
+        if !self.selection.is_given() {
+            return None;
+        }
+        Some(self.trashed(context).await.map_or(0, |files| files.len()))
+    }
+
+    async fn live(&self, context: &Context) -> anyhow::Result<Vec<Chosen>> {
+        fetch(context, &self.selection.to_change()?, |row| Chosen::of(row.material.base)).await
+    }
+
+    async fn trashed(&self, context: &Context) -> anyhow::Result<Vec<Chosen>> {
+        in_trash(context, &self.selection.to_change()?, Chosen::of).await
+    }
+
+    /// `P1` for the folder `P1/` would also take `P10/`, which is another patient.
+    fn check_prefix(&self, files: &[Chosen]) -> anyhow::Result<()> {
+        let Some(prefix) = self.selection.prefix.as_ref().filter(|prefix| !prefix.ends_with('/')) else {
+            return Ok(());
+        };
+        let folder = format!("{prefix}/");
+        let keys = || files.iter().filter_map(|file| file.key.as_deref());
+        if keys().any(|key| key.starts_with(&folder))
+            && let Some(other) = keys().find(|key| !key.starts_with(&folder) && key.rfind('/') > Some(prefix.len()))
+        {
+            return Err(WrongUsage(format!(
+                "--prefix {prefix} takes the folder {folder}, but also {other}, so nothing was changed. Write --prefix \
+                 {folder}, or for all of them --filter 'path starts with \"{prefix}\"'"
+            ))
+            .into());
+        }
+        Ok(())
+    }
+}
+
+fn is_bad_request(error: &anyhow::Error) -> bool {
+    error.downcast_ref::<ClientError>().is_some_and(|error| error.code() == Some(Code::BadRequest))
+}
+
+/// Returns what `keep` makes of each selected file in the trash, without the results that go with their slides.
+pub(crate) async fn in_trash<T>(
+    context: &Context,
+    selection: &Selection,
+    keep: fn(Material) -> T,
+) -> anyhow::Result<Vec<T>> {
+    let files = fetch_all_pages(async |PageQuery { limit, cursor }| {
+        let search = MaterialSearch { trashed: Some(true), limit, cursor, ..MaterialSearch::default() };
+        let found =
+            context.client.search_selection(&search, VerdictQuery { verdict: None }, selection).await?.base.page;
+        let files = found
+            .items
+            .into_iter()
+            .filter(|found| found.material.origin.is_none() || found.material.terms.key.is_some());
+        Ok(Page { items: files.map(|found| keep(found.material)).collect(), next_cursor: found.next_cursor })
+    });
+    Ok(files.await?)
 }
 
 /// Number of places that a question names.
@@ -150,6 +216,8 @@ enum Place {
 
 struct Chosen {
     id: MaterialId,
+    key: Option<String>,
+    is_result: bool,
     place: Place,
 }
 
@@ -160,7 +228,7 @@ impl Chosen {
             (None, Some(space)) => Place::Space(space),
             (None, None) => Place::Elsewhere,
         };
-        Self { id: material.id, place }
+        Self { id: material.id, key: material.terms.key, is_result: material.origin.is_some(), place }
     }
 }
 

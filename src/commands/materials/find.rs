@@ -1,6 +1,7 @@
 //! `find`: searches materials and cases on the server.
 
 use crate::{
+    commands::deletions::note_deleted_cases,
     commands::{
         Context,
         arguments::{dates::parse_past, selection::SelectionArgs},
@@ -76,6 +77,9 @@ pub(crate) fn parse_variant<T: DeserializeOwned>(text: &str) -> Result<T, serde_
 
 pub(crate) async fn materials(context: &Context, options: FindArgs) -> anyhow::Result<()> {
     let FindArgs { words, selection, kind, sort, unused_since, trashed, verdict, limit } = options;
+    if trashed {
+        note_deleted_cases(context, selection.filter.as_ref().unwrap_or(&words.join(" "))).await;
+    }
     let search = MaterialSearch {
         q: Some(words.join(" ")),
         kind,
@@ -116,6 +120,7 @@ fn warnings(intake: &SlideIntake) -> String {
 
 pub(crate) async fn cases(context: &Context, options: FindCasesArgs) -> anyhow::Result<()> {
     let FindCasesArgs { words, state, unread, assignee, priority, sort, limit } = options;
+    note_deleted_cases(context, &words.join(" ")).await;
     let search = CaseSearch {
         q: Some(words.join(" ")),
         state,

@@ -65,9 +65,15 @@ pub(crate) async fn hold(context: &Context, HoldArgs { materials, until, legal }
     let patch = PatchHold { keep_until: until.map(Some), legal_hold: legal.map(Some) };
     if let Some(place) = materials.place(context).await? {
         place_holds::hold(context, &place, &patch).await?;
-        if materials.files.is_only_place() {
+        if !materials.files.has_ids() {
             return Ok(());
         }
+    }
+    if let Some(trashed) = materials.files.count_in_trash(context).await {
+        note(&format!(
+            "this holds neither files that arrive later nor those in the trash, of which {trashed} match. A hold on a whole \
+             case or space does"
+        ));
     }
     change(context, &materials.files.ids(context, "hold").await?, "held", &patch).await
 }
@@ -77,7 +83,7 @@ pub(crate) async fn release(context: &Context, args: ReleaseArgs) -> anyhow::Res
     let patch = PatchHold { keep_until: date.then_some(None), legal_hold: (!date).then_some(None) };
     if let Some(place) = materials.place(context).await? {
         place_holds::release(context, &place, &patch, legal.clone()).await?;
-        if materials.files.is_only_place() {
+        if !materials.files.has_ids() {
             return Ok(());
         }
     }
@@ -162,6 +168,9 @@ pub(super) fn overdue_deletion(material: &Material, now: Timestamp) -> Option<&'
 async fn hold_when_copied(context: &Context, id: &MaterialId, patch: &PatchHold) -> anyhow::Result<Material> {
     loop {
         let held = context.client.patch_hold(id, patch).await;
+        if held.as_ref().is_err_and(|error| matches!(error.code(), Some(Code::NotFound | Code::Gone))) {
+            note(&format!("if {id} is in the trash, run 'microtome materials untrash {id}' first"));
+        }
         if held.as_ref().is_err_and(|error| error.code() != Some(Code::Forbidden))
             && let Ok(material) = context.client.material_extended(id).await
             && material.state == MaterialState::Degraded

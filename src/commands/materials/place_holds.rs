@@ -21,6 +21,7 @@ use microtome_proto::{
     page::{Page, PageQuery},
     search::MaterialSearch,
 };
+use std::collections::BTreeSet;
 
 pub(super) async fn hold(context: &Context, place: &ChangePlaceHold, patch: &PatchHold) -> anyhow::Result<()> {
     let files = files_in(context, place).await?;
@@ -65,7 +66,7 @@ pub(super) async fn release(
         if let Ok(file) = context.client.material_extended(&file.id).await
             && is_ended_by(&change, &file)
         {
-            single.push(file.base.id);
+            single.push(file);
         }
     }
     if let Some(reason) = change.release.as_ref().filter(|reason| !before.legal_holds.contains_key(*reason))
@@ -75,10 +76,11 @@ pub(super) async fn release(
             format!("{} has no legal hold '{reason}': 'microtome materials holds' lists them", title(&before));
         return Err(NotFound(message).into());
     }
+    confirm_single(context, &single)?;
     confirm_overdue(context, &files)?;
     let after = spread(context, place, &change).await?;
-    for id in &single {
-        context.client.patch_hold(id, patch).await?;
+    for file in &single {
+        context.client.patch_hold(&file.id, patch).await?;
     }
     print_files(context, place, "released").await?;
     if !after.legal_holds.is_empty() || after.keep_until.is_some() {
@@ -102,6 +104,21 @@ fn is_ended_by(change: &ChangePlaceHold, file: &FullMaterial) -> bool {
         return own.keep_until.is_some();
     }
     own.legal_hold.is_some() && (change.release.is_none() || own.legal_hold == change.release)
+}
+
+/// Another claim may have set these.
+fn confirm_single(context: &Context, files: &[FullMaterial]) -> anyhow::Result<()> {
+    let holds: BTreeSet<_> = files.iter().filter_map(|file| describe_hold(own_hold(file))).collect();
+    if holds.is_empty() {
+        return Ok(());
+    }
+    let holds = Vec::from_iter(holds).join("; ");
+    note(&format!(
+        "this also releases {} with a hold of its own: {holds}",
+        pluralise(files.len() as u64, "file", "files")
+    ));
+    anyhow::ensure!(context.terminal.goes_on()?, "nothing was changed");
+    Ok(())
 }
 
 fn confirm_overdue(context: &Context, files: &[Material]) -> anyhow::Result<()> {

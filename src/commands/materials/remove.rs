@@ -2,12 +2,17 @@
 
 use super::{holds::is_held, move_and_trash::announce_results};
 use crate::{
+    commands::arguments::selection::in_trash,
     commands::{Context, arguments::selection::ChosenFiles, deletions::note_way_back},
     terminal::note,
 };
 use anyhow::{Context as _, bail};
 use clap::Args;
-use microtome_proto::{DeletionId, MaterialId, Timestamp, deletion::DeleteOptions};
+use microtome_proto::{
+    DeletionId, MaterialId, Timestamp,
+    deletion::DeleteOptions,
+    {Code, material::Material, selection::Selection},
+};
 
 #[derive(Debug, Args)]
 // A whole space is not deleted by a slip.
@@ -18,7 +23,7 @@ pub(crate) struct RmArgs {
     /// Delete nothing, and show how many results would be deleted with the materials
     #[arg(long)]
     dry_run: bool,
-    /// Bypass the trash, so that this cannot be undone
+    /// Bypass the trash, so that this cannot be undone. A selection then also takes the files in the trash
     #[arg(long)]
     for_good: bool,
 }
@@ -29,14 +34,23 @@ pub(crate) async fn run(context: &Context, args: RmArgs) -> anyhow::Result<()> {
         (false, true) => "delete for good",
         (false, false) => "delete",
     };
-    let ids = args.files.ids(context, action).await?;
+    let are_named = args.files.has_ids();
+    let ids = if args.for_good {
+        args.files.ids_to_erase(context, action).await?
+    } else {
+        args.files.ids(context, action).await?
+    };
     let mut options = DeleteOptions::default();
     options.for_good = args.for_good.then_some(true);
     options.apart = Some(true);
     let mut tally = context.transfers().outcome_counter();
     let mut outcome = Ok(());
     for id in &ids {
-        outcome = if args.dry_run { preview(context, id).await } else { delete(context, id, &mut options).await };
+        outcome = if args.dry_run {
+            preview(context, id, args.for_good).await
+        } else {
+            delete(context, id, &mut options, are_named).await
+        };
         if ids.len() > 1 {
             outcome = tally.count(id.as_str(), outcome);
         }
@@ -53,8 +67,14 @@ pub(crate) async fn run(context: &Context, args: RmArgs) -> anyhow::Result<()> {
     tally.finish(ids.len(), if args.dry_run { "checked" } else { "deleted" })
 }
 
-async fn preview(context: &Context, id: &MaterialId) -> anyhow::Result<()> {
-    let results = context.client.result_counts(id).await.with_context(|| format!("cannot delete {id}"))?;
+async fn preview(context: &Context, id: &MaterialId, for_good: bool) -> anyhow::Result<()> {
+    let results = match context.client.result_counts(id).await {
+        Err(error) if for_good && error.code() == Some(Code::NotFound) => {
+            let record = serde_json::json!({ "id": id, "deleted": false });
+            return context.terminal.record_or_line(&record, &format!("would delete {id}, if it is in the trash"));
+        }
+        results => results.with_context(|| format!("cannot delete {id}"))?,
+    };
     let material = context.client.material(id).await.with_context(|| format!("cannot delete {id}"))?;
     if is_held(&material, Timestamp::now()) {
         bail!("cannot delete {} ({id}): it is on hold. See 'microtome materials show {id}'", material.name);
@@ -69,7 +89,7 @@ async fn preview(context: &Context, id: &MaterialId) -> anyhow::Result<()> {
 }
 
 /// Has the next file join the deletion that this one begins.
-async fn delete(context: &Context, id: &MaterialId, options: &mut DeleteOptions) -> anyhow::Result<()> {
+async fn delete(context: &Context, id: &MaterialId, options: &mut DeleteOptions, is_named: bool) -> anyhow::Result<()> {
     let found = context.client.material_extended(id).await;
     // The server refuses a held file, and gives the reason.
     if !found.as_ref().is_ok_and(|material| is_held(material, Timestamp::now())) {
@@ -77,6 +97,12 @@ async fn delete(context: &Context, id: &MaterialId, options: &mut DeleteOptions)
     }
     let deletion =
         context.client.delete_material_with(id, options).await.with_context(|| format!("cannot delete {id}"))?;
+    if let Ok(material) = &found
+        && options.for_good == Some(true)
+        && is_named
+    {
+        note_earlier_versions(context, material).await;
+    }
     if found.is_ok_and(|material| material.added.source.is_some()) {
         note(&format!("the file of {id} stays in its source, so nothing is freed there. Scans will leave it out"));
     }
@@ -103,4 +129,14 @@ fn print(
         note(&format!("the trash does not keep {id}"));
     }
     context.terminal.line(&format!("deleted {id}"))
+}
+
+async fn note_earlier_versions(context: &Context, erased: &Material) {
+    let Some(key) = &erased.terms.key else { return };
+    let selection = Selection::new(erased.terms.space.clone(), Some(key.clone()), None);
+    for earlier in in_trash(context, &selection, |file| file).await.unwrap_or_default() {
+        if earlier.terms.key.as_ref() == Some(key) && earlier.id != erased.id {
+            note(&format!("the trash has an earlier {key}: 'microtome rm {} --for-good' erases it too", earlier.id));
+        }
+    }
 }

@@ -152,3 +152,19 @@ def test_holds_and_the_trash_outlast_a_restore_and_a_take_over(tmp_path_factory)
         second.slides = first.slides
         assert second.work() == work
         assert_held(second, first.slides[2], second.scan("late.svs", "--case", "S26-12"))
+
+
+def test_erasing_reaches_the_trash_and_no_neighbour(tmp_path):
+    with Desk(tmp_path) as desk:
+        desk.found()
+        for name, key in [("first", "P1/a.svs"), ("second", "P1/a.svs"), ("other", "P10/a.svs")]:
+            desk.scan(name, "--space", "study", "--key", key)
+        erase = ["rm", "--space", "study", "--filter", "path is not empty", "--for-good", "--prefix"]
+        assert "but also P10/a.svs" in desk.says(*erase, "P1")[1]
+        assert len(desk.run(*erase, "P1/").splitlines()) == 2
+        assert (desk.json("materials", "deletions"), list(desk.keys("study"))) == ([], ["P10/a.svs", *KEYS])
+        assert desk.says("rm", "--space", "study")[0] == 2
+
+        desk.run("cases", "rm", "S26-12")
+        for command in ["find --trashed S26-12", "cases find s26-12", "materials hold --case S26-12 --legal Claim"]:
+            assert "materials undo deletion-" in desk.says(*command.split())[1], command
