@@ -19,6 +19,8 @@ class Host:
         self.environment = {
             "HOME": str(self.home),
             "PATH": f"{os.path.dirname(os.environ['MICROTOME'])}:{os.environ['PATH']}:/usr/sbin",
+            # The tests expect no other problem than their own, however full this machine's disk is.
+            "MICROTOME_ALERTS_DISK_PERCENT": "100",
         }
         self.servers = {}
         # The namespaces last until its input is closed.
