@@ -10,7 +10,7 @@ use crate::{
     commands::{
         Context,
         arguments::lifetime::{self, Lifetime},
-        intake::{missing_slides, note_mismatches, warn_of_free_number},
+        intake::{announcement, note_mismatches, warn_of_free_number},
         materials::{daily_verbs, find, move_and_trash::describe_hold},
     },
     terminal::{name_of, pluralise, time},
@@ -21,6 +21,7 @@ use microtome_client::fetch_all_pages;
 use microtome_proto::{
     CaseId,
     account::{Case, CaseState, CreateCase, PatchCase, PatchCaseStatus},
+    announcement::AnnouncedCase,
     case_number::number_key,
     deletion::DeleteOptions,
     material::Material,
@@ -279,17 +280,21 @@ async fn checked_files(context: &Context, case: &CaseId) -> anyhow::Result<Vec<M
 async fn show(context: &Context, case: &str) -> anyhow::Result<()> {
     let case = context.client.case_extended(&names::case(context, case).await?).await?;
     checked_files(context, &case.id).await?;
-    let missing = missing_slides(context, &case.id).await?;
+    let AnnouncedCase { missing, announced, .. } = announcement(context, &case.id).await?;
+    let patient = announced.and_then(|announced| announced.patient_id);
     if context.terminal.json {
         let mut document = serde_json::to_value(&case)?;
         if !missing.is_empty() {
             document["missing_slides"] = serde_json::to_value(missing)?;
         }
+        if let Some(patient) = patient {
+            document["patient_id"] = patient.into();
+        }
         return context.terminal.document(&document);
     }
     let search = CaseSearch { id: Some(case.id.clone()), ..CaseSearch::default() };
     let worklist = async { Ok(context.client.worklist(&search, &WorklistQuery::default()).await?.items) };
-    let mut details = Vec::new();
+    let mut details = Vec::from_iter(patient.map(|patient| ("patient", patient)));
     if let Some(work) = names::attempt(worklist).await.first() {
         details.push(("state", state_in_words(work.found.state)));
         details.push(("assignee", work.assignee.as_ref().map_or("nobody", |user| &user.name).to_owned()));

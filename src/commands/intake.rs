@@ -12,7 +12,7 @@ use clap::Args;
 use microtome_proto::{
     CaseId, Code, Extended, Timestamp,
     account::{Case, Confidential},
-    announcement::AnnouncedSlide,
+    announcement::AnnouncedCase,
     consultation::{CreateConsultation, CreateConsultationAdditions},
     intake::{Mismatch, MismatchQuery, SLIDES_MAX},
     material::Material,
@@ -88,11 +88,11 @@ pub(crate) async fn consult(context: &Context, options: ConsultArgs) -> anyhow::
     context.terminal.line(&context.client.page_url(&created.path.0))
 }
 
-/// Returns the announced slides that a case lacks. A server of an earlier version knows none.
-pub(crate) async fn missing_slides(context: &Context, case: &CaseId) -> anyhow::Result<Vec<AnnouncedSlide>> {
+/// Returns what was announced for a case. A server of an earlier version knows nothing.
+pub(crate) async fn announcement(context: &Context, case: &CaseId) -> anyhow::Result<AnnouncedCase> {
     match context.client.announcement(case).await {
-        Err(error) if error.code() == Some(Code::NotFound) => Ok(Vec::new()),
-        announced => Ok(announced?.missing),
+        Err(error) if error.code() == Some(Code::NotFound) => Ok(AnnouncedCase::new(case.clone())),
+        announced => Ok(announced?),
     }
 }
 

@@ -22,7 +22,7 @@ use serde::{Serialize, de::DeserializeOwned};
 
 #[derive(Debug, Args)]
 pub(crate) struct FindArgs {
-    /// Words in the name, barcode, case or uploader's name
+    /// Words in the name, barcode, case or uploader's name, or a patient's ID
     words: Vec<String>,
     #[command(flatten)]
     selection: SelectionArgs,
@@ -48,7 +48,7 @@ pub(crate) struct FindArgs {
 
 #[derive(Debug, Args)]
 pub(crate) struct FindCasesArgs {
-    /// Words in the name, the description or a slide's name
+    /// Words in the name, the description or a slide's name, or a patient's ID
     words: Vec<String>,
     /// Only cases in this state: open, in-progress or closed
     #[arg(long, value_parser = parse_variant::<CaseState>)]

@@ -113,7 +113,7 @@ fn is_in_worklist(case: &CaseRecord, work: &WorklistQuery) -> bool {
 
 /// Returns one entry for each case: `None` if it is hidden or its own fields rule it out.
 fn candidates(index: &VisibleIndex<'_>, search: &CaseSearch) -> Result<Vec<Option<Candidate>>, PresentError> {
-    let words = SearchWords::parse(search.q.as_deref())?;
+    let words = SearchWords::parse(search.q.as_deref(), &index.whole.patients)?;
     let person = fold_parameter(search.person.as_deref())?;
     let numbers = leading_numbers(parameter(search.for_name.as_deref())?);
     let candidate = |(id, indexed): (&CaseId, &IndexedCase)| {
@@ -123,7 +123,9 @@ fn candidates(index: &VisibleIndex<'_>, search: &CaseSearch) -> Result<Vec<Optio
             && search.state.is_none_or(|state| state == case.state)
             && (search.for_name.is_none() || numbers.contains(&indexed.number_key));
         is_possible.then(|| Candidate {
-            missing: words.missing_in(&case.description, words.missing_in(&case.name, words.all())),
+            missing: [&case.name, &case.description, &indexed.patient]
+                .into_iter()
+                .fold(words.all(), |missing, text| words.missing_in(text, missing)),
             has_person: index.creator(indexed).contains(&person),
             is_in_period: is_in_period(case.created_at, search.from, search.before),
             active_at: case.created_at,

@@ -1,6 +1,8 @@
 //! The searchable fields of all materials and cases.
 
-use super::{material_group::MaterialGroup, searched_fields::SearchedFields, word_matching::search_form};
+use super::{
+    material_group::MaterialGroup, patients::mark_of, searched_fields::SearchedFields, word_matching::search_form,
+};
 use crate::{
     access::Place,
     accounts::records::{CaseRecord, Cases},
@@ -9,14 +11,14 @@ use crate::{
     runs::records::Runs,
     state::{
         catalog::Announcements,
-        reader::{StateError, StateReader, Table as _, decode_record, stored_key},
+        reader::{StateError, StateReader, Table as _, TableReader as _, decode_record, stored_key},
     },
 };
 use indexmap::{IndexMap, IndexSet};
 use microtome_proto::{
     CaseId, MaterialId, TeamId, Timestamp, case_number::number_key, material::Owner, search::MaterialKind,
 };
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The tables whose changes the index follows. A material that is gone has its sequence number only in the key of the last.
 pub const SOURCE_TABLES: [u8; 6] =
@@ -41,6 +43,8 @@ pub struct SearchIndex {
     pub(super) senders: IndexSet<(Option<String>, Option<Owner>)>,
     pub(super) teams: IndexSet<TeamId>,
     pub(super) creators: IndexSet<String>,
+    /// The marks of all patients so far. Other words cost no search for one.
+    pub(super) patients: BTreeSet<String>,
 }
 
 pub(super) struct IndexedGroup {
@@ -54,6 +58,8 @@ pub(super) struct IndexedCase {
     /// Its name and description are folded.
     pub(super) folded: Box<CaseRecord>,
     pub(super) number_key: String,
+    /// The mark of its announced patient, or empty.
+    pub(super) patient: String,
     pub(super) team: usize,
     pub(super) creator: usize,
 }
@@ -84,31 +90,36 @@ impl SearchIndex {
                     group.members.forget_rows();
                 }
             }
-            ([Announcements::TAG, rest @ ..], _) => self.forget_rows_of(Announcements::decode(rest)),
-            ([Cases::TAG, rest @ ..], _) => {
-                self.forget_rows_of(Cases::decode(rest));
-                let record = record.map(|bytes| decode_record::<Cases>(key, bytes)).transpose()?;
-                let case = record.filter(|case| case.deleted_at.is_none()).map(|case| IndexedCase {
-                    team: self.teams.insert_full(case.team.clone()).0,
-                    creator: self.creators.insert_full(case.created_by.clone()).0,
-                    number_key: number_key(&case.name),
-                    folded: Box::new(CaseRecord {
-                        name: search_form(&case.name),
-                        description: search_form(&case.description),
-                        ..case
-                    }),
-                });
-                self.cases.extend(Cases::decode(rest).map(|id| (id, case)));
-            }
+            ([Announcements::TAG, rest @ ..], _) => self.update_case(view, Announcements::decode(rest))?,
+            ([Cases::TAG, rest @ ..], _) => self.update_case(view, Cases::decode(rest))?,
             _ => {}
         }
         Ok(())
     }
 
-    fn forget_rows_of(&mut self, case: Option<CaseId>) {
-        if let Some(id) = case
-            && let Some(case) = self.cases.get_index_of(&id)
-        {
+    fn update_case(&mut self, view: &dyn StateReader, id: Option<CaseId>) -> Result<(), StateError> {
+        let Some(id) = id else { return Ok(()) };
+        self.forget_rows_of(&id);
+        let announced = view.get_record::<Announcements>(&id)?.and_then(|announced| announced.patient_id);
+        let patient = announced.as_deref().and_then(mark_of);
+        self.patients.extend(patient.clone());
+        let case = view.get_record::<Cases>(&id)?.filter(|case| case.deleted_at.is_none()).map(|case| IndexedCase {
+            team: self.teams.insert_full(case.team.clone()).0,
+            creator: self.creators.insert_full(case.created_by.clone()).0,
+            number_key: number_key(&case.name),
+            patient: patient.unwrap_or_default(),
+            folded: Box::new(CaseRecord {
+                name: search_form(&case.name),
+                description: search_form(&case.description),
+                ..case
+            }),
+        });
+        self.cases.insert(id, case);
+        Ok(())
+    }
+
+    fn forget_rows_of(&mut self, id: &CaseId) {
+        if let Some(case) = self.cases.get_index_of(id) {
             for (_, group) in self.by_place.range((Some(case), 0)..(Some(case + 1), 0)) {
                 self.groups[*group].members.forget_rows();
             }
@@ -117,7 +128,11 @@ impl SearchIndex {
 
     pub fn update_materials(&mut self, mut materials: Vec<SearchedFields>) {
         materials.sort_by_cached_key(|fields| fields.material.sequence);
-        for SearchedFields { material, place, text, is_listed } in materials {
+        for SearchedFields { material, place, mut text, patient, is_listed } in materials {
+            if let Some(mark) = patient {
+                text = format!("{text}\n{mark}");
+                self.patients.insert(mark);
+            }
             let group = is_listed.then(|| self.group_of(place));
             self.regroup(material.sequence, group.map_or(NO_GROUP, |group| group as u32));
             if let Some(group) = group {

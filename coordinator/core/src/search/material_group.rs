@@ -264,7 +264,7 @@ mod tests {
                 expected.insert(sequence, text);
             }
             for query in ["", "ж-1", "xx 2", "xж"].into_iter().filter(|_| step % 400 == 0) {
-                let words = SearchWords::parse(Some(query)).unwrap();
+                let words = SearchWords::parse(Some(query), &Default::default()).unwrap();
                 let found =
                     group.with_words(&words, words.all()).flatten().map(|(material, text)| (material.sequence, text));
                 let matching = expected.iter().filter(|(_, text)| query.split(' ').all(|word| text.contains(word)));

@@ -30,7 +30,8 @@ pub fn find<'a>(
     selected: Option<&BTreeSet<u64>>,
     mut is_visible: impl FnMut(u64) -> Result<bool, StateError>,
 ) -> Result<SearchPage<u64>, PresentError> {
-    let (words, wanted_sender) = (SearchWords::parse(search.q.as_deref())?, fold_parameter(search.sender.as_deref())?);
+    let words = SearchWords::parse(search.q.as_deref(), &index.whole.patients)?;
+    let wanted_sender = fold_parameter(search.sender.as_deref())?;
     let (in_trash, order) = (search.trashed.unwrap_or(false), search.sort.unwrap_or_default());
     let is_wanted = |(material, _): &Member<'_>| {
         material.is_trashed == in_trash
@@ -62,9 +63,10 @@ pub fn find<'a>(
             continue;
         }
         let case_name = || case.map_or("", |(_, case)| &case.folded.name);
+        let patient = case.map_or("", |(_, case)| &case.patient);
         let missing = match words.missing_in(sender, words.all()) {
             0 => 0,
-            missing => words.missing_in(case_name(), missing),
+            missing => words.missing_in(patient, words.missing_in(case_name(), missing)),
         };
         let key = |sequence: u64, text: &'a str| {
             let text = match order {

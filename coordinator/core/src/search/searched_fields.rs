@@ -1,6 +1,6 @@
 //! Reads the searched fields from a stored material. That takes a fraction of the time for the whole record.
 
-use super::{material_group::IndexedMaterial, word_matching::search_form};
+use super::{material_group::IndexedMaterial, patients::mark_of_series, word_matching::search_form};
 use crate::{
     access::Place,
     deletions::records::Kept,
@@ -15,6 +15,7 @@ use crate::{
 use microtome_proto::{
     Timestamp,
     deletion::DeletionKind,
+    internal::DicomSeries,
     material::{Content, Owner},
     media_type,
     search::MaterialKind,
@@ -41,6 +42,7 @@ struct StoredMaterial<'a> {
     #[serde(borrow)]
     content: Option<StoredContent<'a>>,
     intake: Option<IntakeRecord>,
+    dicom: Option<DicomSeries>,
     trashed_until: Option<IgnoredAny>,
     kept: Option<Kept>,
     created_at: Timestamp,
@@ -65,6 +67,8 @@ pub struct SearchedFields {
     pub(super) place: Place,
     /// Folded name, barcodes and key.
     pub(super) text: String,
+    /// The [mark](super::patients::mark_of) of the patient whom it names.
+    pub(super) patient: Option<String>,
     pub(super) is_listed: bool,
 }
 
@@ -100,6 +104,7 @@ impl SearchedFields {
                 .chain(scan.codes.into_iter().map(|(_, code)| code))
                 .chain(stored.terms.key.filter(|key| *key != stored.name))
                 .fold(search_form(&stored.name), |text, code| text + "\n" + &search_form(&code)),
+            patient: stored.dicom.as_ref().and_then(mark_of_series),
             is_listed: stored.deleted_at.is_none() && !is_partial && !is_replaced && stored.package_of.is_none(),
         })
     }

@@ -1,11 +1,13 @@
 //! Compares search words with names.
 
+use super::patients::mark_of;
 use crate::listing::pagination::{PresentError, bad_query};
 use memchr::memmem::Finder;
 use microtome_proto::{
     case_number::{fold, number_key, spellings},
     limits::{NAME_LEN_MAX, SEARCH_WORDS_MAX},
 };
+use std::collections::BTreeSet;
 
 /// Returns the form in which texts are searched: as typed on a plain keyboard, with one dash for any separator and between
 /// letters and digits.
@@ -89,8 +91,16 @@ pub(super) type MissingWords = u32;
 pub(super) struct SearchWords(Vec<Vec<Finder<'static>>>);
 
 impl SearchWords {
-    pub(super) fn parse(query: Option<&str>) -> Result<Self, PresentError> {
-        let words: Vec<_> = parameter(query)?.split_whitespace().map(finders).collect();
+    /// A word also finds the one of the `patients` whose id it is. So do all words together, because some ids have blanks.
+    pub(super) fn parse(query: Option<&str>, patients: &BTreeSet<String>) -> Result<Self, PresentError> {
+        let query = parameter(query)?;
+        let mut words = Vec::new();
+        for word in query.split_whitespace() {
+            let marks = BTreeSet::from_iter([word, query].into_iter().filter_map(mark_of));
+            let mut forms = finders(word);
+            forms.extend(marks.intersection(patients).map(|mark| Finder::new(mark).into_owned()));
+            words.push(forms);
+        }
         if words.len() <= SEARCH_WORDS_MAX {
             Ok(Self(words))
         } else {
