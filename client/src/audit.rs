@@ -3,7 +3,7 @@
 use crate::{ByteStream, Client, ClientError, generated_requests, search::with_fields};
 use microtome_proto::{
     account::AuditEntry,
-    audit::{AuditFilter, AuditFormat, AuditHead, AuditSearch, ChainedEntry},
+    audit::{AuditFilter, AuditFormat, AuditHead, AuditPage, AuditSearch, ChainedEntry},
     page::{Page, PageQuery},
 };
 
@@ -37,6 +37,15 @@ impl Client {
         search: &AuditSearch,
         query: &PageQuery,
     ) -> Result<Page<ChainedEntry>, ClientError> {
+        Ok(self.search_audit_extended(search, query).await?.base)
+    }
+
+    /// Like [`Self::search_audit`], with what is known of the search's names.
+    pub async fn search_audit_extended(
+        &self,
+        search: &AuditSearch,
+        query: &PageQuery,
+    ) -> Result<AuditPage, ClientError> {
         self.send_json(&with_fields(with_fields(generated_requests::list_audit(), search), query)).await
     }
 

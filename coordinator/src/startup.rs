@@ -22,6 +22,8 @@ use std::{net::SocketAddr, path::Path, sync::Arc};
 use tokio::sync::oneshot;
 use tokio_util::sync::CancellationToken;
 
+/// How long a coordinator that stops tries to add its last reads to the audit log.
+const LAST_ENTRIES_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(2);
 /// A relayed upload holds this much while its node is slow. It fills a line of 200 Mbit/s with a round trip of 40 ms.
 const STREAM_WINDOW: u32 = 1 << 20;
 
@@ -134,7 +136,8 @@ async fn run_unboxed(
         leading.clone(),
     ));
     let revoked = tokio::spawn(account_maintenance::follow_revoked(Arc::clone(&group), auth.clone(), serving.clone()));
-    let earlier = tokio::spawn(app.follow_earlier_servers(serving.clone()));
+    let recording = tokio::spawn(Arc::clone(&app).record_reads_regularly(serving.clone()));
+    let earlier = tokio::spawn(Arc::clone(&app).follow_earlier_servers(serving.clone()));
     let keys = tokio::spawn(auth.refresh_keys(serving.clone()));
     let certificates = tokio::spawn(tls.watch_files(serving.clone()));
     let upgrader = tokio::spawn(protocol_upgrade::raise(Arc::clone(&control), leading.clone()));
@@ -146,6 +149,7 @@ async fn run_unboxed(
         result = join_and_monitor(&group) => result,
         never = Box::pin(group.call_peers()) => match never {},
     };
+    let _ = tokio::time::timeout(LAST_ENTRIES_TIMEOUT, app.record_all_reads()).await;
     // Transfer leadership while the server still accepts raft messages.
     group.stop().await;
     leading.cancel();
@@ -157,6 +161,7 @@ async fn run_unboxed(
         alerting,
         archiving,
         auditing,
+        recording,
         notifier,
         scheduling,
         feeding,

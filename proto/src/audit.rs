@@ -8,7 +8,7 @@ pub use chain::{AuditHead, CHAIN_OLDER_ENTRIES, ChainVerifier, OlderEntries, Ver
 pub use entry::ChainedEntry;
 pub use export::{ExportVerifier, ExportWriter};
 
-use crate::{Timestamp, account::AuditEntry};
+use crate::{Extended, Timestamp, account::AuditEntry, page::Page};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -44,6 +44,25 @@ impl AuditSearch {
         Self { filter, case }
     }
 }
+
+/// The later fields of a page of the audit log.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+#[non_exhaustive]
+pub struct AuditRemarks {
+    /// A sentence for each name in the search that nothing has ever had. No entries then do not mean "nobody".
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub unknown: Vec<String>,
+    /// Why entries under another name may be missing, if so.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub incomplete: Option<String>,
+    /// Whether the page is empty because the names are still being looked up. Go on with `next_cursor`.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_preparing: bool,
+}
+
+/// A page of `GET /v1/audit` with all its fields.
+pub type AuditPage = Extended<Page<ChainedEntry>, AuditRemarks>;
 
 /// The file format of an export.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]

@@ -1,6 +1,6 @@
 //! `/v1/events`: a stream of changes as server-sent events, filtered by the listener's read access.
 
-use super::{App, Shared, response_url_rewriting::HasAddresses};
+use super::{App, Shared, audit::clinical_data::Reader, response_url_rewriting::HasAddresses};
 use crate::{
     change_broadcast::ChangedObject,
     core::{
@@ -55,6 +55,7 @@ pub(super) const UNBUFFERED: HeaderName = HeaderName::from_static("x-accel-buffe
 struct EventListener {
     app: Arc<App>,
     caller: Caller,
+    reader: Reader,
     client: ClientAddresses,
     changes: Receiver<ChangedObject>,
     pending: VecDeque<sse::Event>,
@@ -63,6 +64,7 @@ struct EventListener {
 
 pub(super) async fn listen(
     State(app): Shared,
+    reader: Reader,
     Extension(caller): Extension<Caller>,
     client: ClientAddresses,
 ) -> Result<Response, Problem> {
@@ -70,6 +72,7 @@ pub(super) async fn listen(
     let listener = EventListener {
         app,
         caller,
+        reader,
         client,
         changes,
         pending: VecDeque::new(),
@@ -168,6 +171,7 @@ impl EventListener {
                 } else {
                     None
                 };
+                self.reader.got_runs(&run);
                 run.map(|run| Event::Run(Box::new(run)))
             }
             ChangedObject::Batch(id) => {
@@ -185,6 +189,7 @@ impl EventListener {
                 Some(record) if record.is_partial() => None,
                 Some(record) if app.may(caller, Action::See, Resource::Material(&id, &record))? => {
                     let found = app.read_local(|snapshot| snapshot.material_for(caller, &id))?;
+                    self.reader.got_files(&found);
                     let data = found.map(|found| serde_json::json!(self.with_client_addresses(found)).to_string());
                     return Ok(data.map(|data| sse::Event::default().event("material").data(data)));
                 }

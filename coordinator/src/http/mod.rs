@@ -97,6 +97,8 @@ pub(crate) struct App {
     link_nodes: shares::follower_redirects::LinkNodes,
     /// Several nodes report the same viewing. Locked while a report is committed.
     recent_accesses: tokio::sync::Mutex<RecentAccesses>,
+    reads: audit::read_log::ReadLog,
+    surveys: audit::surveys::Surveys,
 }
 
 /// Extractor for [`App`].
@@ -132,6 +134,8 @@ impl App {
             spool: Default::default(),
             link_nodes: Default::default(),
             recent_accesses: tokio::sync::Mutex::default(),
+            reads: Default::default(),
+            surveys: Default::default(),
         })
     }
 

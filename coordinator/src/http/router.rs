@@ -1,7 +1,8 @@
 //! Builds the router from the declared operations.
 
 use super::{
-    App, access, audit,
+    App, access,
+    audit::{self, clinical_data::{self, Gives}},
     internal::{self, raft},
     leader_forwarding::{self, Forwarding},
     materials::former_ids,
@@ -39,21 +40,21 @@ pub(crate) fn router(app: &Arc<App>, metrics: &Metrics, tracer: &Tracer, console
     open = open.route(CHECK_PATH, get(relay::check_mark));
     let mut routed = BTreeSet::new();
     for operation in tags::all().into_iter().flat_map(|tag| tag.operations) {
-        let Operation { handler: Some((required, handler)), method, router_path, forwarding, .. } = operation else {
+        let Operation { handler: Some((required, handler)), method, router_path, forwarding, gives, .. } = operation else {
             continue;
         };
         // The route for GET also serves HEAD.
         if !routed.insert((router_path, if method == "head" { "get" } else { method })) {
             continue;
         }
-        let route = with_forwarding(app, with_guard(app, handler, required), forwarding);
+        let route = with_forwarding(app, with_guard(app, handler, required, gives), forwarding);
         match required {
             Requires::Nothing => open = open.route(router_path, route),
             _ => users = users.route(router_path, route),
         }
     }
     for (path, required, handler) in tes::routes() {
-        let route = with_guard(app, handler, required);
+        let route = with_guard(app, handler, required, Gives::Names);
         users = users.route(path, with_forwarding(app, route, Forwarding::Buffered));
     }
     let links = with_forwarding(app, get(shares::links::serve), Forwarding::Buffered);
@@ -79,7 +80,11 @@ pub(crate) fn router(app: &Arc<App>, metrics: &Metrics, tracer: &Tracer, console
 
 type Route = MethodRouter<Arc<App>>;
 
-fn with_guard(app: &Arc<App>, route: Route, required: Requires) -> Route {
+fn with_guard(app: &Arc<App>, route: Route, required: Requires, gives: Gives) -> Route {
+    let route = match gives {
+        Gives::Always(action) => route.route_layer(from_fn_with_state((Arc::clone(app), action), clinical_data::record)),
+        Gives::Nothing | Gives::Names | Gives::Recorded => route,
+    };
     match required {
         Requires::Nothing => route,
         _ => route.route_layer(from_fn_with_state((Arc::clone(app), required), access::guard)),
@@ -132,6 +137,7 @@ fn internal_routes(app: &Arc<App>) -> Router {
         .route_layer(from_fn_with_state(Arc::clone(app), leader_forwarding::forward_to_leader))
         .route("/internal/v1/nodes/{id}/confirmations", post(internal::node_credentials::confirm))
         .route("/internal/v1/health", get(internal::health))
+        .route(audit::read_log::HAND_IN_PATH, post(audit::read_log::take_handed_in))
         .merge(raft::routes())
         .with_state(Arc::clone(app))
 }

@@ -12,12 +12,16 @@ use crate::{
 };
 use clap::{Args, Subcommand};
 use comfy_table::Cell;
+use microtome_client::transfer::failure::NotFound;
 use microtome_proto::{
     Timestamp,
-    audit::{AuditFilter, AuditFormat, AuditSearch},
+    audit::{AuditFilter, AuditFormat, AuditRemarks, AuditSearch, ChainedEntry},
     limits::PAGE_ITEMS_MAX,
     page::PageQuery,
 };
+
+/// Number of places that a row shows of an entry for a list or table.
+const PLACES_SHOWN_MAX: usize = 3;
 
 /// Shows the audit log, newest entry first.
 #[derive(Debug, Args)]
@@ -67,6 +71,18 @@ pub(crate) async fn audit(context: &Context, options: AuditArgs) -> anyhow::Resu
         );
         return verify(context, options).await;
     }
+    let remarks = look_up_names(context, &search).await?;
+    remarks.incomplete.iter().for_each(|reason| note(reason));
+    if !remarks.unknown.is_empty() {
+        if context.terminal.json && export.is_none() {
+            context.terminal.document(&Vec::<ChainedEntry>::new())?;
+        }
+        return Err(NotFound(format!(
+            "{}: check the spelling, and give the whole name",
+            remarks.unknown.join(", and ")
+        ))
+        .into());
+    }
     if let Some(format) = export {
         let mut file = context.client.export_audit_search(&search, format).await?;
         let mut output = DataOutput::new();
@@ -101,7 +117,7 @@ pub(crate) async fn audit(context: &Context, options: AuditArgs) -> anyhow::Resu
             Cell::new(with_name(&entry.by, &entry.by_name)),
             Cell::new(&entry.address),
             Cell::new(&entry.act),
-            Cell::new(with_name(&entry.object, &entry.object_name)),
+            Cell::new(with_name(&first_places(&entry.object), &entry.object_name)),
             Cell::new(&entry.case_name),
             Cell::new(&entry.detail),
         ]
@@ -111,4 +127,27 @@ pub(crate) async fn audit(context: &Context, options: AuditArgs) -> anyhow::Resu
         note(&format!("Only the newest {limit} entries are shown. Use --limit or --export for older ones."));
     }
     Ok(())
+}
+
+/// Waits until the server knows what the names stand for.
+async fn look_up_names(context: &Context, search: &AuditSearch) -> anyhow::Result<AuditRemarks> {
+    let mut query = PageQuery { limit: Some(1), cursor: None };
+    loop {
+        let page = context.client.search_audit_extended(search, &query).await?;
+        if !page.added.is_preparing {
+            return Ok(page.added);
+        }
+        if query.cursor.is_none() {
+            note("looking for the names in the whole log");
+        }
+        query.cursor = page.base.next_cursor;
+    }
+}
+
+fn first_places(object: &str) -> String {
+    let places: Vec<_> = object.split(", ").collect();
+    if places.len() <= PLACES_SHOWN_MAX {
+        return object.to_owned();
+    }
+    format!("{} and {} more", places[..PLACES_SHOWN_MAX].join(", "), places.len() - PLACES_SHOWN_MAX)
 }

@@ -1,27 +1,37 @@
 // The audit log, newest first, with filters and exports.
 
+import { useState } from "preact/hooks";
 import type { AuditEntry } from "../api/generated.ts";
 import { serverPages } from "../api/paging.ts";
 import { dayPeriod } from "../api/search.ts";
+import type { Page } from "../api/types.ts";
 import { nameOfLogin } from "../cases/colleagues.ts";
 import { dotted, localDate, localTime } from "../format.ts";
 import { saveBlob } from "../live/downloads.ts";
 import { parameter } from "../router.ts";
 import { api } from "../services.ts";
 import type { Actions } from "../ui/actions.tsx";
-import type { Child } from "../ui/controls.tsx";
+import { type Child, ErrorText } from "../ui/controls.tsx";
 import { DayFilter, TextFilter } from "../ui/filters.tsx";
 import { Table, type TableOptions } from "../ui/table.tsx";
 import { Section } from "./layout.tsx";
 
+type Remarks = { unknown?: string[]; incomplete?: string };
+
 const MATERIAL_VERBS = ["view", "download", "analyse", "annotate", "create", "delete", "expire", "archive", "hold", "release"];
-const COMMON_ACTIONS = [...MATERIAL_VERBS.map((verb) => `${verb} file`), "view label", "publish result", "create share"];
+const COMMON_ACTIONS = [...MATERIAL_VERBS.map((verb) => `${verb} file`), "view label", "read table", "read annotations", "refuse login", "publish result", "create share"];
 
 export function AuditPart(): Child {
   const query = filterQuery();
+  const [remark, setRemark] = useState<{ query: string; text: string }>();
+  const source = async (cursor?: string) => {
+    const page: Page<AuditEntry> & Remarks = await serverPages<AuditEntry>(api, `/v1/audit${query}`)(cursor);
+    setRemark({ query, text: [...(page.unknown ?? []), page.incomplete].filter(Boolean).join(", and ") });
+    return page;
+  };
   const table: TableOptions<AuditEntry> = {
     label: "Audit log",
-    source: serverPages(api, `/v1/audit${query}`),
+    source,
     id: ({ sequence }) => String(sequence),
     columns: [
       ["Time", ({ at }) => localTime(at, "medium")],
@@ -49,6 +59,7 @@ export function AuditPart(): Child {
         <DayFilter title="Last day" name="to" />
         <datalist id="audit-actions">{COMMON_ACTIONS.map((action) => <option value={action} />)}</datalist>
       </div>
+      <ErrorText text={remark?.query === query && remark.text ? `Take care: ${remark.text}.` : undefined} />
       <Table key={query} {...table} />
     </Section>
   );

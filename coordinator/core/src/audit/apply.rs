@@ -7,7 +7,7 @@ use super::{
     events::{AuditEvent, Coverage},
     files,
     log::{append, append_automatic, automatic},
-    name_index,
+    name_index, reads,
     records::{Audit, AuditChain},
     run_inputs,
 };
@@ -72,6 +72,7 @@ pub(crate) fn apply(txn: &mut StateTransaction<'_>, at: Timestamp, command: &Aud
         AuditCommand::ChainOlderEntries { older } => chain_older_entries(txn, at, older)?,
         AuditCommand::MoveToFile { file } => files::move_entries(txn, at, file)?,
         AuditCommand::ContinueFolder => run_inputs::continue_folder(txn)?,
+        AuditCommand::RecordReads { reads } => reads::record(txn, at, reads)?,
     }
     Ok(Outcome::Done)
 }

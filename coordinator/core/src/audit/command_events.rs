@@ -174,7 +174,9 @@ pub(super) fn coverage<'a>(command: &'a Command, outcome: &Outcome) -> Coverage<
             let detail = format!("entries {} to {}", file.span.first, file.span.last);
             Entry(AuditEvent::new("store_audit_file", &file.material).with(detail))
         }
-        Command::Audit(AuditCommand::ChainOlderEntries { .. } | AuditCommand::ContinueFolder) => OwnEntries,
+        Command::Audit(
+            AuditCommand::ChainOlderEntries { .. } | AuditCommand::ContinueFolder | AuditCommand::RecordReads { .. },
+        ) => OwnEntries,
 
         Command::Account(command) => of_account(command, outcome),
         Command::RecordBackupCheck { .. } => Exempt("reports on a backup that has its entry"),

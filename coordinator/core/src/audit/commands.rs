@@ -1,6 +1,6 @@
 //! Commands that maintain the audit log. Since [`microtome_proto::protocol::GRANTS`].
 
-use super::records::AuditFile;
+use super::{reads::Read, records::AuditFile};
 use microtome_proto::audit::OlderEntries;
 use serde::{Deserialize, Serialize};
 
@@ -9,9 +9,16 @@ use serde::{Deserialize, Serialize};
 pub enum AuditCommand {
     /// Adds the hash of the entries from before the chain. The leader computes it, because a million entries would
     /// hold up all other commands.
-    ChainOlderEntries { older: OlderEntries },
+    ChainOlderEntries {
+        older: OlderEntries,
+    },
     /// Holds a material that has the oldest entries, and removes them from the state.
-    MoveToFile { file: AuditFile },
+    MoveToFile {
+        file: AuditFile,
+    },
     /// Writes the next entries for the files of a large input folder.
     ContinueFolder,
+    RecordReads {
+        reads: Vec<Read>,
+    },
 }

@@ -1,82 +1,28 @@
-//! Lists and filters the audit log: first the entries in the cluster state, then those in files.
+//! Lists the audit log: first the entries in the cluster state, then those in files.
 
 use super::{
-    name_index::{self, NameOf, fold},
+    filters::AuditFilters,
     names::Names,
     records::{Audit, AuditFile, AuditFiles},
 };
 use crate::{
-    accounts::{case_numbers::cases_with_number, records::Teams},
     listing::pagination::{self, PresentError},
     materials::records::Materials,
     state::reader::{StateError, StateReader, TableReader as _},
-    view_context::ClusterSnapshot,
 };
 use microtome_proto::{
-    CaseId,
-    audit::{AuditFilter, AuditSearch, ChainedEntry},
-    case_number::{number_key, spellings},
+    audit::{AuditFilter, ChainedEntry},
     page::{Page, PageQuery},
 };
-use std::collections::BTreeSet;
+use std::sync::Arc;
 
 /// Maximum number of entries examined for one page. The log has no index, and writes wait during the scan.
 const SCANNED_MAX: usize = 10_000;
 
-/// The name in a filter, and the ids that it stands for.
-struct NameFilter {
-    folded: String,
-    ids: BTreeSet<String>,
-    /// The key of the name as a case number. An id has none.
-    number: Option<String>,
-}
-
-impl NameFilter {
-    fn is_name(&self, name: &str) -> bool {
-        !name.is_empty()
-            && if name.is_ascii() { name.trim().eq_ignore_ascii_case(&self.folded) } else { fold(name) == self.folded }
-    }
-
-    fn is_id(&self, id: &str) -> bool {
-        self.is_name(id) || self.ids.contains(id)
-    }
-
-    fn is_user_of(&self, entry: &ChainedEntry) -> bool {
-        self.folded == entry.by || self.is_id(&entry.by) || self.is_name(&entry.by_name)
-    }
-
-    fn is_object_of(&self, entry: &ChainedEntry) -> bool {
-        let ChainedEntry { object, object_name, material, material_name, path, detail, hash, .. } = entry;
-        let key = path.split_once('/').unwrap_or_default().1;
-        // All that is left of a file that was deleted before entries had names.
-        let starts_detail =
-            || self.is_name(detail) || detail.match_indices(", ").any(|(end, _)| self.is_name(&detail[..end]));
-        self.folded == *object
-            || self.is_id(object)
-            || self.is_id(material)
-            || [object_name, material_name, path, key].into_iter().any(|name| self.is_name(name))
-            || (hash.is_empty() && entry.act.ends_with("_material") && starts_detail())
-    }
-
-    fn is_number(&self, name: &str) -> bool {
-        !name.is_empty() && self.number == Some(number_key(name))
-    }
-
-    fn is_case_of(&self, entry: &ChainedEntry) -> bool {
-        self.is_id(&entry.case)
-            || self.is_name(&entry.case_name)
-            || self.ids.contains(&entry.object)
-            || self.ids.contains(&entry.material)
-            || self.is_number(&entry.case_name)
-    }
-}
-
 /// Collects one page, newest entry first. The caller fetches the files that it asks for.
 pub struct AuditPager {
     filter: AuditFilter,
-    user: Option<NameFilter>,
-    object: Option<NameFilter>,
-    case: Option<NameFilter>,
+    names: Arc<AuditFilters>,
     limit: usize,
     /// The last entry that was examined.
     position: Option<u64>,
@@ -90,55 +36,40 @@ pub struct AuditPager {
 impl AuditPager {
     /// Collects the entries that are in the cluster state.
     pub fn start(
-        snapshot: &ClusterSnapshot<'_>,
-        search: &AuditSearch,
+        view: &dyn StateReader,
+        filter: &AuditFilter,
+        names: Arc<AuditFilters>,
         query: &PageQuery,
     ) -> Result<Self, PresentError> {
-        Self::start_with_limit(snapshot, search, query, pagination::limit(query.limit)?)
+        Self::start_with_limit(view, filter, names, query, pagination::limit(query.limit)?)
     }
 
     /// For exports, which would otherwise fetch each file for ten pages.
     pub fn start_unlimited(
-        snapshot: &ClusterSnapshot<'_>,
-        search: &AuditSearch,
-        query: &PageQuery,
+        view: &dyn StateReader,
+        filter: &AuditFilter,
+        names: Arc<AuditFilters>,
+        cursor: Option<String>,
     ) -> Result<Self, PresentError> {
-        Self::start_with_limit(snapshot, search, query, SCANNED_MAX)
+        Self::start_with_limit(view, filter, names, &PageQuery { limit: None, cursor }, SCANNED_MAX)
+    }
+
+    /// Returns a cursor that leads to the newest entry.
+    pub fn first_cursor() -> String {
+        pagination::cursor_at::<Audit>(&u64::MAX)
     }
 
     fn start_with_limit(
-        snapshot: &ClusterSnapshot<'_>,
-        search: &AuditSearch,
+        view: &dyn StateReader,
+        filter: &AuditFilter,
+        names: Arc<AuditFilters>,
         query: &PageQuery,
         limit: usize,
     ) -> Result<Self, PresentError> {
-        let (view, filter, position) = (snapshot.view, search.filter.clone(), pagination::after::<Audit>(&[], query)?);
-        let user = wanted(filter.user.as_deref(), |name| {
-            Ok(snapshot.users_by_name_or_email(name.trim())?.iter().map(|(id, _)| id.to_string()).collect())
-        })?;
-        let object = wanted(filter.object.as_deref(), |name| name_index::ids(view, NameOf::File, name))?;
-        let case = wanted(search.case.as_deref(), |name| {
-            let mut ids = name_index::ids(view, NameOf::Case, name)?;
-            if name.parse::<CaseId>().is_err() {
-                ids.extend(ids_by_number(view, name)?);
-            }
-            for renamed in ids.clone().iter().filter(|id| id.parse::<CaseId>().is_ok()) {
-                ids.extend(name_index::ids(view, NameOf::Case, renamed)?);
-            }
-            Ok(ids)
-        })?;
-        let mut pager = Self {
-            filter,
-            user,
-            object,
-            case,
-            limit,
-            position,
-            file: None,
-            scanned: 0,
-            items: Vec::new(),
-            has_more: false,
-        };
+        let position = pagination::after::<Audit>(&[], query)?;
+        let filter = filter.clone();
+        let mut pager =
+            Self { filter, names, limit, position, file: None, scanned: 0, items: Vec::new(), has_more: false };
         let stored = view.scan_records::<Audit>(&[], position.as_ref());
         pager.add(view, stored.map(|stored| stored.map(|(sequence, record)| record.into_entry(sequence))))?;
         Ok(pager)
@@ -186,10 +117,7 @@ impl AuditPager {
             if entry.hash.is_empty() {
                 Names::current(view).add_to(&mut entry)?;
             }
-            if self.user.as_ref().is_none_or(|user| user.is_user_of(&entry))
-                && self.object.as_ref().is_none_or(|object| object.is_object_of(&entry))
-                && self.case.as_ref().is_none_or(|case| case.is_case_of(&entry))
-            {
+            if self.names.select(&entry) {
                 self.items.push(entry);
             }
         }
@@ -209,25 +137,4 @@ impl AuditPager {
     pub fn finish_early(self) -> Option<Page<ChainedEntry>> {
         (!self.items.is_empty()).then(|| Self { has_more: true, ..self }.finish())
     }
-}
-
-/// The index of names knows only the spelling that a case had.
-fn ids_by_number(view: &dyn StateReader, number: &str) -> Result<BTreeSet<String>, StateError> {
-    let mut ids = BTreeSet::new();
-    for spelling in spellings(number) {
-        ids.extend(name_index::ids(view, NameOf::Case, &spelling)?);
-    }
-    for team in view.scan_keys::<Teams>(&[], None) {
-        ids.extend(cases_with_number(view, &team?, number)?.iter().map(ToString::to_string));
-    }
-    Ok(ids)
-}
-
-fn wanted(
-    name: Option<&str>,
-    ids: impl FnOnce(&str) -> Result<BTreeSet<String>, StateError>,
-) -> Result<Option<NameFilter>, StateError> {
-    let Some(name) = name else { return Ok(None) };
-    let number = if name.parse::<CaseId>().is_ok() { None } else { Some(number_key(name)) };
-    Ok(Some(NameFilter { folded: fold(name), ids: ids(name)?, number }))
 }

@@ -5,6 +5,7 @@ use crate::{
     alerts::commands::AlertCommand,
     archive::commands::ArchiveCommand,
     arrivals::commands::ArrivalCommand,
+    audit::commands::AuditCommand,
     command::Command,
     intake::commands::IntakeCommand,
     materials::spec::MaterialSpec,
@@ -35,6 +36,7 @@ impl Command {
             Self::Together { commands } => commands.iter().map(Self::protocol).fold(ARRIVALS, u32::max),
             Self::Deletion(_)
             | Self::Hold(_)
+            | Self::Audit(AuditCommand::RecordReads { .. })
             | Self::RequireVersion { .. }
             | Self::Arrival(ArrivalCommand::Restate { .. })
             | Self::Space(SpaceCommand::SkipTrash { .. }) => UNDO,

@@ -76,3 +76,6 @@ pub(crate) const RECOVERED_RESULTS: u32 = ARRIVALS;
 
 /// Every space in use has a record, with which its schedules end.
 pub(crate) const SPACE_RECORDS: u32 = UNDO;
+/// Entries name a link's kind and label, and who overwrote a file, but no region.
+pub(crate) const FULLER_ENTRIES: u32 = UNDO;
+pub const RECORDED_READS: u32 = UNDO;

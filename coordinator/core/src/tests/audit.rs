@@ -14,6 +14,7 @@ use crate::{
         apply::older_entries,
         commands::AuditCommand,
         files::next_file,
+        filters::AuditFilters,
         records::{Audit, AuditChain, AuditFile, AuditRecord},
         run_inputs::FOLDER_FILES_PER_COMMAND,
         views::AuditPager,
@@ -40,8 +41,9 @@ use microtome_proto::{
     run::{Destination, Tails},
 };
 use serde_json::{Value, from_value, json};
+use std::sync::Arc;
 
-fn by(world: &mut TestCluster, name: &str, command: Command) -> Outcome {
+pub(super) fn by(world: &mut TestCluster, name: &str, command: Command) -> Outcome {
     let by = Some(Actor { name: name.to_owned(), address: "10.0.0.7".to_owned() });
     let (changes, outcome) = apply(&world.view, &Proposal { at: world.at(), by, command }).unwrap();
     world.write(changes);
@@ -49,12 +51,15 @@ fn by(world: &mut TestCluster, name: &str, command: Command) -> Outcome {
 }
 
 /// Returns the matching entries, newest first, from pages of two.
-fn entries(world: &TestCluster, search: Value) -> Vec<ChainedEntry> {
+pub(super) fn entries(world: &TestCluster, search: Value) -> Vec<ChainedEntry> {
     let search: AuditSearch = from_value(search).unwrap();
+    let filters = Arc::new(filters(world, &search));
     let (mut entries, mut cursor) = (Vec::new(), None);
     loop {
         let page =
-            AuditPager::start(&world.snapshot(), &search, &PageQuery { limit: Some(2), cursor }).unwrap().finish();
+            AuditPager::start(&world.view, &search.filter, Arc::clone(&filters), &PageQuery { limit: Some(2), cursor })
+                .unwrap()
+                .finish();
         entries.extend(page.items);
         cursor = page.next_cursor;
         if cursor.is_none() {
@@ -63,7 +68,16 @@ fn entries(world: &TestCluster, search: Value) -> Vec<ChainedEntry> {
     }
 }
 
-fn actions(world: &TestCluster, search: Value) -> Vec<String> {
+pub(super) fn filters(world: &TestCluster, search: &AuditSearch) -> AuditFilters {
+    let mut filters = AuditFilters::new(search);
+    filters.look_up(&world.snapshot()).unwrap();
+    if filters.has_names() {
+        entries(world, json!({})).iter().for_each(|entry| filters.learn(&world.view, entry).unwrap());
+    }
+    filters
+}
+
+pub(super) fn actions(world: &TestCluster, search: Value) -> Vec<String> {
     entries(world, search).into_iter().rev().map(|entry| entry.act).collect()
 }
 

@@ -18,7 +18,7 @@ use crate::{
 };
 use axum::{extract::State, http::request::Parts};
 use microtome_proto::{
-    Code, Problem, SessionId, Timestamp, UserId,
+    Code, Problem, SessionId, ShareId, Timestamp, UserId,
     account::{Confidential, LoggedIn, Login, Refresh},
     limits::PASSWORD_LEN_MAX,
     token::ACCESS_TOKEN_S,
@@ -126,6 +126,7 @@ impl App {
     ) -> Result<bool, Problem> {
         if let Err(wait_s) = self.attempts.lock().try_attempt(name, address, self.control.now_ms()) {
             tracing::warn!(target: "audit", name, address, wait_s, "a login was refused: too many wrong passwords");
+            self.count_refusal(name, address)?;
             let detail = format!(
                 "too many wrong passwords for this name or from this address: try again in {}",
                 wording::period(wait_s.into())
@@ -135,10 +136,21 @@ impl App {
         let verdict = self.passwords.check(&password.0, hash).await?;
         if !verdict.is_correct {
             tracing::warn!(target: "audit", name, address, "a login was refused");
+            self.count_refusal(name, address)?;
             return Err(wrong_login());
         }
         self.attempts.lock().succeeded(name, address);
         Ok(verdict.is_outdated)
+    }
+
+    /// `name` is a user's, or a consultation's id.
+    fn count_refusal(&self, name: &str, address: &str) -> Result<(), Problem> {
+        let account = match self.read_state(|view| view.get_record::<UsersByName>(&name.to_lowercase()))? {
+            Some(user) => user.to_string(),
+            None => name.parse::<ShareId>().map(|share| share.to_string()).unwrap_or_default(),
+        };
+        self.reads.count_refusal(account, address);
+        Ok(())
     }
 
     /// An active client refreshes only when its access token is about to end.

@@ -11,6 +11,7 @@ use crate::{
     http::{
         App, Shared,
         access::{Requires, forbidden},
+        audit::clinical_data::Gives,
         leader_forwarding,
         openapi::route_declaration::{ApiTag, Operation},
     },
@@ -46,18 +47,18 @@ pub(crate) fn api_tag() -> ApiTag {
         &[Code::Conflict, Code::Unavailable, Code::Unauthorized, Code::Forbidden, Code::TooManyRequests];
     let operations = vec![
         Operation::get("/v1/login/options", "showLoginOptions", "Shows how people log in")
-            .handler(Requires::Nothing, options)
+            .handler(Requires::Nothing, Gives::Nothing, options)
             .returns(200, "The options."),
         Operation::post("/v1/login/provider/browser", "startBrowserLogin", "Starts a login at the identity provider")
-            .handler(Requires::Nothing, browser)
+            .handler(Requires::Nothing, Gives::Nothing, browser)
             .returns(200, "Where to send the browser.")
             .errors(ERRORS),
         Operation::post("/v1/login/provider/device", "startDeviceLogin", "Starts a login for a program")
-            .handler(Requires::Nothing, device)
+            .handler(Requires::Nothing, Gives::Nothing, device)
             .returns(200, "What to show to the user.")
             .errors(ERRORS),
         Operation::post("/v1/login/provider", "finishProviderLogin", "Exchanges the provider's code for tokens")
-            .handler(Requires::Nothing, finish)
+            .handler(Requires::Nothing, Gives::Nothing, finish)
             .example(json!({ "code": "a code" }))
             .returns(200, "The tokens, or null while a device is not confirmed.")
             .errors(ERRORS),

@@ -17,6 +17,7 @@ use crate::{
     http::{
         App, Shared,
         access::{RequestActor, forbidden},
+        audit::clinical_data::{READ_ANNOTATIONS, Reader},
         compute,
         users::handlers::unexpected,
         validate,
@@ -47,6 +48,7 @@ pub(super) struct RepairQuery {
 
 pub(super) async fn list(
     State(app): Shared,
+    reader: Reader,
     Extension(subject): Extension<Subject>,
     Path(id): Path<MaterialId>,
     Query(query): Query<AnnotationQuery>,
@@ -61,6 +63,9 @@ pub(super) async fn list(
     }
     let page = if wants_history { views::page::<AnnotationHistory> } else { views::page::<Annotations> };
     let page = app.read_state(|view| page(view, &id, since, may_change))?;
+    if !page.items.is_empty() {
+        reader.got_all(READ_ANNOTATIONS, [id.as_str()]);
+    }
     if repaired == Some(true) { repaired_page(page).await } else { Ok(axum::Json(page)) }
 }
 

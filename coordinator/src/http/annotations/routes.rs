@@ -5,6 +5,7 @@ use crate::{
     core::access::Action,
     http::{
         access::Requires,
+        audit::clinical_data::{Gives, READ_ANNOTATIONS},
         json_lines::{JSON_LINES, ProgressQuery},
         leader_forwarding::Forwarding,
         openapi::{
@@ -32,14 +33,14 @@ pub(crate) fn api_tag() -> ApiTag {
         text: "Versioned GeoJSON features on a slide. Members of its case and writers of its space can change them.",
         operations: vec![
             Operation::get(PATH, "listAnnotations", "Lists annotations, or their changes since a version")
-                .handler(Requires::Material(Action::ReadAnnotations), handlers::list)
+                .handler(Requires::Material(Action::ReadAnnotations), Gives::Recorded, handlers::list)
                 .with([material()])
                 .with(Parameter::fields_of::<AnnotationQuery>())
                 .with(Parameter::fields_of::<handlers::RepairQuery>())
                 .returns(200, "A page.")
                 .errors(&[Code::NotFound]),
             Operation::post(PATH, "changeAnnotations", "Creates, replaces and deletes annotations")
-                .handler(Requires::Material(Action::Annotate), handlers::change)
+                .handler(Requires::Material(Action::Annotate), Gives::Recorded, handlers::change)
                 .text("A change is skipped if it would overwrite another version than the one that it names.")
                 .with([material()])
                 .example(json!({ "changes": [{ "id": "mitosis-1", "feature": point }] }))
@@ -50,7 +51,7 @@ pub(crate) fn api_tag() -> ApiTag {
                 "importAnnotations",
                 "Imports a file of annotations",
             )
-            .handler(Requires::Material(Action::Annotate), import::import)
+            .handler(Requires::Material(Action::Annotate), Gives::Recorded, import::import)
             .forwarding(Forwarding::Streaming)
             .text("Reads GeoJSON and the XML of ImageScope, ASAP and NDP.view, also in gzip or ZIP.")
             .with([material()])
@@ -66,7 +67,7 @@ pub(crate) fn api_tag() -> ApiTag {
                 "exportAnnotations",
                 "Exports the annotations as GeoJSON",
             )
-            .handler(Requires::Material(Action::ReadAnnotations), export::export)
+            .handler(Requires::Material(Action::ReadAnnotations), Gives::Always(READ_ANNOTATIONS), export::export)
             .forwarding(Forwarding::Streaming)
             .with([material()])
             .with(Parameter::fields_of::<export::ExportQuery>())

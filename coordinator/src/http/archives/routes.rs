@@ -5,6 +5,7 @@ use crate::{
     core::access::Action,
     http::{
         access::Requires,
+        audit::clinical_data::{Gives, READ_RECORDS},
         leader_forwarding::Forwarding,
         openapi::{
             common::{material, text},
@@ -27,7 +28,7 @@ pub(crate) fn api_tag() -> ApiTag {
                pixels starts to restore it, and gets the error `restoring` until it is back. A hold prevents deletion.",
         operations: vec![
             Operation::post("/v1/materials/{id}/archive", "archiveMaterial", "Starts to archive a material now")
-                .handler(Requires::Material(Action::Delete), handlers::archive)
+                .handler(Requires::Material(Action::Delete), Gives::Recorded, handlers::archive)
                 .text("Its replicas are deleted once the copy in the archive is verified.")
                 .with([material()])
                 .returns(200, "The material. `archive` shows the progress.")
@@ -37,7 +38,7 @@ pub(crate) fn api_tag() -> ApiTag {
                 "unarchiveMaterial",
                 "Starts to restore an archived material",
             )
-            .handler(Requires::Material(Action::Unarchive), handlers::unarchive)
+            .handler(Requires::Material(Action::Unarchive), Gives::Recorded, handlers::unarchive)
             .text("Also cancels archiving that is in progress.")
             .with([material()])
             .returns(200, "The material. `archive` shows the progress.")
@@ -47,7 +48,7 @@ pub(crate) fn api_tag() -> ApiTag {
                 "getPreview",
                 "Returns an image of an archived slide",
             )
-            .handler(Requires::Material(Action::Read), handlers::preview)
+            .handler(Requires::Material(Action::Read), Gives::Recorded, handlers::preview)
             .text("Does not restore the material.")
             .with([material(), Parameter::path("preview", "Which image.", SchemaRef::of::<Preview>(), "thumbnail")])
             .forwarding(Forwarding::Streaming)
@@ -58,7 +59,7 @@ pub(crate) fn api_tag() -> ApiTag {
                 "holdMaterial",
                 "Protects a material against deletion, or releases it",
             )
-            .handler(Requires::Cluster(Action::Administer), handlers::hold)
+            .handler(Requires::Cluster(Action::Administer), Gives::Recorded, handlers::hold)
             .unless_changed()
             .with([material()])
             .text("A file in a source is copied first. Until then, the response is `unavailable`.")
@@ -70,7 +71,7 @@ pub(crate) fn api_tag() -> ApiTag {
                 "listUnknownInArchive",
                 "Lists the copies in an archive that the cluster does not know",
             )
-            .handler(Requires::Cluster(Action::Administer), recovery::list)
+            .handler(Requires::Cluster(Action::Administer), Gives::Always(READ_RECORDS), recovery::list)
             .text("Also lists those whose description is newer than the cluster's.")
             .with([
                 archive(),
@@ -79,7 +80,7 @@ pub(crate) fn api_tag() -> ApiTag {
             .returns(200, "A page.")
             .errors(&[Code::NotFound, Code::ArchiveUnavailable]),
             Operation::post("/v1/recovery/archives/{name}", "recoverFromArchive", "Recovers materials from an archive")
-                .handler(Requires::Cluster(Action::Administer), recovery::recover)
+                .handler(Requires::Cluster(Action::Administer), Gives::Names, recovery::recover)
                 .text("They are listed as archived, with their newest names, places and holds. Safe to retry.")
                 .with([archive()])
                 .example(json!({ "materials": [] }))

@@ -22,8 +22,8 @@ use axum::{
 };
 use futures_util::{StreamExt as _, stream};
 use microtome_proto::{
-    MaterialId, NodeId, Problem, Timestamp,
-    audit::{AuditFormat, AuditHead, AuditSearch, ChainedEntry, ExportWriter},
+    Extended, MaterialId, NodeId, Problem, Timestamp,
+    audit::{AuditFormat, AuditHead, AuditPage, AuditSearch, ChainedEntry, ExportWriter},
     internal::{ACCESSES_PER_REPORT_MAX, AccessKind, DetailedAccess, DetailedAccessReport, MaterialAccess, SlidePart},
     page::{Page, PageQuery},
 };
@@ -34,19 +34,16 @@ pub(super) async fn list(
     State(app): Shared,
     Query(search): Query<AuditSearch>,
     Query(query): Query<PageQuery>,
-) -> Result<axum::Json<Page<ChainedEntry>>, Problem> {
-    let pager = app.read(|snapshot| AuditPager::start(&snapshot, &search, &query)).await?;
-    continue_in_files(&app, pager).await.map(axum::Json)
-}
-
-async fn continue_in_files(app: &App, mut pager: AuditPager) -> Result<Page<ChainedEntry>, Problem> {
-    while let Some(file) = app.read_local(|snapshot| pager.next_file(snapshot.view))? {
-        match app.control.read_audit_file(&file).await {
-            Ok(entries) => app.read_local(|snapshot| pager.add(snapshot.view, entries.into_iter().map(Ok)))?,
-            Err(problem) => return pager.finish_early().ok_or(problem),
-        }
+) -> Result<axum::Json<AuditPage>, Problem> {
+    app.record_all_reads().await?;
+    app.group.linearize().await?;
+    let (names, remarks) = app.survey(&search, query.cursor.is_none()).await?;
+    if remarks.is_preparing {
+        let next_cursor = Some(query.cursor.unwrap_or_else(AuditPager::first_cursor));
+        return Ok(axum::Json(Extended::new(Page { items: Vec::new(), next_cursor }, remarks)));
     }
-    Ok(pager.finish())
+    let pager = app.read_local(|snapshot| AuditPager::start(snapshot.view, &search.filter, names, &query))?;
+    Ok(axum::Json(Extended::new(app.continue_in_files(pager).await?, remarks)))
 }
 
 pub(super) async fn head(State(app): Shared) -> Result<axum::Json<AuditHead>, Problem> {
@@ -59,18 +56,25 @@ pub(super) async fn export(
     Path(format): Path<AuditFormat>,
     Query(search): Query<AuditSearch>,
 ) -> Result<Response, Problem> {
+    app.record_all_reads().await?;
     app.group.linearize().await?;
+    let (mut names, mut remarks) = app.survey(&search, true).await?;
+    while remarks.is_preparing {
+        (names, remarks) = app.survey(&search, false).await?;
+    }
     let writer = ExportWriter::new(format, search == AuditSearch::default());
     let first_line = writer.header();
     let pages = stream::try_unfold(Some((writer, None)), move |next| {
-        let (app, search) = (Arc::clone(&app), search.clone());
+        let app = Arc::clone(&app);
+        let filter = search.filter.clone();
+        let names = Arc::clone(&names);
         async move {
             let Some((mut writer, cursor)) = next else { return Ok::<_, Problem>(None) };
             // Pages without a match send nothing, so nothing else would let other requests run.
             tokio::task::yield_now().await;
-            let query = PageQuery { limit: None, cursor };
-            let pager = app.read_local(|snapshot| AuditPager::start_unlimited(&snapshot, &search, &query))?;
-            let page = continue_in_files(&app, pager).await?;
+            let pager =
+                app.read_local(|snapshot| AuditPager::start_unlimited(snapshot.view, &filter, names, cursor))?;
+            let page = app.continue_in_files(pager).await?;
             let text = writer.write(page.items, page.next_cursor.is_none());
             Ok(Some((text, page.next_cursor.map(|cursor| (writer, Some(cursor))))))
         }
@@ -117,6 +121,16 @@ fn could_serve(view: &dyn StateReader, node: &NodeId, access: &MaterialAccess) -
 }
 
 impl App {
+    pub(super) async fn continue_in_files(&self, mut pager: AuditPager) -> Result<Page<ChainedEntry>, Problem> {
+        while let Some(file) = self.read_local(|snapshot| pager.next_file(snapshot.view))? {
+            match self.control.read_audit_file(&file).await {
+                Ok(entries) => self.read_local(|snapshot| pager.add(snapshot.view, entries.into_iter().map(Ok)))?,
+                Err(problem) => return pager.finish_early().ok_or(problem),
+            }
+        }
+        Ok(pager.finish())
+    }
+
     /// Records that a coordinator gives out a part of a slide itself.
     pub(in crate::http) async fn record_viewing(
         &self,

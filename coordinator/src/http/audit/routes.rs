@@ -5,6 +5,7 @@ use crate::{
     core::access::Action,
     http::{
         access::Requires,
+        audit::clinical_data::Gives,
         leader_forwarding::Forwarding,
         openapi::{
             common::{next, page},
@@ -21,18 +22,18 @@ pub(crate) fn api_tag() -> ApiTag {
         text: "Who has changed, viewed or downloaded what. The entries are chained by hashes.",
         operations: vec![
             Operation::get("/v1/audit", "listAudit", "Lists the audit log, newest first")
-                .handler(Requires::Cluster(Action::Administer), handlers::list)
+                .handler(Requires::Cluster(Action::Administer), Gives::Names, handlers::list)
                 .text("With a filter, a page can be short or empty although `next_cursor` leads to more entries.")
                 .with(Parameter::fields_of::<AuditSearch>())
                 .with(page())
                 .returns(200, "A page.")
                 .links([next("listAudit")]),
             Operation::get("/v1/audit/head", "getAuditHead", "Returns the newest hash of the audit log")
-                .handler(Requires::Cluster(Action::Administer), handlers::head)
+                .handler(Requires::Cluster(Action::Administer), Gives::Nothing, handlers::head)
                 .text("Keep it outside the cluster. As long as an intact log has it, no earlier entry was rewritten.")
                 .returns(200, "The number and the hash of the newest entry."),
             Operation::get("/v1/audit/exports/{format}", "exportAudit", "Returns all matching entries as one file")
-                .handler(Requires::Cluster(Action::Administer), handlers::export)
+                .handler(Requires::Cluster(Action::Administer), Gives::Names, handlers::export)
                 .forwarding(Forwarding::Streaming)
                 .with([Parameter::path("format", "The file format.", SchemaRef::of::<AuditFormat>(), "csv")])
                 .with(Parameter::fields_of::<AuditSearch>())

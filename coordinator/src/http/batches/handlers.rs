@@ -14,6 +14,7 @@ use crate::{
         App, Shared,
         access::RequestActor,
         annotations::run_regions::ClassRegion,
+        audit::clinical_data::Reader,
         openapi::handler_types::Created,
         runs::{
             destination::varies_per_run,
@@ -54,11 +55,14 @@ pub(crate) async fn show(
 
 pub(crate) async fn runs(
     State(app): Shared,
+    reader: Reader,
     Extension(subject): Extension<Subject>,
     Path(id): Path<BatchId>,
     Query(query): Query<PageQuery>,
 ) -> Result<axum::Json<Page<Run>>, Problem> {
-    app.read_local(|snapshot| snapshot.runs_of(&subject, &id, &query)).map(axum::Json)
+    let page = app.read_local(|snapshot| snapshot.runs_of(&subject, &id, &query))?;
+    reader.got_runs(&page.items);
+    Ok(axum::Json(page))
 }
 
 pub(crate) async fn create(

@@ -5,6 +5,7 @@ use crate::{
     core::access::Action,
     http::{
         access::Requires,
+        audit::clinical_data::Gives,
         openapi::{
             common::{idempotency_key, link, location, next, page},
             handler_types::SchemaRef,
@@ -30,13 +31,13 @@ pub(crate) fn api_tag() -> ApiTag {
                skipped.",
         operations: vec![
             Operation::get("/v1/batches", "listBatches", "Lists the caller's batches, a page at a time")
-                .handler(Requires::Cluster(Action::See), handlers::list)
+                .handler(Requires::Cluster(Action::See), Gives::Names, handlers::list)
                 .text("Cluster administrators see all batches.")
                 .with(page())
                 .returns(200, "A page.")
                 .links([next("listBatches")]),
             Operation::post("/v1/batches", "createBatch", "Submits a batch")
-                .handler(Requires::Cluster(Action::See), handlers::create)
+                .handler(Requires::Cluster(Action::See), Gives::Names, handlers::create)
                 .with([idempotency_key()])
                 .example(json!({ "pipeline": "tissue", "inputs": ["m-0123456789"] }))
                 .returns(201, "The batch, with its first 1,000 runs queued.")
@@ -51,19 +52,19 @@ pub(crate) fn api_tag() -> ApiTag {
                     Code::Upgrading,
                 ]),
             Operation::get("/v1/batches/{id}", "showBatch", "Shows a batch and its failures")
-                .handler(Requires::Batch(Action::See), handlers::show)
+                .handler(Requires::Batch(Action::See), Gives::Names, handlers::show)
                 .with([batch()])
                 .returns(200, "The batch.")
                 .errors(&[Code::NotFound]),
             Operation::get("/v1/batches/{id}/runs", "listBatchRuns", "Lists a batch's runs, a page at a time")
-                .handler(Requires::Batch(Action::See), handlers::runs)
+                .handler(Requires::Batch(Action::See), Gives::Recorded, handlers::runs)
                 .text("Includes runs of earlier batches whose results were reused.")
                 .with([batch()])
                 .with(page())
                 .returns(200, "A page.")
                 .errors(&[Code::NotFound]),
             Operation::post("/v1/batches/{id}/retry", "retryBatch", "Repeats the failed and cancelled runs of a batch")
-                .handler(Requires::Batch(Action::Change), handlers::retry)
+                .handler(Requires::Batch(Action::Change), Gives::Names, handlers::retry)
                 .text("The new batch has the same inputs, except deleted ones, and reuses the results that exist.")
                 .with([batch(), idempotency_key()])
                 .returns(201, "The new batch.")
@@ -77,7 +78,7 @@ pub(crate) fn api_tag() -> ApiTag {
                     Code::Upgrading,
                 ]),
             Operation::post("/v1/batches/{id}/cancel", "cancelBatch", "Cancels a batch and its runs")
-                .handler(Requires::Batch(Action::Change), handlers::cancel)
+                .handler(Requires::Batch(Action::Change), Gives::Names, handlers::cancel)
                 .with([batch()])
                 .returns(200, "The updated batch.")
                 .errors(&[Code::NotFound, Code::Conflict, Code::Upgrading]),
@@ -92,11 +93,11 @@ pub(crate) fn schedules() -> ApiTag {
                changes.",
         operations: vec![
             Operation::get("/v1/schedules", "listSchedules", "Lists the caller's schedules")
-                .handler(Requires::Cluster(Action::See), schedules::list)
+                .handler(Requires::Cluster(Action::See), Gives::Names, schedules::list)
                 .text("Cluster administrators see all schedules.")
                 .returns(200, "The schedules."),
             Operation::post("/v1/schedules", "createSchedule", "Creates a schedule")
-                .handler(Requires::Cluster(Action::See), schedules::create)
+                .handler(Requires::Cluster(Action::See), Gives::Names, schedules::create)
                 .with([idempotency_key()])
                 .example(json!({
                     "name": "nightly", "cron": "30 2 * * *",
@@ -107,24 +108,24 @@ pub(crate) fn schedules() -> ApiTag {
                 .links([link("show", "showSchedule"), link("delete", "deleteSchedule")])
                 .errors(&[Code::NotFound, Code::Conflict, Code::BadRun, Code::Upgrading]),
             Operation::get("/v1/schedules/{id}", "showSchedule", "Shows a schedule")
-                .handler(Requires::Schedule(Action::See), schedules::show)
+                .handler(Requires::Schedule(Action::See), Gives::Names, schedules::show)
                 .with([schedule()])
                 .returns(200, "The schedule.")
                 .errors(&[Code::NotFound]),
             Operation::patch("/v1/schedules/{id}", "updateSchedule", "Enables or disables a schedule")
-                .handler(Requires::Schedule(Action::Change), schedules::update)
+                .handler(Requires::Schedule(Action::Change), Gives::Names, schedules::update)
                 .with([schedule()])
                 .example(json!({ "enabled": false }))
                 .returns(200, "The updated schedule.")
                 .errors(&[Code::NotFound, Code::Upgrading]),
             Operation::delete("/v1/schedules/{id}", "deleteSchedule", "Deletes a schedule")
-                .handler(Requires::Schedule(Action::Delete), schedules::delete)
+                .handler(Requires::Schedule(Action::Delete), Gives::Nothing, schedules::delete)
                 .text("Batches that it has started keep running.")
                 .with([schedule()])
                 .returns_empty(204, "The schedule was deleted.")
                 .errors(&[Code::NotFound, Code::Upgrading]),
             Operation::post("/v1/schedules/{id}/run", "runSchedule", "Starts a schedule's batch now")
-                .handler(Requires::Schedule(Action::Change), schedules::run)
+                .handler(Requires::Schedule(Action::Change), Gives::Names, schedules::run)
                 .with([idempotency_key()])
                 .with([schedule()])
                 .returns(200, "The schedule, with the batch that it started.")

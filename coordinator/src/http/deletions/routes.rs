@@ -4,7 +4,7 @@ use super::handlers;
 use crate::{
     core::access::Action,
     http::{
-        access::Requires,
+        access::Requires, audit::clinical_data::Gives,
         openapi::{
             common::{next, page, text},
             handler_types::SchemaRef,
@@ -25,17 +25,17 @@ pub(crate) fn api_tag() -> ApiTag {
                 "listDeletions",
                 "Lists the deletions that the caller may undo, newest first",
             )
-            .handler(Requires::Cluster(Action::See), handlers::list)
+            .handler(Requires::Cluster(Action::See), Gives::Names, handlers::list)
             .with(page())
             .returns(200, "A page.")
             .links([next("listDeletions")]),
             step(
                 Operation::post("/v1/deletions/{id}/undo", "undoDeletion", "Brings back what a deletion has taken")
-                    .handler(Requires::Cluster(Action::See), handlers::undo),
+                    .handler(Requires::Cluster(Action::See), Gives::Names, handlers::undo),
             ),
             step(
                 Operation::post("/v1/deletions/{id}/purge", "purgeDeletion", "Makes a deletion final")
-                    .handler(Requires::Cluster(Action::See), handlers::purge),
+                    .handler(Requires::Cluster(Action::See), Gives::Names, handlers::purge),
             )
             .errors(&[Code::OnHold]),
         ],

@@ -8,6 +8,7 @@ use crate::{
     core::access::Action,
     http::{
         access::Requires,
+        audit::clinical_data::Gives,
         openapi::{
             common::{count, material, text},
             handler_types::SchemaRef,
@@ -35,7 +36,7 @@ pub(crate) fn api_tag() -> ApiTag {
             dicom_instance(),
             slide("/v1/materials/{id}/slide", "getSlide", "Describes the slide in a material"),
             slide("/tiles/{id}/tiles.json", "getTilesDescription", "Returns the same description under the tile path")
-                .handler(Requires::Material(Action::Read), redirects::tile)
+                .handler(Requires::Material(Action::Read), Gives::Recorded, redirects::tile)
                 .router_path("/tiles/{id}/{*rest}"),
             icc_profile(),
             associated(),
@@ -59,7 +60,7 @@ fn with_ranges(operation: Operation) -> Operation {
 fn file() -> Operation {
     let operation =
         Operation::get("/v1/materials/{id}/file", "getFile", "Downloads the original file or a range of it")
-            .handler(Requires::Material(Action::Read), redirects::material)
+            .handler(Requires::Material(Action::Read), Gives::Recorded, redirects::material)
             .text(
                 "Browsers display PDF files, images and plain text in a sandbox. They save all other files, \
                  and any file requested with `download=true`.",
@@ -85,7 +86,7 @@ fn file() -> Operation {
 
 fn head() -> Operation {
     let operation = Operation::head("/v1/materials/{id}/file", "headFile", "Returns the original's length and ETag")
-        .handler(Requires::Material(Action::Read), redirects::material)
+        .handler(Requires::Material(Action::Read), Gives::Recorded, redirects::material)
         .with([material()])
         .returns_empty(200, "The same headers as for GET.")
         .required_headers([("Content-Length", "File size in bytes.", count())]);
@@ -94,7 +95,7 @@ fn head() -> Operation {
 
 fn slide_files() -> Operation {
     Operation::get("/v1/materials/{id}/files", "listSlideFiles", "Lists the files of a slide that has several")
-        .handler(Requires::Material(Action::Read), redirects::material)
+        .handler(Requires::Material(Action::Read), Gives::Recorded, redirects::material)
         .with([material()])
         .returns_json::<SlideFileList>(200, "The files in the material's uncompressed ZIP or tar archive.")
         .on_nodes()
@@ -105,7 +106,7 @@ fn slide_file() -> Operation {
     let path = SchemaRef::Inline(json!({ "type": "string", "minLength": 1 }));
     let operation =
         Operation::get("/v1/materials/{id}/files/{path}", "getSlideFile", "Downloads one of a slide's files")
-            .handler(Requires::Material(Action::Read), redirects::material_part)
+            .handler(Requires::Material(Action::Read), Gives::Recorded, redirects::material_part)
             .router_path("/v1/materials/{id}/files/{*path}")
             .with([material(), Parameter::path("path", "As listed. Its slashes need no escaping.", path, "a.mrxs")])
             .returns_bytes(206, "The requested range.", &["application/octet-stream"])
@@ -115,7 +116,7 @@ fn slide_file() -> Operation {
 
 fn slide_zip() -> Operation {
     let operation = Operation::get("/v1/materials/{id}/files.zip", "getSlideZip", "Downloads a slide's files as a ZIP")
-        .handler(Requires::Material(Action::Read), redirects::material)
+        .handler(Requires::Material(Action::Read), Gives::Recorded, redirects::material)
         .text("For slides that were uploaded as a tar file, as the web page does.")
         .with([material()])
         .returns_bytes(206, "The requested range.", &["application/zip"])
@@ -129,7 +130,7 @@ fn dicom_instances() -> Operation {
         "listDicomInstances",
         "Lists the DICOM instances of a slide of any format",
     )
-    .handler(Requires::Material(Action::Read), redirects::material)
+    .handler(Requires::Material(Action::Read), Gives::Recorded, redirects::material)
     .with([material()])
     .returns_json::<DicomInstanceList>(200, "The levels, the label and the overview.")
     .on_nodes()
@@ -139,7 +140,7 @@ fn dicom_instances() -> Operation {
 fn dicom_instance() -> Operation {
     let uid = SchemaRef::Inline(json!({ "type": "string", "pattern": "^[0-9][0-9.]*$" }));
     Operation::get("/v1/materials/{id}/dicom/{uid}", "getDicomInstance", "Downloads an instance as a DICOM file")
-        .handler(Requires::Material(Action::Read), redirects::material_part)
+        .handler(Requires::Material(Action::Read), Gives::Recorded, redirects::material_part)
         .with([material(), Parameter::path("uid", "As listed.", uid, "2.25.1")])
         .returns_bytes(200, "The original file, or one with JPEG frames.", &["application/dicom"])
         .on_nodes()
@@ -148,7 +149,7 @@ fn dicom_instance() -> Operation {
 
 fn slide(path: &'static str, id: &'static str, summary: &'static str) -> Operation {
     Operation::get(path, id, summary)
-        .handler(Requires::Material(Action::Read), redirects::material)
+        .handler(Requires::Material(Action::Read), Gives::Recorded, redirects::material)
         .with([material()])
         .with(selection())
         .with([Parameter::query(
@@ -171,7 +172,7 @@ fn slide(path: &'static str, id: &'static str, summary: &'static str) -> Operati
 
 fn icc_profile() -> Operation {
     Operation::get("/v1/materials/{id}/icc", "getIccProfile", "Returns the slide's ICC profile")
-        .handler(Requires::Material(Action::Read), redirects::material)
+        .handler(Requires::Material(Action::Read), Gives::Recorded, redirects::material)
         .with([material()])
         .with(selection())
         .returns_bytes(200, "The profile as stored in the file.", &["application/vnd.iccprofile"])
@@ -185,7 +186,7 @@ fn associated() -> Operation {
     let name = json!({ "type": "string", "minLength": 1 });
     let text = "A suffix (`label.png`) or `Accept` chooses between JPEG and PNG.";
     Operation::get("/v1/materials/{id}/associated/{name}", "getAssociated", "Returns an associated image")
-        .handler(Requires::Material(Action::Read), redirects::material_part)
+        .handler(Requires::Material(Action::Read), Gives::Recorded, redirects::material_part)
         .text(text)
         .with([
             material(),

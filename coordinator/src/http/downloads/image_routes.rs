@@ -5,6 +5,7 @@ use crate::{
     core::access::Action,
     http::{
         access::Requires,
+        audit::clinical_data::Gives,
         openapi::{
             common::{location, material, text},
             handler_types::SchemaRef,
@@ -64,7 +65,7 @@ fn preview() -> Parameter {
 
 fn tile() -> Operation {
     Operation::get("/tiles/{id}/{level}/{column}_{row}.jpg", "getTile", "Returns a tile of the file's native grid")
-        .handler(Requires::Material(Action::Read), redirects::tile)
+        .handler(Requires::Material(Action::Read), Gives::Recorded, redirects::tile)
         .router_path("/tiles/{id}/{*rest}")
         .text("Baseline JPEG tiles are passed through without decoding.")
         .with([
@@ -103,7 +104,7 @@ fn grid() -> [Parameter; 3] {
 
 fn descriptor() -> Operation {
     Operation::get("/dzi/{id}.dzi", "getDeepZoom", "Returns the Deep Zoom descriptor")
-        .handler(Requires::Material(Action::Read), redirects::deep_zoom)
+        .handler(Requires::Material(Action::Read), Gives::Recorded, redirects::deep_zoom)
         .router_path("/dzi/{name}")
         .with([material()])
         .with(grid())
@@ -117,7 +118,7 @@ fn descriptor() -> Operation {
 fn deep_zoom() -> Operation {
     let path = "/dzi/{id}_files/{level}/{column}_{row}.{format}";
     Operation::get(path, "getDeepZoomTile", "Returns a Deep Zoom tile")
-        .handler(Requires::Material(Action::Read), redirects::deep_zoom_tile)
+        .handler(Requires::Material(Action::Read), Gives::Recorded, redirects::deep_zoom_tile)
         .router_path("/dzi/{name}/{*rest}")
         .with([
             material(),
@@ -142,7 +143,7 @@ fn version() -> Parameter {
 
 fn service() -> Operation {
     Operation::get("/iiif/{version}/{id}", "getIiifService", "Redirects to the image service's info.json")
-        .handler(Requires::Material(Action::Read), redirects::iiif)
+        .handler(Requires::Material(Action::Read), Gives::Recorded, redirects::iiif)
         .with([version(), material()])
         .returns_empty(303, "Redirect to info.json.")
         .required_headers([location("The info.json.")])
@@ -151,7 +152,7 @@ fn service() -> Operation {
 
 fn info() -> Operation {
     Operation::get("/iiif/{version}/{id}/info.json", "getIiifInfo", "Describes the slide as a IIIF image service")
-        .handler(Requires::Material(Action::Read), redirects::iiif_rest)
+        .handler(Requires::Material(Action::Read), Gives::Recorded, redirects::iiif_rest)
         .router_path("/iiif/{version}/{id}/{*rest}")
         .with([version(), material()])
         .with(selection())
@@ -176,7 +177,7 @@ fn iiif_image() -> Operation {
                  passes it through. As the API requires, malformed or out-of-bounds requests return 400, and \
                  upscaling returns 501.";
     Operation::get(path, "getIiifPicture", "Returns a region of the slide, scaled and rotated")
-        .handler(Requires::Material(Action::Read), redirects::iiif_rest)
+        .handler(Requires::Material(Action::Read), Gives::Recorded, redirects::iiif_rest)
         .router_path("/iiif/{version}/{id}/{*rest}")
         .text(about)
         .with([
@@ -224,7 +225,7 @@ fn region() -> Operation {
     let bits = "16 gives the stored values of each selected channel, by default all, as `raw`, `npy`, `png` or `tiff`. \
                 Areas outside the slide are then 0. `tiff` always has 16.";
     Operation::get("/regions/{id}", "getRegion", "Returns a region of a level")
-        .handler(Requires::Material(Action::Read), redirects::material)
+        .handler(Requires::Material(Action::Read), Gives::Recorded, redirects::material)
         .text(
             "Like OpenSlide's read_region. Limited to 64 Mi pixels, and to 65,535 per side for JPEG. Areas \
              outside the slide are white. Unknown query parameters are refused.",

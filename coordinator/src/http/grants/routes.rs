@@ -5,6 +5,7 @@ use crate::{
     core::access::Action,
     http::{
         access::Requires,
+        audit::clinical_data::Gives,
         openapi::{
             common::material,
             handler_types::SchemaRef,
@@ -21,11 +22,11 @@ pub(crate) fn api_tag() -> ApiTag {
         text: "Sessions, service tokens, guest links, share links and S3 key pairs. None allows more than its parent may do now.",
         operations: vec![
             Operation::get("/v1/grants", "listGrants", "Lists grants, the newest first")
-                .handler(Requires::Cluster(Action::See), handlers::list)
+                .handler(Requires::Cluster(Action::See), Gives::Names, handlers::list)
                 .text("Callers see their own, and the links to what they may share. Administrators see all.")
                 .returns(200, "The grants."),
             Operation::delete("/v1/grants/{id}", "endGrant", "Ends a grant")
-                .handler(Requires::Cluster(Action::See), handlers::end)
+                .handler(Requires::Cluster(Action::See), Gives::Nothing, handlers::end)
                 .with([Parameter::path(
                     "id",
                     "The grant.",
@@ -39,7 +40,7 @@ pub(crate) fn api_tag() -> ApiTag {
                 "createGuestLink",
                 "Creates a material token for a guest",
             )
-            .handler(Requires::Material(Action::Delegate), handlers::create_guest_link)
+            .handler(Requires::Material(Action::Delegate), Gives::Nothing, handlers::create_guest_link)
             .text("Unlike a token for one's own use, it is listed and audited, and refused where a policy applies.")
             .with([material()])
             .example(json!({ "expires_in_s": 900 }))

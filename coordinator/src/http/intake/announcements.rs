@@ -9,7 +9,12 @@ use crate::{
         },
         outcome::Outcome,
     },
-    http::{Shared, access::RequestActor, validate},
+    http::{
+        Shared,
+        access::RequestActor,
+        audit::clinical_data::{READ_CASE, Reader},
+        validate,
+    },
 };
 use axum::{Extension, extract::State};
 use microtome_proto::{
@@ -85,6 +90,14 @@ pub(super) async fn announce(
     app.read_state(|view| progress(view, &case)).map(axum::Json)
 }
 
-pub(super) async fn show(State(app): Shared, Path(case): Path<CaseId>) -> Result<axum::Json<AnnouncedCase>, Problem> {
-    app.scan(move |snapshot| progress(snapshot.view, &case)).await.map(axum::Json)
+pub(super) async fn show(
+    State(app): Shared,
+    reader: Reader,
+    Path(case): Path<CaseId>,
+) -> Result<axum::Json<AnnouncedCase>, Problem> {
+    let shown = app.scan(move |snapshot| progress(snapshot.view, &case)).await?;
+    if shown.announced.is_some() {
+        reader.got_all(READ_CASE, [shown.case.as_str()]);
+    }
+    Ok(axum::Json(shown))
 }

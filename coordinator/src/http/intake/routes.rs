@@ -5,6 +5,7 @@ use crate::{
     core::access::Action,
     http::{
         access::Requires,
+        audit::clinical_data::Gives,
         openapi::{
             common::material,
             route_declaration::{ApiTag, Operation},
@@ -25,26 +26,26 @@ pub(crate) fn api_tag() -> ApiTag {
         text: "How slides find their case, and the verdict on each scan.",
         operations: vec![
             Operation::get("/v1/teams/{id}/intake", "showIntakeRule", "Shows a team's intake rule")
-                .handler(Requires::Team(Action::Read), rules::rule)
+                .handler(Requires::Team(Action::Read), Gives::Nothing, rules::rule)
                 .with([team()])
                 .returns(200, "The rule. Only the team's administrators see its recipients.")
                 .with_version()
                 .errors(&[Code::NotFound]),
             Operation::put("/v1/teams/{id}/intake", "setIntakeRule", "Replaces a team's intake rule")
-                .handler(Requires::Team(Action::Manage), rules::set_rule)
+                .handler(Requires::Team(Action::Manage), Gives::Nothing, rules::set_rule)
                 .unless_changed()
                 .with([team()])
                 .example(rule.clone())
                 .returns_empty(204, "It applies to slides that arrive from now on.")
                 .errors(WRITE_ERRORS),
             Operation::post("/v1/teams/{id}/intake/preview", "previewIntakeRule", "Shows what a rule would do")
-                .handler(Requires::Team(Action::Read), rules::preview)
+                .handler(Requires::Team(Action::Read), Gives::Names, rules::preview)
                 .with([team()])
                 .example(rule)
                 .returns(200, "Up to 1,000 slides that it would move, and then up to 1,000 that stay.")
                 .errors(&[Code::NotFound]),
             Operation::post("/v1/teams/{id}/intake/filings", "fileSlide", "Puts a slide into the case of a number")
-                .handler(Requires::Team(Action::Upload), handlers::file)
+                .handler(Requires::Team(Action::Upload), Gives::Recorded, handlers::file)
                 .unless_changed()
                 .with([team()])
                 .example(json!({ "material": "m-1", "accession": "S26-01234" }))
@@ -55,7 +56,7 @@ pub(crate) fn api_tag() -> ApiTag {
                 "applyIntakeRule",
                 "Treats a slide as if it had just arrived",
             )
-            .handler(Requires::Team(Action::Upload), rules::apply)
+            .handler(Requires::Team(Action::Upload), Gives::Names, rules::apply)
             .with([team()])
             .example(json!({ "material": "m-1" }))
             .returns(200, "What the rule has done with it.")
@@ -65,7 +66,7 @@ pub(crate) fn api_tag() -> ApiTag {
                 "announceSlides",
                 "Says which slides a case will have",
             )
-            .handler(Requires::Team(Action::Upload), announcements::announce)
+            .handler(Requires::Team(Action::Upload), Gives::Recorded, announcements::announce)
             .with([team()])
             .example(json!({ "accession": "S26-01234", "slides": [{ "barcode": "70012345", "stain": "HE" }] }))
             .returns(200, "The case. Slides that were waiting join it within seconds.")
@@ -75,24 +76,24 @@ pub(crate) fn api_tag() -> ApiTag {
                 "showAnnouncement",
                 "Shows which announced slides are missing",
             )
-            .handler(Requires::Case(Action::Read), announcements::show)
+            .handler(Requires::Case(Action::Read), Gives::Recorded, announcements::show)
             .with([case()])
             .returns(200, "Both lists are empty if nothing was announced.")
             .errors(&[Code::NotFound]),
             Operation::post("/v1/cases/{id}/mismatches", "findMismatches", "Finds files that name another case")
-                .handler(Requires::Case(Action::Read), handlers::mismatches)
+                .handler(Requires::Case(Action::Read), Gives::Names, handlers::mismatches)
                 .with([case()])
                 .example(json!({ "names": ["S26-01299_A1_HE.svs"] }))
                 .returns(200, "Those about which to ask first.")
                 .errors(&[Code::NotFound]),
             Operation::get("/v1/materials/{id}/intake", "showSlideIntake", "Shows a slide's verdict and numbers")
-                .handler(Requires::Material(Action::Analyse), handlers::slide)
+                .handler(Requires::Material(Action::Analyse), Gives::Names, handlers::slide)
                 .with([material()])
                 .returns(200, "What is known so far.")
                 .errors(&[Code::NotFound]),
             super::webhook_secrets::route(),
             Operation::get("/v1/lookup", "lookUpCase", "Finds a case by accession number or barcode")
-                .handler(Requires::Cluster(Action::See), handlers::look_up)
+                .handler(Requires::Cluster(Action::See), Gives::Names, handlers::look_up)
                 .returns(200, "The matches in the caller's teams. None if it has not arrived."),
         ],
     }

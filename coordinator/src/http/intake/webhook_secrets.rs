@@ -3,7 +3,7 @@
 use crate::{
     control::notifications::webhook_signatures::WebhookKeys,
     core::access::Action,
-    http::{Shared, access::Requires, openapi::route_declaration::Operation, validate},
+    http::{Shared, access::Requires, audit::clinical_data::Gives, openapi::route_declaration::Operation, validate},
 };
 use axum::extract::State;
 use microtome_proto::{
@@ -19,7 +19,7 @@ pub(super) fn route() -> Operation {
         "showWebhookSecret",
         "Shows the secret that signs the webhooks to an address",
     )
-    .handler(Requires::Cluster(Action::Administer), show)
+    .handler(Requires::Cluster(Action::Administer), Gives::Nothing, show)
     .example(json!({ "url": "https://lis.example/hook" }))
     .returns(200, "The secret.")
     .errors(&[Code::Conflict])

@@ -9,6 +9,7 @@ use crate::{
     http::{
         Shared,
         access::{RequestActor, Requires},
+        audit::clinical_data::{Gives, Reader},
         openapi::{common::material, route_declaration::Operation},
         response_url_rewriting::json_for,
         validate,
@@ -38,13 +39,13 @@ struct CopiesQuery {
 
 pub(super) fn find_route() -> Operation {
     Operation::get("/v1/copies", "findCopies", "Finds the copies of another site's file")
-        .handler(Requires::Cluster(Action::See), find)
+        .handler(Requires::Cluster(Action::See), Gives::Recorded, find)
         .returns(200, "Those that the caller may read, wherever they are. None without an identity.")
 }
 
 pub(super) fn follow_route() -> Operation {
     Operation::post("/v1/materials/{id}/follow", "followOriginal", "Moves a copy like its original")
-        .handler(Requires::Material(Action::Move), follow)
+        .handler(Requires::Material(Action::Move), Gives::Recorded, follow)
         .text("Unlike other moves, this is no decision of a person.")
         .with([material()])
         .example(json!({ "case": "case-1" }))
@@ -54,6 +55,7 @@ pub(super) fn follow_route() -> Operation {
 
 async fn find(
     State(app): Shared,
+    reader: Reader,
     client: ClientAddresses,
     Extension(subject): Extension<Subject>,
     Query(query): Query<CopiesQuery>,
@@ -67,6 +69,7 @@ async fn find(
         }
         None => Vec::new(),
     };
+    reader.got_files(&items);
     Ok(json_for(&client, Page { items, next_cursor: None }))
 }
 

@@ -21,7 +21,10 @@ use crate::{
         versions::Edited,
     },
     http::joint_changes::{Seen, Versioned},
-    http::{App, Shared, access::RequestActor, list_problem, response_url_rewriting::json_for, validate},
+    http::{
+        App, Shared, access::RequestActor, audit::clinical_data::Reader, list_problem,
+        response_url_rewriting::json_for, validate,
+    },
 };
 use axum::{
     Extension,
@@ -77,6 +80,7 @@ pub(crate) struct MaterialListQuery {
 
 pub(crate) async fn list(
     State(app): Shared,
+    reader: Reader,
     client: ClientAddresses,
     Extension(caller): Extension<Caller>,
     Extension(subject): Extension<Subject>,
@@ -103,8 +107,9 @@ pub(crate) async fn list(
             app.read_local(|snapshot| snapshot.materials_in(&subject, &space, &query))
         }
         None => app.read_local(|snapshot| snapshot.materials_for(&subject, &query)),
-    };
-    page.map(|page| json_for(&client, page))
+    }?;
+    reader.got_files(&page.items);
+    Ok(json_for(&client, page))
 }
 
 /// Parses metadata filters such as `where=batch=2412&where=type=raw`.
@@ -126,6 +131,7 @@ fn metadata_filter(query: &str) -> Result<Vec<(String, String)>, Problem> {
 
 pub(crate) async fn show(
     State(app): Shared,
+    reader: Reader,
     Extension(subject): Extension<Subject>,
     client: ClientAddresses,
     Path(id): Path<MaterialId>,
@@ -134,6 +140,7 @@ pub(crate) async fn show(
     let version = app.version_header(&Edited::Material(id.clone()))?;
     let material = app.material_for(&subject, &id)?;
     app.require_visible(&id)?;
+    reader.got_file(&material);
     Ok((version, json_for(&client, material)))
 }
 

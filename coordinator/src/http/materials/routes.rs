@@ -6,6 +6,7 @@ use crate::{
     http::{
         access::Requires,
         accounts::tokens,
+        audit::clinical_data::Gives,
         deletions::{handlers::delete_material, routes::deletion_header},
         openapi::{
             common::{conditions, idempotency_key, location, material, next, page},
@@ -40,7 +41,7 @@ pub(crate) fn api_tag() -> ApiTag {
 
 fn list() -> Operation {
     Operation::get("/v1/materials", "listMaterials", "Lists materials, a page at a time")
-        .handler(Requires::Cluster(Action::See), handlers::list)
+        .handler(Requires::Cluster(Action::See), Gives::Recorded, handlers::list)
         .text("Only includes materials that the caller may read.")
         .with([
             crate::http::spaces::routes::in_space("Filters by space."),
@@ -59,7 +60,7 @@ fn create() -> Operation {
     let text = "Reserves space on a node and returns a tus URL in `upload_url`. No upload is needed if the \
                 content is already stored.";
     Operation::post("/v1/materials", "createMaterial", "Creates a material for upload")
-        .handler(Requires::Cluster(Action::Upload), handlers::create)
+        .handler(Requires::Cluster(Action::Upload), Gives::Recorded, handlers::create)
         .text(text)
         .with([idempotency_key()])
         .with(conditions())
@@ -95,7 +96,7 @@ fn links() -> [Link; 6] {
 
 fn show() -> Operation {
     Operation::get("/v1/materials/{id}", "showMaterial", "Shows a material and its replicas")
-        .handler(Requires::Material(Action::See), handlers::show)
+        .handler(Requires::Material(Action::See), Gives::Recorded, handlers::show)
         .with([material()])
         .returns(200, "The material.")
         .with_version()
@@ -104,7 +105,7 @@ fn show() -> Operation {
 
 fn update() -> Operation {
     Operation::patch("/v1/materials/{id}", "updateMaterial", "Changes a material's name, replica count or expiry")
-        .handler(Requires::Material(Action::Change), handlers::update)
+        .handler(Requires::Material(Action::Change), Gives::Recorded, handlers::update)
         .unless_changed()
         .text("Omitted fields are unchanged. Replicas are created or deleted in the background.")
         .with([material()])
@@ -115,7 +116,7 @@ fn update() -> Operation {
 
 fn move_to_case() -> Operation {
     Operation::put("/v1/materials/{id}/case", "moveMaterial", "Moves a material to another case")
-        .handler(Requires::Material(Action::Move), move_and_trash::move_to_case)
+        .handler(Requires::Material(Action::Move), Gives::Recorded, move_and_trash::move_to_case)
         .unless_changed()
         .text("It leaves its former case or space, together with its annotations and the outputs of its runs.")
         .with([material()])
@@ -126,7 +127,7 @@ fn move_to_case() -> Operation {
 
 fn count_results() -> Operation {
     Operation::get("/v1/materials/{id}/results", "countResults", "Counts the results that would go with a material")
-        .handler(Requires::Material(Action::Delete), move_and_trash::count_results)
+        .handler(Requires::Material(Action::Delete), Gives::Nothing, move_and_trash::count_results)
         .with([material()])
         .returns(200, "What trashing or deleting it would do now.")
         .errors(&[Code::NotFound])
@@ -134,7 +135,7 @@ fn count_results() -> Operation {
 
 fn trash() -> Operation {
     Operation::post("/v1/materials/{id}/trash", "trashMaterial", "Moves a material to the trash")
-        .handler(Requires::Material(Action::Delete), move_and_trash::trash)
+        .handler(Requires::Material(Action::Delete), Gives::Recorded, move_and_trash::trash)
         .text("It disappears from lists at once, and is deleted after 24 hours unless it is restored.")
         .with([material()])
         .returns(200, "The material.")
@@ -143,7 +144,7 @@ fn trash() -> Operation {
 
 fn restore() -> Operation {
     Operation::post("/v1/materials/{id}/restore", "restoreMaterial", "Takes a material out of the trash")
-        .handler(Requires::Material(Action::Delete), move_and_trash::restore)
+        .handler(Requires::Material(Action::Delete), Gives::Recorded, move_and_trash::restore)
         .with([material()])
         .returns(200, "The material.")
         .errors(&[Code::NotFound, Code::Conflict, Code::Gone, Code::Upgrading])
@@ -151,7 +152,7 @@ fn restore() -> Operation {
 
 fn delete() -> Operation {
     Operation::delete("/v1/materials/{id}", "deleteMaterial", "Deletes a material")
-        .handler(Requires::Material(Action::Delete), delete_material)
+        .handler(Requires::Material(Action::Delete), Gives::Nothing, delete_material)
         .text("Unless the trash keeps it, its replicas are deleted in the background, also on nodes that are offline now.")
         .with([material()])
         .with(Parameter::fields_of::<DeleteOptions>())
@@ -164,7 +165,7 @@ fn token() -> Operation {
     let text = "The token can only read this material, so it is suitable for URLs that others may see. \
                 Returns `conflict` if authentication is off.";
     Operation::post("/v1/materials/{id}/tokens", "createMaterialToken", "Creates a short-lived token for one material")
-        .handler(Requires::Material(Action::Delegate), tokens::create)
+        .handler(Requires::Material(Action::Delegate), Gives::Nothing, tokens::create)
         .text(text)
         .with([material()])
         .example(json!({ "expires_in_s": 300 }))

@@ -14,6 +14,7 @@ use crate::{
     http::{
         App, Shared,
         access::{RequestActor, Requires, forbidden},
+        audit::clinical_data::Gives,
         internal::join::authorities,
         openapi::{
             handler_types::SchemaRef,
@@ -41,14 +42,14 @@ use std::sync::Arc;
 
 pub(super) fn list_route() -> Operation {
     Operation::get("/v1/admission-keys", "listAdmissionKeys", "Lists the keys and join tokens that still admit servers")
-        .handler(Requires::Cluster(Action::Administer), list)
+        .handler(Requires::Cluster(Action::Administer), Gives::Nothing, list)
         .text("A key that was signed offline is listed from its first use.")
         .returns(200, "The keys, without their text.")
 }
 
 pub(super) fn create_route() -> Operation {
     Operation::post("/v1/admission-keys", "createAdmissionKey", "Creates a key that admits nodes")
-        .handler(Requires::Cluster(Action::Administer), create)
+        .handler(Requires::Cluster(Action::Administer), Gives::Nothing, create)
         .example(json!({ "admits": "nodes", "label": "autoscaler", "expires_in_s": 86_400 }))
         .returns(201, "The key. Its text is shown only here.")
         .errors(&[Code::Conflict])
@@ -56,7 +57,7 @@ pub(super) fn create_route() -> Operation {
 
 pub(super) fn end_route() -> Operation {
     Operation::delete("/v1/admission-keys/{id}", "endAdmissionKey", "Ends a key or join token")
-        .handler(Requires::Cluster(Action::Administer), end)
+        .handler(Requires::Cluster(Action::Administer), Gives::Nothing, end)
         .with([Parameter::path(
             "id",
             "The key's id.",

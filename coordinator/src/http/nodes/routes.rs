@@ -5,6 +5,7 @@ use crate::{
     core::access::Action,
     http::{
         access::Requires,
+        audit::clinical_data::Gives,
         openapi::{
             common::{dry_run, next, node, page},
             handler_types::SchemaRef,
@@ -23,17 +24,17 @@ pub(crate) fn api_tag() -> ApiTag {
         text: "Storage nodes and their administration. All operations on a node are idempotent.",
         operations: vec![
             Operation::get("/v1/nodes", "listNodes", "Lists nodes with their reports, a page at a time")
-                .handler(Requires::Cluster(Action::See), handlers::list)
+                .handler(Requires::Cluster(Action::See), Gives::Nothing, handlers::list)
                 .with(page())
                 .returns(200, "A page.")
                 .links([next("listNodes")]),
             Operation::get("/v1/nodes/candidates", "listCandidates", "Lists candidate nodes for an upload, best first")
-                .handler(Requires::Cluster(Action::Upload), handlers::candidates)
+                .handler(Requires::Cluster(Action::Upload), Gives::Nothing, handlers::candidates)
                 .with([Parameter::query("size", "The upload's length in bytes.", SchemaRef::Inline(size))])
                 .returns(200, "The candidate nodes.")
                 .errors(&[Code::TooLarge]),
             Operation::get("/v1/nodes/{id}", "showNode", "Shows a node")
-                .handler(Requires::Cluster(Action::See), handlers::show)
+                .handler(Requires::Cluster(Action::See), Gives::Nothing, handlers::show)
                 .with([node()])
                 .returns(200, "The node.")
                 .errors(&[Code::NotFound]),
@@ -45,7 +46,7 @@ pub(crate) fn api_tag() -> ApiTag {
             ),
             node_operation("/v1/nodes/{id}/drain", "drainNode", "Moves all data off a node"),
             Operation::post("/v1/nodes/{id}/maintenance", "beginMaintenance", "Starts a node's maintenance")
-                .handler(Requires::Cluster(Action::Administer), maintenance::start)
+                .handler(Requires::Cluster(Action::Administer), Gives::Nothing, maintenance::start)
                 .text(
                     "During maintenance, nothing new is placed on the node. Its absence triggers no repair, except \
                      for materials without a verified replica on another reachable node. Maintenance ends \
@@ -56,7 +57,7 @@ pub(crate) fn api_tag() -> ApiTag {
                 .returns(200, "The result, or a preview for a dry run.")
                 .errors(&[Code::NotFound, Code::Gone]),
             Operation::delete("/v1/nodes/{id}/maintenance", "endMaintenance", "Ends a node's maintenance")
-                .handler(Requires::Cluster(Action::Administer), maintenance::end)
+                .handler(Requires::Cluster(Action::Administer), Gives::Nothing, maintenance::end)
                 .with([node(), dry_run()])
                 .returns(200, "The result, or a preview for a dry run.")
                 .errors(&[Code::NotFound, Code::Gone]),
@@ -72,7 +73,7 @@ pub(crate) fn api_tag() -> ApiTag {
 
 fn node_operation(path: &'static str, id: &'static str, summary: &'static str) -> Operation {
     Operation::post(path, id, summary)
-        .handler(Requires::Cluster(Action::Administer), handlers::operate)
+        .handler(Requires::Cluster(Action::Administer), Gives::Nothing, handlers::operate)
         .router_path("/v1/nodes/{id}/{act}")
         .with([node(), dry_run()])
         .returns(200, "The result, or a preview for a dry run.")

@@ -148,6 +148,7 @@ fn operation_json(
         ("operationId".to_owned(), json!(operation.id)),
         ("summary".to_owned(), json!(operation.summary)),
         ("tags".to_owned(), json!([tag.name])),
+        ("x-gives".to_owned(), json!(operation.gives.name())),
     ]);
     let mut add = |name: &str, value: Value| operation_json.insert(name.to_owned(), value);
     if !operation.text.is_empty() {

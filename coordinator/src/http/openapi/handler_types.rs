@@ -2,6 +2,7 @@
 
 use crate::http::{
     access::RequestActor,
+    audit::clinical_data::Reader,
     joint_changes::{Seen, Versioned},
 };
 use axum::{
@@ -113,6 +114,7 @@ impl<T> JsonBody for Extension<T> {}
 impl<T> JsonBody for Path<T> {}
 impl<T> JsonBody for Query<T> {}
 impl<T> JsonBody for State<T> {}
+impl JsonBody for Reader {}
 impl JsonBody for Body {}
 impl JsonBody for ClientAddresses {}
 impl JsonBody for HeaderMap {}

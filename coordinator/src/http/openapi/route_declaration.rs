@@ -4,7 +4,7 @@ use super::{
     erased_handler::{ErasedHandler, ResponseFuture},
     handler_types::{HandlerTypes, SchemaRef},
 };
-use crate::http::{App, access::Requires, leader_forwarding::Forwarding};
+use crate::http::{App, access::Requires, audit::clinical_data::Gives, leader_forwarding::Forwarding};
 use axum::{
     handler::Handler,
     routing::{self, MethodRouter},
@@ -154,6 +154,7 @@ pub(crate) struct Operation {
     pub(crate) is_open: bool,
     /// `None` for routes that all servers share, and for the documentation.
     pub(crate) handler: Option<(Requires, MethodRouter<Arc<App>>)>,
+    pub(crate) gives: Gives,
     pub(crate) router_path: &'static str,
     pub(crate) forwarding: Forwarding,
     /// The type of the handler's JSON response.
@@ -191,6 +192,7 @@ impl Operation {
             codes: COMMON_ERRORS.to_vec(),
             is_open: false,
             handler: None,
+            gives: Gives::Nothing,
             router_path: path,
             forwarding: Forwarding::Buffered,
             response_schema: None,
@@ -225,12 +227,13 @@ impl Operation {
         Self::new("options", path, id, summary)
     }
 
-    /// Sets who may call the operation and which function serves it. JSON bodies are described from its signature.
-    pub(crate) fn handler<H, T: 'static, Args>(self, required: Requires, handler: H) -> Self
+    /// Sets who may call the operation, what it gives out about patients, and which function serves it. JSON bodies are
+    /// described from its signature.
+    pub(crate) fn handler<H, T: 'static, Args>(self, required: Requires, gives: Gives, handler: H) -> Self
     where
         H: Handler<T, Arc<App>, Future = ResponseFuture> + HandlerTypes<Args>,
     {
-        self.erased_handler(required, ErasedHandler::new(handler), H::request(), H::response())
+        Self { gives, ..self }.erased_handler(required, ErasedHandler::new(handler), H::request(), H::response())
     }
 
     fn erased_handler(

@@ -5,6 +5,7 @@ use crate::{
     core::access::Action,
     http::{
         access::Requires,
+        audit::clinical_data::Gives,
         leader_forwarding::Forwarding,
         openapi::{
             common::{idempotency_key, link, location},
@@ -32,10 +33,10 @@ pub(crate) fn api_tag() -> ApiTag {
         text: "The analyses that runs execute, either built in or installed from packages.",
         operations: vec![
             Operation::get("/v1/pipelines", "listPipelines", "Lists pipelines, including those being installed")
-                .handler(Requires::Cluster(Action::See), handlers::list)
+                .handler(Requires::Cluster(Action::See), Gives::Nothing, handlers::list)
                 .returns(200, "The pipelines."),
             Operation::post("/v1/pipelines", "installPipeline", "Installs a package")
-                .handler(Requires::Cluster(Action::See), installation::install)
+                .handler(Requires::Cluster(Action::See), Gives::Nothing, installation::install)
                 .forwarding(Forwarding::PackageUpload)
                 .text(
                     "The package is either an existing material or the request body: a file in \
@@ -50,12 +51,12 @@ pub(crate) fn api_tag() -> ApiTag {
                 .links([link("show", "showPipeline"), link("remove", "removePipeline")])
                 .errors(&[Code::NotFound, Code::Conflict, Code::Gone, Code::Upgrading]),
             Operation::post("/v1/pipeline-checks", "checkPipeline", "Checks an installation before its upload")
-                .handler(Requires::Cluster(Action::See), installation::check)
+                .handler(Requires::Cluster(Action::See), Gives::Nothing, installation::check)
                 .example(json!({ "source_hash": "4f1c" }))
                 .returns(200, "Nothing is known against it.")
                 .errors(&[Code::Conflict, Code::BadRun]),
             Operation::get("/v1/pipelines/{id}", "showPipeline", "Shows a pipeline")
-                .handler(Requires::Cluster(Action::See), handlers::show)
+                .handler(Requires::Cluster(Action::See), Gives::Nothing, handlers::show)
                 .with([pipeline()])
                 .returns(200, "The pipeline.")
                 .errors(&[Code::NotFound]),
@@ -64,7 +65,7 @@ pub(crate) fn api_tag() -> ApiTag {
                 "readPipelineDocument",
                 "Reads an icon or a document of a package",
             )
-            .handler(Requires::Cluster(Action::See), handlers::document)
+            .handler(Requires::Cluster(Action::See), Gives::Nothing, handlers::document)
             .router_path("/v1/pipelines/{id}/documents/{*path}")
             .forwarding(Forwarding::Streaming)
             .text(
@@ -79,7 +80,7 @@ pub(crate) fn api_tag() -> ApiTag {
             )
             .errors(&[Code::NotFound, Code::Unavailable]),
             Operation::delete("/v1/pipelines/{id}", "removePipeline", "Removes an installed pipeline")
-                .handler(Requires::Cluster(Action::See), handlers::remove)
+                .handler(Requires::Cluster(Action::See), Gives::Nothing, handlers::remove)
                 .text(
                     "Also deletes its package. Rejected while the pipeline has unfinished runs. For cluster \
                      administrators and, in a space, for its managers and the installer.",

@@ -5,7 +5,7 @@ use crate::{
         command::Command,
         holds::{places::HoldCommand, views},
     },
-    http::{Shared, access::RequestActor, response_url_rewriting::json_for, validate},
+    http::{Shared, access::RequestActor, audit::clinical_data::Reader, response_url_rewriting::json_for, validate},
 };
 use axum::{Extension, extract::State};
 use microtome_proto::{
@@ -29,10 +29,12 @@ pub(super) async fn places(
 
 pub(super) async fn files(
     State(app): Shared,
+    reader: Reader,
     client: ClientAddresses,
     Query(query): Query<PageQuery>,
 ) -> Result<axum::Json<Page<FullMaterial>>, Problem> {
     let page = app.read(|snapshot| views::files(&snapshot, Timestamp::now(), &query)).await?;
+    reader.got_files(&page.items);
     Ok(json_for(&client, page))
 }
 

@@ -5,6 +5,7 @@ use crate::{
     core::access::Action,
     http::{
         access::Requires,
+        audit::clinical_data::Gives,
         openapi::{
             common::{next, page},
             route_declaration::{ApiTag, Operation},
@@ -20,23 +21,23 @@ pub(crate) fn api_tag() -> ApiTag {
         text: "The rules of cases and spaces on how long their files stay.",
         operations: vec![
             Operation::get("/v1/holds", "listHolds", "Lists the held cases and spaces")
-                .handler(Requires::Cluster(Action::Administer), holds::places)
+                .handler(Requires::Cluster(Action::Administer), Gives::Names, holds::places)
                 .with(page())
                 .returns(200, "A page.")
                 .links([next("listHolds")]),
             Operation::post("/v1/holds", "changeHold", "Holds or releases a case or a space")
-                .handler(Requires::Cluster(Action::Administer), holds::change)
+                .handler(Requires::Cluster(Action::Administer), Gives::Names, holds::change)
                 .text("To wait until it has reached all files, send only the place until `is_spreading` is false.")
                 .example(json!({ "case": "case-1", "release": "Claim 17" }))
                 .returns(200, "The hold as it is now.")
                 .errors(&[Code::NotFound, Code::Conflict, Code::Gone, Code::Upgrading]),
             Operation::get("/v1/holds/materials", "listHeldMaterials", "Lists the materials with a hold of their own")
-                .handler(Requires::Cluster(Action::Administer), holds::files)
+                .handler(Requires::Cluster(Action::Administer), Gives::Recorded, holds::files)
                 .with(page())
                 .returns(200, "A page, which may be empty although another follows.")
                 .links([next("listHeldMaterials")]),
             Operation::post("/v1/expiry", "applyExpiry", "Gives stored files the expiry of their case or space, or counts them")
-                .handler(Requires::Cluster(Action::See), expiry::apply)
+                .handler(Requires::Cluster(Action::See), Gives::Nothing, expiry::apply)
                 .text("The period counts from a file's arrival. An older file gets 7 more days, or the period if that is shorter.")
                 .example(json!({ "space": "lab" }))
                 .returns(200, "The files that differ, among up to 500.")

@@ -20,7 +20,9 @@ use crate::{
         },
         state::reader::TableReader as _,
     },
-    http::{App, Shared, access::RequestActor, openapi::handler_types::Created, validate},
+    http::{
+        App, Shared, access::RequestActor, audit::clinical_data::Reader, openapi::handler_types::Created, validate,
+    },
 };
 use axum::{
     Extension,
@@ -46,18 +48,24 @@ use std::collections::BTreeSet;
 
 pub(crate) async fn list(
     State(app): Shared,
+    reader: Reader,
     Extension(subject): Extension<Subject>,
     Query(query): Query<PageQuery>,
 ) -> Result<axum::Json<Page<Run>>, Problem> {
-    app.read(|snapshot| snapshot.runs(&subject, &query)).await.map(axum::Json)
+    let page = app.read(|snapshot| snapshot.runs(&subject, &query)).await?;
+    reader.got_runs(&page.items);
+    Ok(axum::Json(page))
 }
 
 pub(crate) async fn show(
     State(app): Shared,
+    reader: Reader,
     Extension(subject): Extension<Subject>,
     Path(id): Path<RunId>,
 ) -> Result<axum::Json<Run>, Problem> {
-    app.local_run(&subject, &id).map(axum::Json)
+    let run = app.local_run(&subject, &id)?;
+    reader.got_runs([&run]);
+    Ok(axum::Json(run))
 }
 
 pub(crate) async fn provenance(State(app): Shared, Path(id): Path<RunId>) -> Result<axum::Json<Provenance>, Problem> {

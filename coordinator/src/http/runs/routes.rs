@@ -5,6 +5,7 @@ use crate::{
     core::access::Action,
     http::{
         access::Requires,
+        audit::clinical_data::{Gives, READ_RESULTS},
         events,
         leader_forwarding::Forwarding,
         openapi::{
@@ -23,41 +24,41 @@ pub(crate) fn api_tag() -> ApiTag {
         text: "Analyses, executed on the node that holds the data.",
         operations: vec![
             Operation::get("/v1/runs", "listRuns", "Lists runs, a page at a time")
-                .handler(Requires::Cluster(Action::See), handlers::list)
+                .handler(Requires::Cluster(Action::See), Gives::Recorded, handlers::list)
                 .with(page())
                 .returns(200, "A page.")
                 .links([next("listRuns")]),
             create(),
             Operation::get("/v1/runs/{id}", "showRun", "Shows a run")
-                .handler(Requires::Run(Action::See), handlers::show)
+                .handler(Requires::Run(Action::See), Gives::Recorded, handlers::show)
                 .with([run()])
                 .returns(200, "The run.")
                 .errors(&[Code::NotFound]),
             Operation::get("/v1/runs/{id}/outputs", "listOutputs", "Lists a run's outputs")
-                .handler(Requires::Run(Action::Read), handlers::outputs)
+                .handler(Requires::Run(Action::Read), Gives::Always(READ_RESULTS), handlers::outputs)
                 .with([run()])
                 .returns(200, "The materials that the run created.")
                 .errors(&[Code::NotFound]),
             Operation::get("/v1/runs/{id}/provenance", "showProvenance", "Shows what a run computed from")
-                .handler(Requires::Run(Action::Read), handlers::provenance)
+                .handler(Requires::Run(Action::Read), Gives::Always(READ_RESULTS), handlers::provenance)
                 .with([run()])
                 .returns(200, "Its package, parameters, inputs and databases, with their hashes.")
                 .errors(&[Code::NotFound]),
             logs(),
             change(
                 Operation::post("/v1/runs/{id}/pause", "pauseRun", "Pauses a run")
-                    .handler(Requires::Run(Action::Change), handlers::pause),
+                    .handler(Requires::Run(Action::Change), Gives::Recorded, handlers::pause),
             ),
             change(
                 Operation::post("/v1/runs/{id}/resume", "resumeRun", "Resumes a paused run")
-                    .handler(Requires::Run(Action::Change), handlers::resume),
+                    .handler(Requires::Run(Action::Change), Gives::Recorded, handlers::resume),
             ),
             change(
                 Operation::post("/v1/runs/{id}/cancel", "cancelRun", "Cancels a run")
-                    .handler(Requires::Run(Action::Change), handlers::cancel),
+                    .handler(Requires::Run(Action::Change), Gives::Recorded, handlers::cancel),
             ),
             Operation::get("/v1/events", "listen", "Streams changes")
-                .handler(Requires::Cluster(Action::See), events::listen)
+                .handler(Requires::Cluster(Action::See), Gives::Recorded, events::listen)
                 .forwarding(Forwarding::Streaming)
                 .text(
                     "Server-sent events. `run`, `batch`, `material` and `node` contain the object's current state; \
@@ -72,7 +73,7 @@ pub(crate) fn api_tag() -> ApiTag {
 
 fn create() -> Operation {
     Operation::post("/v1/runs", "createRun", "Submits a run")
-        .handler(Requires::Cluster(Action::See), handlers::create)
+        .handler(Requires::Cluster(Action::See), Gives::Recorded, handlers::create)
         .with([idempotency_key()])
         .example(json!({ "pipeline": "tissue", "inputs": ["m-0123456789"] }))
         .returns(201, "The queued run.")
@@ -88,7 +89,7 @@ fn change(operation: Operation) -> Operation {
 fn logs() -> Operation {
     let follow = json!({ "type": "boolean", "default": false });
     Operation::get("/v1/runs/{id}/logs/{stream}", "getLog", "Returns a run's log")
-        .handler(Requires::Run(Action::Read), logs::show)
+        .handler(Requires::Run(Action::Read), Gives::Always(READ_RESULTS), logs::show)
         .forwarding(Forwarding::Streaming)
         .with([
             run(),

@@ -3,7 +3,8 @@
 use super::{Bucket, S3Result};
 use crate::{
     core::{
-        command::Command,
+        audit::reads::place_of,
+        command::{Actor, Command},
         materials::{
             lineage::{Lineage, Via},
             records::{MaterialRecord, Materials},
@@ -13,6 +14,7 @@ use crate::{
         state::reader::TableReader as _,
     },
     http::{
+        audit::clinical_data::READ_ATTRIBUTES,
         materials::handlers::UploadDetails,
         spaces::{put_file::name_of, unicode::nfc},
         uploads::handlers::upload_url,
@@ -123,7 +125,7 @@ impl Bucket<'_> {
         Ok(self.find(key)?.filter(|(_, record)| record.spec.terms.key.as_ref().is_none_or(|own| own == key)))
     }
 
-    pub(super) fn object(&self, key: String, found @ (_, record): &Found) -> Result<S3Object, Problem> {
+    pub(super) fn object(&self, key: String, found @ (id, record): &Found) -> Result<S3Object, Problem> {
         let shared = self.app.read_state(|view| self.share.show(view, found))?;
         let checksums = record.s3_checksums.as_deref().filter(|_| shared.hide.is_nothing());
         let is_hidden = shared.hide == Redaction::Identifiers;
@@ -132,6 +134,10 @@ impl Bucket<'_> {
             media_type: (!is_hidden).then(|| record.spec.media_type.clone()),
             metadata: self.app.read_state(|view| self.share.metadata(view, found))?,
         };
+        if !file.metadata.is_empty() {
+            let by = Actor { name: self.share.id.to_string(), address: String::new() };
+            self.app.reads.add_new(&by, READ_ATTRIBUTES, [(id.as_str(), place_of(id, &record.spec.terms))]);
+        }
         let checksum = checksums.and_then(|checksums| checksums.header.clone());
         Ok(S3Object { file, size: record.size, etag: etag(checksums, &shared.etag), checksum, shared })
     }

@@ -10,7 +10,7 @@ use crate::{
         state::reader::TableReader as _,
         worklist::views::{person, user_by_name_or_id, with_progress},
     },
-    http::{App, Shared, list_problem, response_url_rewriting::json_for, validate},
+    http::{App, Shared, audit::clinical_data::Reader, list_problem, response_url_rewriting::json_for, validate},
 };
 use axum::{Extension, extract::State};
 use microtome_proto::{
@@ -26,6 +26,7 @@ use std::sync::Arc;
 
 pub(super) async fn materials(
     State(app): Shared,
+    reader: Reader,
     Extension(caller): Extension<Caller>,
     client: ClientAddresses,
     Query(search): Query<MaterialSearch>,
@@ -44,7 +45,7 @@ pub(super) async fn materials(
         sequences = Some(selected.files.iter().map(|file| file.sequence).collect());
         added.notes = Some(selected.notes);
     }
-    let reader = app.recorded_name(&caller)?;
+    let recorded_name = app.recorded_name(&caller)?;
     let page = with_index(app, &caller, move |app, subject, index| {
         let mut filter = MaterialFilter::new(subject);
         let SearchPage { items, total, next_cursor } =
@@ -54,13 +55,18 @@ pub(super) async fn materials(
                 })
             })?;
         let items = app.control.with_snapshot(|snapshot| materials::present(&snapshot, subject, &items))?;
-        Ok(app.group.read(|view| with_progress(view, subject, &reader, SearchPage { items, total, next_cursor }))?)
+        Ok(app
+            .group
+            .read(|view| with_progress(view, subject, &recorded_name, SearchPage { items, total, next_cursor }))?)
     });
-    Ok(axum::Json(Extended::new(json_for(&client, page.await?).0, added)))
+    let found = page.await?;
+    reader.got_files(found.page.items.iter().map(|found| &found.material));
+    Ok(axum::Json(Extended::new(json_for(&client, found).0, added)))
 }
 
 pub(super) async fn cases(
     State(app): Shared,
+    reader: Reader,
     Extension(caller): Extension<Caller>,
     client: ClientAddresses,
     Query(search): Query<CaseSearch>,
@@ -69,7 +75,7 @@ pub(super) async fn cases(
     if let Some(name) = work.assignee.as_ref().filter(|name| !name.is_empty()) {
         validate::name("assignee", name)?;
     }
-    let reader = app.recorded_name(&caller)?;
+    let recorded_name = app.recorded_name(&caller)?;
     let page = with_index(app, &caller, move |app, subject, index| {
         if let Some(name) = &mut work.assignee
             && let Some(id) = app.group.read(|view| user_by_name_or_id(view, name))?
@@ -80,16 +86,21 @@ pub(super) async fn cases(
             index,
             &search,
             &work,
-            |case| app.group.read(|view| cases::is_read(view, case, &reader)),
+            |case| app.group.read(|view| cases::is_read(view, case, &recorded_name)),
             |user| Ok(app.group.read(|view| person(view, Some(user.clone())))?.is_some()),
         )?;
         let mut items = Vec::with_capacity(found.items.len());
         for case in &found.items {
-            items.extend(app.control.with_snapshot(|snapshot| cases::present(&snapshot, subject, &reader, case))?);
+            items.extend(
+                app.control.with_snapshot(|snapshot| cases::present(&snapshot, subject, &recorded_name, case))?,
+            );
         }
         Ok(SearchPage { items, total: found.total, next_cursor: found.next_cursor })
     });
-    Ok(json_for(&client, page.await?))
+    let page = page.await?;
+    reader.got_cases(page.items.iter().map(|case| &case.found.case.base));
+    reader.got_files(page.items.iter().flat_map(|case| &case.found.slides).map(|slide| &slide.material));
+    Ok(json_for(&client, page))
 }
 
 pub(in crate::http) async fn with_index<T: Send + 'static>(

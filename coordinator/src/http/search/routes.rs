@@ -5,6 +5,7 @@ use crate::{
     core::access::Action,
     http::{
         access::Requires,
+        audit::clinical_data::Gives,
         openapi::route_declaration::{ApiTag, Operation, Parameter},
     },
 };
@@ -21,13 +22,13 @@ pub(crate) fn api_tag() -> ApiTag {
         text: "Searches, sorts and counts everything that the caller may read.",
         operations: vec![
             Operation::get("/v1/search/materials", "searchMaterials", "Searches materials")
-                .handler(Requires::Cluster(Action::See), handlers::materials)
+                .handler(Requires::Cluster(Action::See), Gives::Recorded, handlers::materials)
                 .with(Parameter::fields_of::<MaterialSearch>())
                 .with(Parameter::fields_of::<Selection>())
                 .errors(&[Code::NotFound])
                 .returns(200, "A page."),
             Operation::get("/v1/search/cases", "searchCases", "Searches cases, the latest activity first")
-                .handler(Requires::Cluster(Action::See), handlers::cases)
+                .handler(Requires::Cluster(Action::See), Gives::Recorded, handlers::cases)
                 .with(Parameter::fields_of::<CaseSearch>())
                 .with(Parameter::fields_of::<WorklistQuery>())
                 .returns(200, "A page."),

@@ -27,7 +27,7 @@ use crate::{
     },
     http::{
         App, Shared,
-        access::{RequestActor, Requires, forbidden},
+        access::{RequestActor, Requires, forbidden}, audit::clinical_data::{Gives, READ_ANNOTATIONS, READ_CASE, Reader},
         annotations::handlers as annotating,
         leader_forwarding,
         openapi::route_declaration::{ApiTag, Operation},
@@ -58,6 +58,7 @@ use microtome_server::{
     extract::{Json, Path},
 };
 use serde_json::json;
+use std::sync::Arc;
 
 const PASSCODE_LEN_MIN: usize = 6;
 
@@ -67,38 +68,38 @@ pub(crate) fn api_tag() -> ApiTag {
     let guest = json!({ "key": "share-0123456789abc.secret", "slide": "a.svs" });
     let operations = vec![
         Operation::post("/v1/cases/{id}/consultations", "createConsultation", "Creates a guest link to a case")
-            .handler(Requires::Case(Action::Delegate), create)
+            .handler(Requires::Case(Action::Delegate), Gives::Nothing, create)
             .with([case()])
             .example(json!({ "expires_in_s": 604_800 }))
             .returns(201, "The link. It is listed and ended like any grant.")
             .errors(&[Code::NotFound, Code::Conflict, Code::Upgrading]),
         Operation::get("/v1/cases/{id}/consultations", "listConsultations", "Lists the working guest links to a case")
-            .handler(Requires::Case(Action::Annotate), list_sent)
+            .handler(Requires::Case(Action::Annotate), Gives::Recorded, list_sent)
             .with([case()])
             .returns(200, "The consultations, without their links.")
             .errors(&[Code::NotFound]),
         Operation::post("/v1/consultation/opinions", "sendOpinion", "Sends a guest's opinion")
-            .handler(Requires::Nothing, send_opinion)
+            .handler(Requires::Nothing, Gives::Nothing, send_opinion)
             .example(json!({ "key": guest["key"], "text": "The margin is free." }))
             .returns_empty(204, "It is a note on the case, and the link's sender has a notice.")
             .errors(&[Code::TokenRevoked, Code::NotFound, Code::Conflict]),
         Operation::post("/v1/consultation/unlock", "unlockConsultation", "Exchanges a link and passcode for a key")
-            .handler(Requires::Nothing, unlock)
+            .handler(Requires::Nothing, Gives::Nothing, unlock)
             .example(json!({ "link": "share-0123456789abc.secret" }))
             .returns(200, "The key.")
             .errors(ERRORS),
         Operation::post("/v1/consultation/case", "showConsultation", "Shows a case to its guest")
-            .handler(Requires::Nothing, show)
+            .handler(Requires::Nothing, Gives::Recorded, show)
             .example(json!({ "key": guest["key"] }))
             .returns(200, "The case.")
             .errors(ERRORS),
         Operation::post("/v1/consultation/annotations", "listGuestAnnotations", "Lists annotations for a guest")
-            .handler(Requires::Nothing, list)
+            .handler(Requires::Nothing, Gives::Recorded, list)
             .example(guest.clone())
             .returns(200, "One page.")
             .errors(ERRORS),
         Operation::post("/v1/consultation/changes", "changeGuestAnnotations", "Changes a guest's own annotations")
-            .handler(Requires::Nothing, change)
+            .handler(Requires::Nothing, Gives::Nothing, change)
             .example(guest)
             .returns(200, "The new versions.")
             .errors(ERRORS),
@@ -190,17 +191,28 @@ async fn valid(app: &App, key: &Confidential) -> Result<OpenConsultation, Proble
     OpenConsultation::of(share).ok_or_else(ended)
 }
 
+async fn guest_reader(app: &Arc<App>, parts: &Parts, open: &OpenConsultation) -> Reader {
+    Reader::of_link(app, &open.share, leader_forwarding::verified_peer(app, parts).await)
+}
+
 async fn show(
     State(app): Shared,
+    parts: Parts,
     Json(ConsultationKey { key }): Json<ConsultationKey>,
 ) -> Result<axum::Json<FullConsultation>, Problem> {
     let open = valid(&app, &key).await?;
     app.record_use(&open.share).await?;
+    guest_reader(&app, &parts, &open).await.got_all(READ_CASE, [open.case.as_str()]);
     app.scan(move |snapshot| Ok(axum::Json(open.show(snapshot.view)?))).await
 }
 
-async fn list_sent(State(app): Shared, Path(case): Path<CaseId>) -> Result<axum::Json<Vec<SentConsultation>>, Problem> {
-    app.scan(move |snapshot| Ok(axum::Json(consultations::of_case(snapshot.view, &case, Timestamp::now())?))).await
+async fn list_sent(State(app): Shared, reader: Reader, Path(case): Path<CaseId>) -> Result<axum::Json<Vec<SentConsultation>>, Problem> {
+    let id = case.clone();
+    let sent = app.scan(move |snapshot| consultations::of_case(snapshot.view, &id, Timestamp::now())).await?;
+    if !sent.is_empty() {
+        reader.got_all(READ_CASE, [case.as_str()]);
+    }
+    Ok(axum::Json(sent))
 }
 
 async fn send_opinion(
@@ -245,13 +257,15 @@ async fn annotated(app: &App, request: &GuestAnnotations) -> Result<(OpenConsult
 
 async fn list(
     State(app): Shared,
+    parts: Parts,
     Json(request): Json<GuestAnnotations>,
 ) -> Result<axum::Json<AnnotationPage>, Problem> {
-    let (_, id) = annotated(&app, &request).await?;
-    annotating::repaired_page(
-        app.read_state(|view| annotations::views::page::<Annotations>(view, &id, request.since, true))?,
-    )
-    .await
+    let (open, id) = annotated(&app, &request).await?;
+    let page = app.read_state(|view| annotations::views::page::<Annotations>(view, &id, request.since, true))?;
+    if !page.items.is_empty() {
+        guest_reader(&app, &parts, &open).await.got_all(READ_ANNOTATIONS, [id.as_str()]);
+    }
+    annotating::repaired_page(page).await
 }
 
 async fn change(

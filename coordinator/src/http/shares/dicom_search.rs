@@ -7,7 +7,12 @@ use crate::{
         shares::{file_tree::Found, views::ValidShare},
         state::reader::{StateError, StateReader},
     },
-    http::{App, relay::OriginalClient},
+    http::{
+        App,
+        audit::clinical_data::{READ_ATTRIBUTES, Reader},
+        leader_forwarding,
+        relay::OriginalClient,
+    },
 };
 use axum::{
     body::Body,
@@ -60,8 +65,11 @@ pub(super) async fn respond(
     // Otherwise a new DICOM slide would first appear under other UIDs.
     if all.iter().any(|series| series.awaits_inspection) {
         upload_inspections::catch_up(&app.control).await;
-        all = list(app, share, study).await?;
+        all = list(app, share.clone(), study).await?;
     }
+    // The answer names the patients.
+    let reader = Reader::of_link(app, &share, leader_forwarding::verified_peer(app, request).await);
+    reader.got_all(READ_ATTRIBUTES, all.iter().map(|series| series.shared.material.as_str()));
     match resource {
         "studies" => return Ok(dicom::respond(&search.page(studies(all)))),
         "series" => return Ok(dicom::respond(&search.page(all.into_iter().map(|series| series.attributes)))),

@@ -10,7 +10,11 @@ use crate::{
         materials::records::MaterialRecord,
         shares::{commands::ShareCommand, file_tree::Found, views::ValidShare},
     },
-    http::{App, Shared},
+    http::{
+        App, Shared,
+        audit::clinical_data::{READ_ATTRIBUTES, Reader},
+        leader_forwarding,
+    },
 };
 use axum::{
     extract::{OriginalUri, State},
@@ -18,7 +22,7 @@ use axum::{
     response::{IntoResponse as _, Response},
 };
 use microtome_proto::{
-    Code, Problem, Timestamp,
+    Code, MaterialId, Problem, Timestamp,
     internal::{Representation, SharedMaterial, SharedPath},
     limits::{FILE_KEY_LEN_MAX, SHARED_FOLDER_ENTRIES_MAX},
     media_type,
@@ -36,6 +40,8 @@ use std::{
 /// The precision of a share's last use.
 const USE_INTERVAL_MS: u64 = 60_000;
 
+type Attributes = BTreeMap<String, String>;
+
 pub(in crate::http) async fn serve(
     State(app): Shared,
     Path((token, rest)): Path<(String, String)>,
@@ -50,7 +56,9 @@ pub(in crate::http) async fn serve(
     }
     let is_bytes = representation == Representation::Bytes;
     let Some((shared, record)) = find(&app, &share, &link)? else {
-        if is_bytes && let Some(attributes) = attributes_at(&app, &share, &link)? {
+        if is_bytes && let Some((id, attributes)) = attributes_at(&app, &share, &link)? {
+            let address = leader_forwarding::verified_peer(&app, &request).await;
+            Reader::of_link(&app, &share, address).got_all(READ_ATTRIBUTES, [id.as_str()]);
             return Ok(axum::Json(attributes).into_response());
         }
         return if is_bytes {
@@ -79,13 +87,14 @@ fn attributes_at(
     app: &App,
     share: &ValidShare,
     link: &SharedPath,
-) -> Result<Option<BTreeMap<String, String>>, Problem> {
+) -> Result<Option<(MaterialId, Attributes)>, Problem> {
     if share.record.attributes
         && let Some(path) = link.path.strip_suffix(".attributes.json")
         && let Some((found, _)) =
             app.read_state(|view| share.resolve(view, &SharedPath { path: path.to_owned(), ..link.clone() }))?
     {
-        return app.read_state(|view| share.metadata(view, &found)).map(Some);
+        let attributes = app.read_state(|view| share.metadata(view, &found))?;
+        return Ok(Some((found.0, attributes)));
     }
     Ok(None)
 }

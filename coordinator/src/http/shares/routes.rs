@@ -5,6 +5,7 @@ use crate::{
     core::access::Action,
     http::{
         access::Requires,
+        audit::clinical_data::Gives,
         openapi::{
             common::idempotency_key,
             handler_types::SchemaRef,
@@ -21,11 +22,11 @@ pub(crate) fn api_tag() -> ApiTag {
         text: "Links and S3 key pairs, with which programs use the files of a space, a case or a material without a login.",
         operations: vec![
             Operation::get("/v1/shares", "listShares", "Lists shares, the newest first")
-                .handler(Requires::Cluster(Action::See), handlers::list)
+                .handler(Requires::Cluster(Action::See), Gives::Names, handlers::list)
                 .text("Callers see their own shares, and those of everything that they may share.")
                 .returns(200, "The shares."),
             Operation::post("/v1/shares", "createShare", "Creates a share")
-                .handler(Requires::Cluster(Action::Delegate), handlers::create)
+                .handler(Requires::Cluster(Action::Delegate), Gives::Names, handlers::create)
 .with([idempotency_key()])
                 .text(
                     "A link takes the right to manage the space, to edit the case or to change the material. Those from \
@@ -35,7 +36,7 @@ pub(crate) fn api_tag() -> ApiTag {
                 .returns(201, "The share, and its link or secret key.")
                 .errors(&[Code::NotFound, Code::Conflict, Code::Upgrading]),
             Operation::delete("/v1/shares/{id}", "revokeShare", "Revokes a share")
-                .handler(Requires::Cluster(Action::See), handlers::revoke)
+                .handler(Requires::Cluster(Action::See), Gives::Nothing, handlers::revoke)
                 .with([Parameter::path("id", "The share.", SchemaRef::of::<ShareId>(), "share-0123456789abc")])
                 .returns_empty(204, "The link no longer works.")
                 .errors(&[Code::NotFound]),

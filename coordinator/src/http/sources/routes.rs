@@ -5,6 +5,7 @@ use crate::{
     core::access::Action,
     http::{
         access::Requires,
+        audit::clinical_data::Gives,
         openapi::route_declaration::{ApiTag, Operation},
         spaces::routes::space,
     },
@@ -21,15 +22,15 @@ pub(crate) fn api_tag() -> ApiTag {
         text: "A space can have one folder or S3 bucket whose files are served where they are. It is never written to.",
         operations: vec![
             Operation::get("/v1/sources", "listSources", "Lists all sources")
-                .handler(ADMINISTRATOR, handlers::list)
+                .handler(ADMINISTRATOR, Gives::Names, handlers::list)
                 .returns(200, "The sources, by space."),
             Operation::get("/v1/sources/{space}", "showSource", "Shows a source and its last scan")
-                .handler(ADMINISTRATOR, handlers::show)
+                .handler(ADMINISTRATOR, Gives::Names, handlers::show)
                 .with([space()])
                 .returns(200, "The source.")
                 .errors(&[Code::NotFound]),
             Operation::put("/v1/sources/{space}", "attachSource", "Attaches a source, or changes it")
-                .handler(ADMINISTRATOR, handlers::attach)
+                .handler(ADMINISTRATOR, Gives::Names, handlers::attach)
                 .text(
                     "Creates the space if needed, and requests a scan. In a new location, known files are recognised.",
                 )
@@ -38,14 +39,14 @@ pub(crate) fn api_tag() -> ApiTag {
                 .returns(200, "The source.")
                 .errors(ERRORS),
             Operation::post("/v1/sources/{space}/scans", "scanSource", "Requests a scan")
-                .handler(ADMINISTRATOR, handlers::scan)
+                .handler(ADMINISTRATOR, Gives::Names, handlers::scan)
                 .text("It has ended when `last_scan.request` reaches this `requested_scan`.")
                 .with([space()])
                 .example(json!({}))
                 .returns(200, "The source.")
                 .errors(ERRORS),
             Operation::post("/v1/sources/{space}/detach", "detachSource", "Stops reading a source")
-                .handler(ADMINISTRATOR, handlers::detach)
+                .handler(ADMINISTRATOR, Gives::Nothing, handlers::detach)
                 .text("Its materials stay. Those without replicas are offline until it is attached again.")
                 .with([space()])
                 .returns(200, "The source.")

@@ -10,6 +10,7 @@ use crate::{
     http::{
         Shared,
         access::{RequestActor, Requires},
+        audit::clinical_data::Gives,
         list_problem,
         openapi::{
             common::page,
@@ -35,7 +36,7 @@ use serde_json::json;
 pub(super) fn list_route() -> Operation {
     let prefix = SchemaRef::Inline(json!({ "type": "string", "maxLength": FILE_KEY_LEN_MAX }));
     Operation::get("/v1/spaces/{space}/arrivals", "listArrivals", "Lists what has arrived in a space")
-        .handler(Requires::Space(Action::See), list)
+        .handler(Requires::Space(Action::See), Gives::Names, list)
         .text("Has the files that the caller may read or has sent, and the caller's own that have left the space.")
         .with([space(), Parameter::query("prefix", "Filters by key prefix.", prefix)])
         .with(page())
@@ -45,7 +46,7 @@ pub(super) fn list_route() -> Operation {
 
 pub(super) fn rename_route() -> Operation {
     Operation::post("/v1/spaces/{space}/renames", "renameFile", "Gives a file another key")
-        .handler(Requires::Space(Action::Upload), rename)
+        .handler(Requires::Space(Action::Upload), Gives::Recorded, rename)
         .text("A file that has left the space stays where it is, and is known by the new key from now on.")
         .with([space()])
         .example(json!({ "from": "inbox/a.svs", "to": "2026/a.svs", "blake3": "0".repeat(64) }))
@@ -55,7 +56,7 @@ pub(super) fn rename_route() -> Operation {
 
 pub(super) fn lost_route() -> Operation {
     Operation::post("/v1/arrivals/lost", "findLostUploads", "Finds the caller's uploads that must be sent again")
-        .handler(Requires::Cluster(Action::See), lost)
+        .handler(Requires::Cluster(Action::See), Gives::Names, lost)
         .example(json!({ "materials": [] }))
         .returns(200, "Those that have no verified copy. Deleted files are not among them.")
 }

@@ -5,6 +5,7 @@ use crate::{
     core::access::Action,
     http::{
         access::Requires,
+        audit::clinical_data::Gives,
         leader_forwarding::Forwarding,
         openapi::{
             common::{conditions, idempotency_key, next, page, population, text},
@@ -46,19 +47,19 @@ pub(crate) fn api_tag() -> ApiTag {
         text: "Shared storage areas that serve files by key, with their own members, quotas and expiry.",
         operations: vec![
             Operation::get("/v1/spaces", "listSpaces", "Lists the spaces that the caller has access to, by name")
-                .handler(Requires::Cluster(Action::See), handlers::list)
+                .handler(Requires::Cluster(Action::See), Gives::Names, handlers::list)
                 .with(page())
                 .returns(200, "A page.")
                 .links([next("listSpaces")]),
             Operation::get("/v1/spaces/{space}", "showSpace", "Shows a space")
-                .handler(Requires::Space(Action::See), handlers::show)
+                .handler(Requires::Space(Action::See), Gives::Names, handlers::show)
                 .with([space()])
                 .returns(200, "The space.")
                 .with_version()
                 .errors(&[Code::NotFound]),
             put(),
             Operation::patch("/v1/spaces/{space}", "updateSpace", "Changes a space")
-                .handler(Requires::Space(Action::Manage), handlers::patch)
+                .handler(Requires::Space(Action::Manage), Gives::Names, handlers::patch)
                 .unless_changed()
                 .text(
                     "Omitted fields are unchanged, and null removes a value. Managers can change the members, and \
@@ -69,12 +70,12 @@ pub(crate) fn api_tag() -> ApiTag {
                 .returns(200, "The updated space.")
                 .errors(&[Code::NotFound]),
             Operation::delete("/v1/spaces/{space}", "deleteSpace", "Deletes an empty space")
-                .handler(Requires::Space(Action::Administer), handlers::delete)
+                .handler(Requires::Space(Action::Administer), Gives::Nothing, handlers::delete)
                 .with([space()])
                 .returns_empty(204, "The space was deleted.")
                 .errors(&[Code::NotFound, Code::Conflict]),
             Operation::post("/v1/spaces/{space}/arrivals", "tellArrival", "Notifies people that files have arrived")
-                .handler(Requires::Space(Action::Upload), handlers::notify_arrival)
+                .handler(Requires::Space(Action::Upload), Gives::Nothing, handlers::notify_arrival)
                 .with([idempotency_key()])
                 .text(
                     "Sends one notification for all files under the prefix, with a link to the page that lists \
@@ -102,7 +103,7 @@ fn put() -> Operation {
     let link = |name, operation| Link { name, operation, parameters: &[("path.space", "$response.body#/name")] };
     let links = || [link("show", "showSpace"), link("update", "updateSpace"), link("files", "listFilesOfSpace")];
     Operation::put("/v1/spaces/{space}", "describeSpace", "Creates a space or replaces its settings")
-        .handler(Requires::Space(Action::Administer), handlers::put)
+        .handler(Requires::Space(Action::Administer), Gives::Names, handlers::put)
         .unless_changed()
         .text("Omitted fields are reset to their defaults. For cluster administrators.")
         .with([space()])
@@ -118,7 +119,7 @@ fn list_files() -> Operation {
     let delimiter = json!({ "type": "string", "enum": ["/", ""] });
     let delimits = "With `/`, keys that contain a slash after the prefix are grouped in `prefixes`.";
     Operation::get("/v1/spaces/{space}/files", "listFilesOfSpace", "Lists the files of a space by their keys")
-        .handler(Requires::Space(Action::Read), files::list)
+        .handler(Requires::Space(Action::Read), Gives::Names, files::list)
         .with([
             space(),
             Parameter::query("prefix", "Filters by key prefix.", SchemaRef::Inline(prefix)),
@@ -132,7 +133,7 @@ fn list_files() -> Operation {
 fn read_file() -> Operation {
     let location = ("Location", "URL of the material's file on a node.", json!({ "type": "string", "format": "uri" }));
     Operation::get("/v1/spaces/{space}/files/{key}", "getFileOfSpace", "Redirects to the file with this key")
-        .handler(Requires::Space(Action::Read), files::read)
+        .handler(Requires::Space(Action::Read), Gives::Recorded, files::read)
         .router_path("/v1/spaces/{space}/files/{*key}")
         .text("A node serves it as the material's file, with range support and an `ETag`.")
         .with([space(), key()])
@@ -154,7 +155,7 @@ fn write_file() -> Operation {
                 interrupted request leaves the previous file in place.";
     let location = ("Location", "URL of the file.", json!({ "type": "string", "format": "uri-reference" }));
     Operation::put("/v1/spaces/{space}/files/{key}", "putFileOfSpace", "Stores a file under a key")
-        .handler(Requires::Space(Action::Upload), put_file::create)
+        .handler(Requires::Space(Action::Upload), Gives::Recorded, put_file::create)
         .router_path("/v1/spaces/{space}/files/{*key}")
         .forwarding(Forwarding::FileUpload)
         .text(text)
@@ -184,7 +185,7 @@ fn write_file() -> Operation {
 
 fn delete_file() -> Operation {
     Operation::delete("/v1/spaces/{space}/files/{key}", "deleteFileOfSpace", "Deletes the file with this key")
-        .handler(Requires::Space(Action::Read), files::delete)
+        .handler(Requires::Space(Action::Read), Gives::Nothing, files::delete)
         .router_path("/v1/spaces/{space}/files/{*key}")
         .with([space(), key()])
         .with(conditions())

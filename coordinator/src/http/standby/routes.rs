@@ -5,6 +5,7 @@ use crate::{
     core::access::Action,
     http::{
         access::Requires,
+        audit::clinical_data::{Gives, READ_RECORDS},
         leader_forwarding::Forwarding,
         openapi::{
             common::material,
@@ -24,21 +25,21 @@ pub(crate) fn api_tag() -> ApiTag {
         text: "A second cluster with the same contents, as `microtome cluster replicate --all` keeps it. For administrators.",
         operations: vec![
             Operation::get("/v1/standby", "showStandby", "Shows how this cluster relates to another")
-                .handler(administrators, roles::show)
+                .handler(administrators, Gives::Nothing, roles::show)
                 .returns(200, "Its role."),
             Operation::put("/v1/standby", "standBy", "Makes this cluster a standby")
-                .handler(administrators, roles::stand_by)
+                .handler(administrators, Gives::Nothing, roles::stand_by)
                 .text("It refuses changes from then on, and ends the uploads that are under way.")
                 .example(json!({ "source": "c-0123456789abc", "contents": "empty" }))
                 .returns(200, "Its role.")
                 .errors(&[Code::Conflict, Code::Upgrading]),
             Operation::post("/v1/standby/take-over", "takeOver", "Puts a standby in charge")
-                .handler(administrators, roles::take_over)
+                .handler(administrators, Gives::Nothing, roles::take_over)
                 .example(json!({ "force": false }))
                 .returns(200, "Its role.")
                 .errors(&[Code::Conflict, Code::Upgrading]),
             Operation::get("/v1/standby/records", "readRecords", "Reads the records that another cluster lacks")
-                .handler(administrators, records::read)
+                .handler(administrators, Gives::Always(READ_RECORDS), records::read)
                 .text("They hold password hashes, so a request from another machine needs TLS.")
                 .with([Parameter::query(
                     "position",
@@ -52,7 +53,7 @@ pub(crate) fn api_tag() -> ApiTag {
                 "takeRecords",
                 "Mirrors or merges a page of another cluster's records",
             )
-            .handler(administrators, records::take)
+            .handler(administrators, Gives::Names, records::take)
             .forwarding(Forwarding::Streaming)
             .with(Parameter::fields_of::<PageOptions>())
             .takes_bytes("application/octet-stream", true)
@@ -65,7 +66,7 @@ pub(crate) fn api_tag() -> ApiTag {
                 Code::Upgrading,
             ]),
             Operation::get("/v1/standby/missing", "listMissingFiles", "Lists the files whose bytes cannot be read")
-                .handler(administrators, files::missing)
+                .handler(administrators, Gives::Names, files::missing)
                 .with([Parameter::query("after", "The `next_cursor` of the previous page.", text())])
                 .returns(200, "A page of them."),
             Operation::post(
@@ -73,7 +74,7 @@ pub(crate) fn api_tag() -> ApiTag {
                 "refillMaterial",
                 "Lets the bytes of such a file be sent again",
             )
-            .handler(administrators, files::refill)
+            .handler(administrators, Gives::Recorded, files::refill)
             .with([material()])
             .returns(
                 200,

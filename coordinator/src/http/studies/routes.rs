@@ -5,6 +5,7 @@ use crate::{
     core::access::Action,
     http::{
         access::Requires,
+        audit::clinical_data::Gives,
         json_lines::{JSON_LINES, ProgressQuery},
         leader_forwarding::Forwarding,
         openapi::{
@@ -27,23 +28,23 @@ pub(crate) fn api_tag() -> ApiTag {
         text: "Selects files by a filter, changes their attributes, and joins those with their results.",
         operations: vec![
 Operation::get("/v1/selection", "listSelection", "Lists the selected files with their columns, a page at a time")
-.handler(Requires::Cluster(Action::See), selections::list)
+.handler(Requires::Cluster(Action::See), Gives::Recorded, selections::list)
 .with(Parameter::fields_of::<Selection>()).with(Parameter::fields_of::<SelectionOrder>()).with(page())
 .returns(200, "A page.").errors(&[Code::NotFound]),
 Operation::get("/v1/table", "getTable", "Joins files with their attributes and results")
-.handler(Requires::Cluster(Action::See), tables::get).forwarding(Forwarding::Streaming)
+.handler(Requires::Cluster(Action::See), Gives::Recorded, tables::get).forwarding(Forwarding::Streaming)
 .text("The `end` has `notes` and `columns`. Each column has its `key` in the rows, a `title`, a \
                      `kind`, and in `otherwise` the value of rows that lack it.")
 .with(Parameter::fields_of::<Selection>()).with(Parameter::fields_of::<TableQuery>())
 .returns_bytes(200, "Objects with `row` or `progress`, then one with `end` or `problem`.", &[JSON_LINES]).errors(&[Code::NotFound]),
 Operation::post("/v1/attributes/import", "attachSheet", "Attaches the rows of a sheet to the selected files")
-.handler(Requires::Cluster(Action::See), sheets::attach).forwarding(Forwarding::Streaming)
+.handler(Requires::Cluster(Action::See), Gives::Names, sheets::attach).forwarding(Forwarding::Streaming)
 .text("Reads CSV, TSV and XLSX. Check `stored` in the report.")
 .with(Parameter::fields_of::<Selection>()).with(Parameter::fields_of::<AttachOptions>()).with(Parameter::fields_of::<ProgressQuery>())
 .takes_bytes("application/octet-stream", true).returns_json::<AttachReport>(200, "The report.")
 .returns_bytes(202, "Objects with `progress`, then one with `report` or `problem`.", &[JSON_LINES]).errors(&[Code::NotFound, Code::Gone, Code::Conflict, Code::Upgrading]),
 Operation::post("/v1/attributes", "setAttributes", "Changes the metadata of files")
-.handler(Requires::Cluster(Action::See), attributes::set)
+.handler(Requires::Cluster(Action::See), Gives::Names, attributes::set)
 .text("It takes the right to rename. Files that cannot be changed are reported, and the others are changed.")
 .example(json!({ "materials": ["m-0123456789"], "values": { "Patient ID": "00123" } }))
 .returns(200, "What was changed.")

@@ -2,11 +2,14 @@
 
 use crate::{
     core::{
-        access::{Action, Subject},
+        access::Action,
         cluster::records::awaits_review,
         selection::{Among, Selected, Selector},
     },
-    http::{App, Shared, compute, list_problem, response_url_rewriting::json_for, spaces::unicode::has_space},
+    http::{
+        App, Shared, audit::clinical_data::Reader, compute, list_problem, response_url_rewriting::json_for,
+        spaces::unicode::has_space,
+    },
 };
 use axum::{Extension, extract::State};
 use microtome_proto::{
@@ -19,13 +22,14 @@ use microtome_server::{ClientAddresses, auth::Caller, extract::Query};
 
 pub(super) async fn list(
     State(app): Shared,
+    reader: Reader,
     Extension(caller): Extension<Caller>,
-    Extension(subject): Extension<Subject>,
     client: ClientAddresses,
     Query(selection): Query<Selection>,
     Query(order): Query<SelectionOrder>,
     Query(query): Query<PageQuery>,
 ) -> Result<axum::Json<SelectionPage>, Problem> {
+    let subject = app.subject(&caller)?;
     let prefix = selection.prefix.clone().unwrap_or_default();
     let selected = app.select(&caller, selection, Among::Current).await?;
     compute(move || {
@@ -35,6 +39,7 @@ pub(super) async fn list(
                 page.items.push(SelectionRow::new(json_for(&client, material).0, file.cells()));
             }
         }
+        reader.got_files(page.items.iter().map(|row| &row.material));
         Ok(axum::Json(page))
     })
     .await

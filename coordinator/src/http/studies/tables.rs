@@ -3,11 +3,17 @@
 use crate::{
     core::{
         access::{Action, Resource, Subject},
+        audit::reads::places_of_batch,
         batches::records::{BatchRecord, Batches},
         selection::Among,
         tables::ResultTable,
     },
-    http::{App, Shared, compute, json_lines, list_problem, validate::bad_request},
+    http::{
+        App, Shared,
+        audit::clinical_data::{Reader, places_of_rows},
+        compute, json_lines, list_problem,
+        validate::bad_request,
+    },
 };
 use axum::{Extension, body::Body, extract::State, http::StatusCode, response::Response};
 use futures_util::stream;
@@ -21,6 +27,7 @@ use microtome_server::{auth::Caller, extract::Query};
 
 pub(super) async fn get(
     State(app): Shared,
+    reader: Reader,
     Extension(caller): Extension<Caller>,
     Extension(subject): Extension<Subject>,
     Query(selection): Query<Selection>,
@@ -31,13 +38,24 @@ pub(super) async fn get(
             return Err(bad_request("'batches' cannot be combined with a selection or a pipeline"));
         }
         app.group.linearize().await?;
-        ResultTable::of_batches(batches(&app, &subject, ids)?)
+        let batches = batches(&app, &subject, ids)?;
+        for (id, _) in &batches {
+            let batch = id.clone();
+            let places = app.scan(move |snapshot| places_of_batch(snapshot.view, &batch)).await?;
+            reader.got_table(places, id.as_str());
+        }
+        ResultTable::of_batches(batches)
     } else {
+        let conditions = conditions_of(&selection);
         let selected = app.select(&caller, selection, Among::Current).await?;
         if !app.read_local(|snapshot| snapshot.has_scopes())? {
             return Err(Problem::new(Code::NotReady, "the runs of an earlier version are still being indexed"));
         }
-        compute(move || Ok(ResultTable::of_selection(selected, query.pipeline))).await?
+        compute(move || {
+            reader.got_table(places_of_rows(&selected.files), &conditions);
+            Ok(ResultTable::of_selection(selected, query.pipeline))
+        })
+        .await?
     };
     let pieces = stream::unfold(Some((app, caller, table)), |running| async move {
         let (app, caller, mut table) = running?;
@@ -49,6 +67,13 @@ pub(super) async fn get(
         Some(step.await.unwrap_or_else(|problem| (encode(&[TableLine::Problem(problem)]), None)))
     });
     Ok(json_lines::lines(StatusCode::OK, Body::from_stream(pieces)))
+}
+
+fn conditions_of(selection: &Selection) -> String {
+    let mut parts = Vec::new();
+    parts.extend(selection.prefix.as_ref().map(|prefix| format!("prefix {prefix}")));
+    parts.extend(selection.filter.as_ref().map(|filter| format!("filter {filter:.1000}")));
+    parts.join(", ")
 }
 
 fn batches(app: &App, subject: &Subject, ids: &str) -> Result<Vec<(BatchId, BatchRecord)>, Problem> {

@@ -12,8 +12,8 @@ use crate::{
     },
     http::joint_changes::{Seen, Versioned},
     http::{
-        App, Shared, access::RequestActor, openapi::handler_types::Created, response_url_rewriting::json_for,
-        users::handlers::unexpected, validate,
+        App, Shared, access::RequestActor, audit::clinical_data::Reader, openapi::handler_types::Created,
+        response_url_rewriting::json_for, users::handlers::unexpected, validate,
     },
 };
 use axum::{
@@ -45,18 +45,21 @@ pub(crate) struct CaseListQuery {
 /// `GET /v1/cases`, optionally filtered by `?team=`.
 pub(crate) async fn list(
     State(app): Shared,
+    reader: Reader,
     Extension(subject): Extension<Subject>,
     Query(CaseListQuery { team, limit, cursor }): Query<CaseListQuery>,
 ) -> Result<axum::Json<Page<FullCase>>, Problem> {
     let query = PageQuery { limit, cursor };
-    match team {
+    let page = match team {
         Some(team) => {
             app.group.linearize().await?;
             app.require(&subject, Action::Read, Resource::Team(&team))?;
-            app.read_local(|snapshot| snapshot.cases_of_team(&team, &query)).map(axum::Json)
+            app.read_local(|snapshot| snapshot.cases_of_team(&team, &query))?
         }
-        None => app.read(|snapshot| snapshot.cases(&subject, &query)).await.map(axum::Json),
-    }
+        None => app.read(|snapshot| snapshot.cases(&subject, &query)).await?,
+    };
+    reader.got_cases(page.items.iter().map(|case| &case.base));
+    Ok(axum::Json(page))
 }
 
 pub(crate) async fn create(
@@ -89,19 +92,28 @@ pub(crate) async fn create(
     Ok((StatusCode::CREATED, [(header::LOCATION, format!("/v1/cases/{}", case.id))], axum::Json(case)))
 }
 
-pub(crate) async fn show(State(app): Shared, Path(id): Path<CaseId>) -> Result<Versioned<FullCase>, Problem> {
+pub(crate) async fn show(
+    State(app): Shared,
+    reader: Reader,
+    Path(id): Path<CaseId>,
+) -> Result<Versioned<FullCase>, Problem> {
     let version = app.version_header(&Edited::Case(id.clone()))?;
-    Ok((version, axum::Json(app.local_case(&id)?)))
+    let case = app.local_case(&id)?;
+    reader.got_cases([&case.base]);
+    Ok((version, axum::Json(case)))
 }
 
 pub(crate) async fn materials(
     State(app): Shared,
+    reader: Reader,
     Extension(subject): Extension<Subject>,
     client: ClientAddresses,
     Path(id): Path<CaseId>,
     Query(query): Query<PageQuery>,
 ) -> Result<axum::Json<Page<FullMaterial>>, Problem> {
-    app.read_local(|snapshot| snapshot.materials_of_case(&subject, &id, &query)).map(|page| json_for(&client, page))
+    let page = app.read_local(|snapshot| snapshot.materials_of_case(&subject, &id, &query))?;
+    reader.got_files(&page.items);
+    Ok(json_for(&client, page))
 }
 
 pub(crate) async fn update(

@@ -5,6 +5,7 @@ use crate::{
     core::access::Action,
     http::{
         access::Requires,
+        audit::clinical_data::Gives,
         downloads::redirects,
         leader_forwarding::Forwarding,
         openapi::{
@@ -30,7 +31,7 @@ pub(crate) fn api_tag() -> ApiTag {
             capabilities("/files/", "showAbilitiesAsTusd"),
             create("/files/", "createUploadAsTusd", "Creates an upload at the path that tusd clients use"),
             Operation::options("/v1/uploads/{id}", "showUploadAbilities", "Shows the tus capabilities for an upload")
-                .handler(Requires::Nothing, handlers::options)
+                .handler(Requires::Nothing, Gives::Nothing, handlers::options)
                 .forwarding(Forwarding::None)
                 .with([material()])
                 .returns_empty(204, "The extensions and limits.")
@@ -93,7 +94,7 @@ fn digits(name: &'static str, text: &'static str) -> Parameter {
 
 fn capabilities(path: &'static str, id: &'static str) -> Operation {
     Operation::options(path, id, "Shows the server's tus capabilities")
-        .handler(Requires::Nothing, handlers::options)
+        .handler(Requires::Nothing, Gives::Nothing, handlers::options)
         .forwarding(Forwarding::None)
         .returns_empty(204, "The extensions and limits.")
         .required_headers(capability_headers())
@@ -105,7 +106,7 @@ fn create(path: &'static str, id: &'static str, summary: &'static str) -> Operat
     let metadata = json!({ "type": "string", "maxLength": 8192 });
     let concat = json!({ "type": "string", "maxLength": 49152, "pattern": "^(partial|final;.+)$" });
     Operation::post(path, id, summary)
-        .handler(Requires::Cluster(Action::Upload), handlers::create)
+        .handler(Requires::Cluster(Action::Upload), Gives::Nothing, handlers::create)
         .forwarding(Forwarding::TusCreation)
         .text(text)
         .with([
@@ -160,7 +161,7 @@ fn on_upload_node(operation: Operation) -> Operation {
 
 fn head() -> Operation {
     let operation = Operation::head("/v1/uploads/{id}", "showUpload", "Returns the status of an upload")
-        .handler(Requires::Cluster(Action::Upload), redirects::upload)
+        .handler(Requires::Cluster(Action::Upload), Gives::Names, redirects::upload)
         .forwarding(Forwarding::WithoutBody)
         .with([material()])
         .returns_empty(200, "The status, in the headers.")
@@ -178,7 +179,7 @@ fn head() -> Operation {
 
 fn download() -> Operation {
     let operation = Operation::get("/v1/uploads/{id}", "getUpload", "Downloads a completed upload")
-        .handler(Requires::Cluster(Action::Upload), redirects::upload)
+        .handler(Requires::Cluster(Action::Upload), Gives::Recorded, redirects::upload)
         .forwarding(Forwarding::WithoutBody)
         .text("The same as the material's file.")
         .with([material()])
@@ -190,7 +191,7 @@ fn download() -> Operation {
 
 fn patch() -> Operation {
     let operation = Operation::patch("/v1/uploads/{id}", "appendToUpload", "Appends data at an offset")
-        .handler(Requires::Cluster(Action::Upload), redirects::upload)
+        .handler(Requires::Cluster(Action::Upload), Gives::Nothing, redirects::upload)
         .forwarding(Forwarding::WithoutBody)
         .text(
             "The data is durable once the request succeeds. A newer request takes over the upload, and the \
@@ -230,7 +231,7 @@ const PATCH_ERRORS: &[Code] = &[
 fn move_upload() -> Operation {
     let wish = |name| Parameter::query(name, "As at the upload's creation.", SchemaRef::Inline(text()));
     Operation::post("/v1/uploads/{id}/move", "moveUpload", "Moves an upload away from a node that stays away")
-        .handler(Requires::Cluster(Action::Upload), moves::move_upload)
+        .handler(Requires::Cluster(Action::Upload), Gives::Nothing, moves::move_upload)
         .text(
             "For a sender whose node does not answer, and who still has the whole file. The material keeps its id. \
              The cluster waits for the node between 20 seconds and 5 minutes, by how much has arrived.",
@@ -248,7 +249,7 @@ fn move_upload() -> Operation {
 fn terminate() -> Operation {
     let operation =
         Operation::delete("/v1/uploads/{id}", "deleteUpload", "Terminates an upload and deletes its material")
-            .handler(Requires::Cluster(Action::Upload), redirects::upload)
+            .handler(Requires::Cluster(Action::Upload), Gives::Nothing, redirects::upload)
             .forwarding(Forwarding::WithoutBody)
             .with([material(), version_parameter()])
             .returns_empty(204, "The upload was deleted.")
@@ -260,7 +261,7 @@ fn method_override() -> Operation {
     let schema = SchemaRef::Inline(json!({ "type": "string", "enum": ["HEAD", "PATCH", "DELETE"] }));
     let text = "For networks that only allow POST. The request behaves like the method named in the header.";
     let operation = Operation::post("/v1/uploads/{id}", "useUpload", "Tunnels another method through POST")
-        .handler(Requires::Cluster(Action::Upload), redirects::upload)
+        .handler(Requires::Cluster(Action::Upload), Gives::Recorded, redirects::upload)
         .forwarding(Forwarding::WithoutBody)
         .text(text)
         .with([

@@ -4,7 +4,7 @@ use super::handlers;
 use crate::{
     core::access::Action,
     http::{
-        access::Requires,
+        access::Requires, audit::clinical_data::Gives,
         openapi::{
             common::{idempotency_key, location, next, page, user},
             handler_types::SchemaRef,
@@ -22,20 +22,20 @@ pub(crate) fn api_tag() -> ApiTag {
                manage them, and users can view their own account.",
         operations: vec![
             Operation::get("/v1/users", "listUsers", "Lists users, a page at a time")
-                .handler(Requires::Cluster(Action::Administer), handlers::list)
+                .handler(Requires::Cluster(Action::Administer), Gives::Nothing, handlers::list)
                 .with([unused()])
                 .with(page())
                 .returns(200, "A page.")
                 .links([next("listUsers")]),
             create(),
             Operation::get("/v1/users/{id}", "showUser", "Shows a user")
-                .handler(Requires::User(Action::See), handlers::show)
+                .handler(Requires::User(Action::See), Gives::Nothing, handlers::show)
                 .with([user()])
                 .returns(200, "The user.")
                 .with_version()
                 .errors(&[Code::NotFound]),
             Operation::patch("/v1/users/{id}", "updateUser", "Changes or disables a user")
-                .handler(Requires::Cluster(Action::Administer), handlers::update)
+                .handler(Requires::Cluster(Action::Administer), Gives::Nothing, handlers::update)
                 .unless_changed()
                 .text("Omitted fields are unchanged. At least one cluster administrator who can log in must remain.")
                 .with([user()])
@@ -43,7 +43,7 @@ pub(crate) fn api_tag() -> ApiTag {
                 .returns(200, "The updated user.")
                 .errors(&[Code::NotFound, Code::Conflict]),
             Operation::delete("/v1/users/{id}", "deleteUser", "Deletes a user")
-                .handler(Requires::Cluster(Action::Administer), handlers::delete)
+                .handler(Requires::Cluster(Action::Administer), Gives::Nothing, handlers::delete)
                 .text(
                     "Ends the user's sessions. Their files are kept unless `materials` is true. Files in a case \
                      are always kept.",
@@ -58,7 +58,7 @@ pub(crate) fn api_tag() -> ApiTag {
                 .errors(&[Code::NotFound, Code::Conflict]),
             create_token(),
             Operation::get("/v1/users/{id}/sessions", "listSessions", "Lists the logins and tokens of a user")
-                .handler(Requires::User(Action::See), handlers::sessions)
+                .handler(Requires::User(Action::See), Gives::Nothing, handlers::sessions)
                 .with([user()])
                 .with(page())
                 .returns(200, "A page of active sessions.")
@@ -82,7 +82,7 @@ fn materials() -> Parameter {
 fn create() -> Operation {
     let link = |name, operation| Link { name, operation, parameters: &[("path.id", "$response.body#/id")] };
     Operation::post("/v1/users", "createUser", "Creates a user, or a service account")
-        .handler(Requires::Cluster(Action::Administer), handlers::create)
+        .handler(Requires::Cluster(Action::Administer), Gives::Nothing, handlers::create)
         .with([idempotency_key()])
         .example(json!({ "name": "ada", "password": "a long passphrase" }))
         .returns(201, "The user.")
@@ -99,7 +99,7 @@ fn create() -> Operation {
 
 fn create_token() -> Operation {
     Operation::post("/v1/users/{id}/tokens", "createUserToken", "Creates a token for a service account")
-        .handler(Requires::Cluster(Action::Administer), handlers::create_token)
+        .handler(Requires::Cluster(Action::Administer), Gives::Nothing, handlers::create_token)
         .with([idempotency_key()])
         .text("The token is only shown once. It is valid as long as its session exists.")
         .with([user()])
@@ -111,7 +111,7 @@ fn create_token() -> Operation {
 fn end_session() -> Operation {
     let session = Parameter::path("session", "The session.", SchemaRef::of::<SessionId>(), "s-0123456789");
     Operation::delete("/v1/users/{id}/sessions/{session}", "endSession", "Ends a login, or a service account's token")
-        .handler(Requires::User(Action::Change), handlers::end_session)
+        .handler(Requires::User(Action::Change), Gives::Nothing, handlers::end_session)
         .with([user(), session])
         .returns_empty(204, "The session's tokens are revoked.")
         .errors(&[Code::NotFound])

@@ -2,7 +2,7 @@
 
 use crate::{
     core::access::Action,
-    http::{Shared, access::Requires, openapi::route_declaration::Operation},
+    http::{Shared, access::Requires, audit::clinical_data::Gives, openapi::route_declaration::Operation},
 };
 use axum::{Extension, extract::State};
 use microtome_proto::{Problem, account::Confidential, worklist::BrowserKey};
@@ -13,7 +13,7 @@ const CONTEXT: &str = "microtome 2026 browser key";
 /// It is a POST, because browsers write the response to a GET into their cache.
 pub(super) fn route() -> Operation {
     Operation::post("/v1/me/browser-key", "showBrowserKey", "Shows the key for the caller's unsent texts")
-        .handler(Requires::Cluster(Action::See), show)
+        .handler(Requires::Cluster(Action::See), Gives::Nothing, show)
         .returns(200, "The key. It changes with the cluster's secret.")
 }
 

@@ -19,6 +19,7 @@ use crate::{
     http::{
         App, Shared,
         access::{RequestActor, forbidden},
+        audit::clinical_data::{READ_NOTES, Reader},
         repeatable_request::RepeatableRequest,
         validate,
     },
@@ -67,11 +68,16 @@ pub(super) async fn assign(
 
 pub(super) async fn notes(
     State(app): Shared,
+    reader: Reader,
     Extension(subject): Extension<Subject>,
     Path(id): Path<String>,
 ) -> Result<axum::Json<Vec<Note>>, Problem> {
     let topic = topic(&app, &subject, &id)?;
-    app.read_state(|view| views::notes(view, &topic)).map(axum::Json)
+    let notes = app.read_state(|view| views::notes(view, &topic))?;
+    if !notes.is_empty() {
+        reader.got_all(READ_NOTES, [id.as_str()]);
+    }
+    Ok(axum::Json(notes))
 }
 
 pub(super) async fn add_note(
@@ -124,11 +130,14 @@ pub(super) async fn delete_note(
 
 pub(super) async fn notices(
     State(app): Shared,
+    reader: Reader,
     Extension(caller): Extension<Caller>,
     Extension(subject): Extension<Subject>,
 ) -> Result<axum::Json<Vec<NoteNotice>>, Problem> {
     let user = app.account_of(&caller)?;
-    user.map_or(Ok(Vec::new()), |user| app.read_state(|view| views::notices(view, &subject, &user))).map(axum::Json)
+    let notices = user.map_or(Ok(Vec::new()), |user| app.read_state(|view| views::notices(view, &subject, &user)))?;
+    reader.got_all(READ_NOTES, notices.iter().map(|notice| notice.on.as_str()));
+    Ok(axum::Json(notices))
 }
 
 pub(super) async fn dismiss_notice(

@@ -5,6 +5,7 @@ use crate::{
     core::access::Action,
     http::{
         access::Requires,
+        audit::clinical_data::Gives,
         openapi::{
             common::{idempotency_key, material},
             handler_types::SchemaRef,
@@ -33,60 +34,60 @@ pub(crate) fn api_tag() -> ApiTag {
         text: "Assignments, notes and questions. Notes are open to those who may annotate, and never to links.",
         operations: vec![
             Operation::patch("/v1/cases/{id}/assignment", "assignCase", "Sets a case's assignee or priority")
-                .handler(Requires::Case(Action::Annotate), handlers::assign)
+                .handler(Requires::Case(Action::Annotate), Gives::Recorded, handlers::assign)
                 .unless_changed()
                 .with([case()])
                 .example(json!({ "priority": "urgent" }))
                 .returns_empty(204, "The case was changed.")
                 .errors(WRITE_ERRORS),
             Operation::get("/v1/cases/{id}/notes", "listCaseNotes", "Lists the notes on a case")
-                .handler(Requires::Case(Action::Annotate), handlers::notes)
+                .handler(Requires::Case(Action::Annotate), Gives::Recorded, handlers::notes)
                 .with([case()])
                 .returns(200, "The notes, oldest first.")
                 .errors(&[Code::NotFound]),
             Operation::post("/v1/cases/{id}/notes", "addCaseNote", "Adds a note to a case")
-                .handler(Requires::Case(Action::Annotate), handlers::add_note)
+                .handler(Requires::Case(Action::Annotate), Gives::Recorded, handlers::add_note)
                 .with([case(), idempotency_key()])
                 .example(json!({ "text": "Is the margin free?" }))
                 .returns_empty(204, "The note was added.")
                 .errors(WRITE_ERRORS),
             Operation::delete("/v1/cases/{id}/notes/{number}", "deleteCaseNote", "Deletes a note on a case")
-                .handler(Requires::Case(Action::Annotate), handlers::delete_note)
+                .handler(Requires::Case(Action::Annotate), Gives::Nothing, handlers::delete_note)
                 .with([case(), number()])
                 .returns_empty(204, "The note was deleted.")
                 .errors(WRITE_ERRORS),
             Operation::get("/v1/materials/{id}/notes", "listMaterialNotes", "Lists the notes on a slide")
-                .handler(Requires::Material(Action::Annotate), handlers::notes)
+                .handler(Requires::Material(Action::Annotate), Gives::Recorded, handlers::notes)
                 .with([material()])
                 .returns(200, "The notes, oldest first.")
                 .errors(&[Code::NotFound]),
             Operation::post("/v1/materials/{id}/notes", "addMaterialNote", "Adds a note to a slide")
-                .handler(Requires::Material(Action::Annotate), handlers::add_note)
+                .handler(Requires::Material(Action::Annotate), Gives::Recorded, handlers::add_note)
                 .with([material(), idempotency_key()])
                 .example(json!({ "text": "Is the margin free?" }))
                 .returns_empty(204, "The note was added.")
                 .errors(WRITE_ERRORS),
             Operation::delete("/v1/materials/{id}/notes/{number}", "deleteMaterialNote", "Deletes a note on a slide")
-                .handler(Requires::Material(Action::Annotate), handlers::delete_note)
+                .handler(Requires::Material(Action::Annotate), Gives::Nothing, handlers::delete_note)
                 .with([material(), number()])
                 .returns_empty(204, "The note was deleted.")
                 .errors(WRITE_ERRORS),
             Operation::put("/v1/materials/{id}/seen", "markSeen", "Marks a slide as seen by the caller")
-                .handler(Requires::Material(Action::Annotate), handlers::mark_seen)
+                .handler(Requires::Material(Action::Annotate), Gives::Nothing, handlers::mark_seen)
                 .with([material()])
                 .returns_empty(204, "Searches list it as seen.")
                 .errors(WRITE_ERRORS),
             Operation::get("/v1/me/notices", "listNotices", "Lists the notes that wait for the caller")
-                .handler(Requires::Cluster(Action::See), handlers::notices)
+                .handler(Requires::Cluster(Action::See), Gives::Recorded, handlers::notices)
                 .returns(200, "The newest 100."),
             Operation::delete("/v1/me/notices/{number}", "dismissNotice", "Dismisses the notice of a note")
-                .handler(Requires::Cluster(Action::See), handlers::dismiss_notice)
+                .handler(Requires::Cluster(Action::See), Gives::Nothing, handlers::dismiss_notice)
                 .with([number()])
                 .returns_empty(204, "The note stays.")
                 .errors(&[Code::Upgrading]),
             super::browser_key::route(),
             Operation::get("/v1/me/colleagues", "listColleagues", "Lists the people in the caller's teams")
-                .handler(Requires::Cluster(Action::See), handlers::colleagues)
+                .handler(Requires::Cluster(Action::See), Gives::Nothing, handlers::colleagues)
                 .returns(200, "The people."),
         ],
     }

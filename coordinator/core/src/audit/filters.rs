@@ -1,0 +1,262 @@
+//! Decides which entries a search selects.
+//!
+//! A name stands for all that has ever had it, whatever it was called before or after. The filters [learn](AuditFilters::learn)
+//! those ids from the whole log before they select anything.
+
+use super::{
+    name_index::{self, NameOf, fold},
+    named_material::NamedMaterial,
+    reads::{PLACE_SEPARATOR, REFUSE_LOGIN, SPACE_PREFIX, place},
+    whereabouts::Whereabouts,
+};
+use crate::{
+    accounts::{case_numbers::cases_with_number, records::Teams},
+    materials::records::Materials,
+    spaces::records::Spaces,
+    state::reader::{StateError, StateReader, TableReader as _},
+    view_context::ClusterSnapshot,
+};
+use microtome_proto::{
+    CaseId, MaterialId, UserId,
+    audit::{AuditSearch, ChainedEntry},
+    case_number::{number_key, spellings},
+};
+use std::collections::BTreeSet;
+
+/// The name in a filter, and the ids that it stands for.
+#[derive(Debug, Clone)]
+struct NameFilter {
+    given: String,
+    folded: String,
+    ids: BTreeSet<String>,
+    /// The key of the name as a case number. An id has none.
+    number: Option<String>,
+    files: Whereabouts,
+    /// Whether anything has had the name.
+    is_known: bool,
+}
+
+impl NameFilter {
+    fn new(name: &str) -> Self {
+        Self {
+            given: name.to_owned(),
+            folded: fold(name),
+            ids: BTreeSet::new(),
+            number: if name.parse::<CaseId>().is_ok() { None } else { Some(number_key(name)) },
+            files: Whereabouts::default(),
+            is_known: false,
+        }
+    }
+
+    fn is_name(&self, name: &str) -> bool {
+        !name.is_empty()
+            && if name.is_ascii() { name.trim().eq_ignore_ascii_case(&self.folded) } else { fold(name) == self.folded }
+    }
+
+    fn is_id(&self, id: &str) -> bool {
+        self.is_name(id) || self.ids.contains(id)
+    }
+
+    /// Returns whether the id is new.
+    fn add_id(&mut self, id: &str) -> bool {
+        !id.is_empty() && !self.ids.contains(id) && self.ids.insert(id.to_owned())
+    }
+
+    fn is_user_of(&self, entry: &ChainedEntry) -> bool {
+        self.folded == entry.by
+            || self.is_id(&entry.by)
+            || self.is_name(&entry.by_name)
+            || (entry.act == REFUSE_LOGIN && self.is_id(&entry.object))
+    }
+
+    fn learn_user(&mut self, entry: &ChainedEntry) {
+        if self.is_name(&entry.by_name) {
+            self.add_id(&entry.by);
+        }
+        if self.is_name(&entry.object_name) && entry.object.parse::<UserId>().is_ok() {
+            self.add_id(&entry.object);
+        }
+        self.is_known |= self.is_user_of(entry) || self.is_name(&entry.object);
+    }
+
+    fn names_file(&self, name: &str, path: &str) -> bool {
+        let key = path.split_once('/').unwrap_or_default().1;
+        [name, path, key].into_iter().any(|name| self.is_name(name))
+    }
+
+    fn is_object_of(&self, entry: &ChainedEntry) -> bool {
+        let ChainedEntry { object, object_name, material, material_name, path, detail, hash, .. } = entry;
+        // All that is left of a file that was deleted before entries had names.
+        let starts_detail =
+            || self.is_name(detail) || detail.match_indices(", ").any(|(end, _)| self.is_name(&detail[..end]));
+        self.folded == *object
+            || self.is_id(object)
+            || self.is_id(material)
+            || self.is_name(material_name)
+            || self.names_file(object_name, path)
+            || (hash.is_empty() && entry.act.ends_with("_material") && starts_detail())
+    }
+
+    fn learn_object(&mut self, entry: &ChainedEntry) {
+        self.learn_completion(entry);
+        if !self.is_object_of(entry) {
+            return;
+        }
+        self.is_known = true;
+        if entry.object.parse::<MaterialId>().is_ok() {
+            self.add_id(&entry.object);
+            self.files.learn(entry);
+        } else if self.is_name(&entry.object_name) {
+            self.add_id(&entry.object);
+        }
+    }
+
+    /// A slide that further instances have completed is the same slide under a new id.
+    fn learn_completion(&mut self, entry: &ChainedEntry) {
+        if entry.act == "complete_material"
+            && let Some(later) = entry.detail.strip_prefix("now ")
+            && (self.is_id(later) || self.is_id(&entry.object))
+        {
+            self.add_id(later);
+            self.add_id(&entry.object);
+        }
+    }
+
+    fn names_case_of(&self, entry: &ChainedEntry) -> bool {
+        self.is_id(&entry.case)
+            || self.is_name(&entry.case_name)
+            || (!entry.case_name.is_empty() && self.number == Some(number_key(&entry.case_name)))
+    }
+
+    fn is_case_of(&self, entry: &ChainedEntry) -> bool {
+        self.ids.contains(&entry.object) || self.ids.contains(&entry.material) || self.names_case_of(entry)
+    }
+
+    fn learn_case(&mut self, view: &dyn StateReader, entry: &ChainedEntry) -> Result<(), StateError> {
+        if self.names_case_of(entry) && self.add_id(&entry.case) {
+            self.ids.extend(name_index::ids(view, NameOf::Case, &entry.case)?);
+        }
+        if self.is_case_of(entry) && entry.object.parse::<MaterialId>().is_ok() {
+            self.add_id(&entry.object);
+            self.files.learn(entry);
+        }
+        Ok(())
+    }
+
+    /// Whether an entry is for a list or table that can have had the object.
+    fn is_covered_by(&self, entry: &ChainedEntry) -> bool {
+        let is_covered = |place: &str| {
+            self.is_id(place.strip_prefix(SPACE_PREFIX).unwrap_or(place)) || self.files.had_file(place, entry)
+        };
+        entry.act.starts_with("read_") && entry.object.split(PLACE_SEPARATOR).any(is_covered)
+    }
+}
+
+/// The user, object and case of a search.
+#[derive(Debug, Clone, Default)]
+pub struct AuditFilters {
+    user: Option<NameFilter>,
+    object: Option<NameFilter>,
+    case: Option<NameFilter>,
+}
+
+impl AuditFilters {
+    pub fn new(search: &AuditSearch) -> Self {
+        Self {
+            user: search.filter.user.as_deref().map(NameFilter::new),
+            object: search.filter.object.as_deref().map(NameFilter::new),
+            case: search.case.as_deref().map(NameFilter::new),
+        }
+    }
+
+    pub const fn has_names(&self) -> bool {
+        self.user.is_some() || self.object.is_some() || self.case.is_some()
+    }
+
+    /// Adds the ids that the cluster state has for the names.
+    pub fn look_up(&mut self, snapshot: &ClusterSnapshot<'_>) -> Result<(), StateError> {
+        let view = snapshot.view;
+        if let Some(user) = &mut self.user {
+            user.ids.extend(snapshot.users_by_name_or_email(user.given.trim())?.iter().map(|(id, _)| id.to_string()));
+        }
+        if let Some(object) = &mut self.object {
+            object.ids.extend(name_index::ids(view, NameOf::File, &object.given)?);
+            object.is_known |= view.get_record::<Spaces>(&object.given)?.is_some();
+        }
+        if let Some(case) = &mut self.case {
+            let mut ids = name_index::ids(view, NameOf::Case, &case.given)?;
+            if case.number.is_some() {
+                ids.extend(ids_by_number(view, &case.given)?);
+            }
+            for renamed in ids.iter().filter(|id| id.parse::<CaseId>().is_ok()) {
+                case.ids.extend(name_index::ids(view, NameOf::Case, renamed)?);
+            }
+            case.ids.extend(ids);
+        }
+        Ok(())
+    }
+
+    /// Adds a stored file if it is the object. One that a scan of a source has found may have no entry at all.
+    pub fn consider_file(&mut self, view: &dyn StateReader, id: &MaterialId) -> Result<(), StateError> {
+        let Some(object) = &mut self.object else { return Ok(()) };
+        let Some(named) = NamedMaterial::read(view, id)? else { return Ok(()) };
+        if !object.is_id(id.as_str()) && !object.names_file(&named.name, &named.path().unwrap_or_default()) {
+            return Ok(());
+        }
+        object.add_id(id.as_str());
+        if let Some(file) = view.get_record::<Materials>(id)?
+            && let Some(source) = &file.source
+        {
+            object.files.add(id.as_str(), (file.created_at, 0), place(None, Some(&source.space), id));
+        }
+        Ok(())
+    }
+
+    /// Takes each entry of the log, the newest first.
+    pub fn learn(&mut self, view: &dyn StateReader, entry: &ChainedEntry) -> Result<(), StateError> {
+        if let Some(user) = &mut self.user {
+            user.learn_user(entry);
+        }
+        if let Some(object) = &mut self.object {
+            object.learn_object(entry);
+        }
+        if let Some(case) = &mut self.case {
+            case.learn_case(view, entry)?;
+        }
+        Ok(())
+    }
+
+    /// Says which names nothing has ever had.
+    pub fn unknown(&self) -> Vec<String> {
+        let filters =
+            [(&self.user, "user, token or link"), (&self.object, "file or other object"), (&self.case, "case")];
+        let mut unknown = Vec::new();
+        for (filter, kind) in filters {
+            if let Some(filter) = filter
+                && !filter.is_known
+                && filter.ids.is_empty()
+            {
+                unknown.push(format!("the audit log knows no {kind} '{:.200}'", filter.given));
+            }
+        }
+        unknown
+    }
+
+    pub(super) fn select(&self, entry: &ChainedEntry) -> bool {
+        self.user.as_ref().is_none_or(|user| user.is_user_of(entry))
+            && self.object.as_ref().is_none_or(|object| object.is_object_of(entry) || object.is_covered_by(entry))
+            && self.case.as_ref().is_none_or(|case| case.is_case_of(entry) || case.is_covered_by(entry))
+    }
+}
+
+/// The index of names knows only the spelling that a case had.
+fn ids_by_number(view: &dyn StateReader, number: &str) -> Result<BTreeSet<String>, StateError> {
+    let mut ids = BTreeSet::new();
+    for spelling in spellings(number) {
+        ids.extend(name_index::ids(view, NameOf::Case, &spelling)?);
+    }
+    for team in view.scan_keys::<Teams>(&[], None) {
+        ids.extend(cases_with_number(view, &team?, number)?.iter().map(ToString::to_string));
+    }
+    Ok(ids)
+}
