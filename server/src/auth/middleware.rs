@@ -1,6 +1,6 @@
 //! Authentication middleware.
 
-use super::{Auth, token_hash};
+use super::{Auth, guest_tokens, token_hash};
 use axum::{
     extract::{Request, State},
     http::{Extensions, Method},
@@ -102,11 +102,12 @@ impl Caller {
         self.needs_permission_check
     }
 
-    /// Returns the name to record for the caller. For a member with an account, this is the account id.
+    /// Returns the name to record for the caller. For a member with an account, this is the account id, and for a guest
+    /// that of the link.
     pub fn name(&self) -> &str {
         match self.bearer() {
             Some(Bearer { role: Role::Member, person: Some(person), .. }) => person.user.as_str(),
-            Some(bearer) => &bearer.name,
+            Some(bearer) => guest_tokens::link_of(bearer).unwrap_or(&bearer.name),
             None => "",
         }
     }

@@ -12,6 +12,7 @@
 //! Nodes have no cluster state, and clients drop their `Authorization` header on a redirect. A redirect to a node
 //! therefore carries a short-lived token for the material ([`Auth::add_redirect_token`]).
 
+mod guest_tokens;
 mod middleware;
 mod on_node;
 mod passes;
@@ -23,6 +24,7 @@ mod secret_rotation;
 mod tests;
 mod verifying_keys;
 
+pub use guest_tokens::maker_of;
 pub use middleware::{Caller, administrators, server, user};
 pub use on_node::Confirmer;
 pub use revoked::{ISSUED_BEFORE, token_hash};
@@ -350,7 +352,10 @@ impl Auth {
         material: &MaterialId,
         seconds: u64,
     ) -> Result<IssuedToken, Problem> {
-        self.state()?.viewer(caller.name(), by, material, seconds)
+        match &by.parent.share {
+            Some(link) => self.state()?.viewer(&guest_tokens::subject(caller.name(), link), by, material, seconds),
+            None => self.state()?.viewer(caller.name(), by, material, seconds),
+        }
     }
 
     /// Returns the material for which a redirect needs a token, if any. HTTP clients drop `Authorization` when the host

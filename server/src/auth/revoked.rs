@@ -80,7 +80,7 @@ impl RevocationList {
         let is_exempt = bearer.role == Role::Server || (bearer.person.is_some() && bearer.validity.from_s == 0);
         (bearer.validity.from_s < self.issued_before_s() && !is_exempt)
             || bearer.session.as_ref().is_some_and(|session| revoked.contains(session.as_str()))
-            || (bearer.role == Role::Viewer && revoked.contains(&bearer.name))
+            || (bearer.role == Role::Viewer && revoked.contains(super::maker_of(bearer)))
     }
 
     fn current(&self) -> Arc<RevokedSet> {

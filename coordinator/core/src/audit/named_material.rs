@@ -4,7 +4,7 @@ use crate::{
     materials::{records::Materials, spec::StoredPlace},
     state::reader::{StateError, StateReader, decode_part, stored_key},
 };
-use microtome_proto::MaterialId;
+use microtome_proto::{MaterialId, material::Origin};
 use serde::{Deserialize, de::IgnoredAny};
 
 #[derive(Deserialize)]
@@ -13,6 +13,7 @@ pub(super) struct NamedMaterial {
     pub(super) name: String,
     #[serde(default)]
     pub(super) terms: StoredPlace,
+    pub(super) origin: Option<Origin>,
     deleted_at: Option<IgnoredAny>,
 }
 

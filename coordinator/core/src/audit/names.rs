@@ -11,7 +11,10 @@ use crate::{
         records::{Cases, Teams, Users},
     },
     batches::records::Batches,
+    cluster::records::Meta,
+    compat::since,
     deletions::records::KeptCases,
+    erasure::ERASED,
     nodes::records::Nodes,
     runs::records::Runs,
     schedules::records::Schedules,
@@ -21,7 +24,7 @@ use crate::{
         transaction::StateTransaction,
     },
 };
-use microtome_proto::{MaterialId, ShareId, UserId, audit::ChainedEntry, share::ShareTarget};
+use microtome_proto::{MaterialId, RunId, ShareId, UserId, audit::ChainedEntry, share::ShareTarget};
 use std::{collections::BTreeSet, str::FromStr};
 
 /// How many entries are searched for the name of something that is gone.
@@ -127,9 +130,32 @@ impl<'a> Names<'a> {
     }
 
     fn of_share(&self, share: &ShareRecord) -> Result<String, StateError> {
-        let kind = if share.s3.is_some() { "S3 key pair" } else { "link" };
+        let mut kind = if share.s3.is_some() { "S3 key pair" } else { "link" }.to_owned();
+        if self.has_fuller_entries()? {
+            if share.is_guest_link {
+                if share.consultation.is_some() { "consultation" } else { "guest link" }.clone_into(&mut kind);
+            }
+            kind.extend(share.label.as_ref().map(|label| format!(" '{label}'")));
+        }
         let creator = self.find::<Users>(&share.created_by)?.map_or_else(|| share.created_by.clone(), |user| user.name);
-        Ok(if creator.is_empty() { kind.to_owned() } else { format!("{kind} of {creator}") })
+        Ok(if creator.is_empty() { kind } else { format!("{kind} of {creator}") })
+    }
+
+    fn has_fuller_entries(&self) -> Result<bool, StateError> {
+        Ok(self.now.get_record::<Meta>(&())?.unwrap_or_default().protocol() >= since::FULLER_ENTRIES)
+    }
+
+    /// Returns the run of a result that is named after an annotation, whose text must not reach the log.
+    fn run_of_region(&self, material: &NamedMaterial) -> Result<Option<RunId>, StateError> {
+        let Some(origin) = &material.origin else { return Ok(None) };
+        if !self.has_fuller_entries()? {
+            return Ok(None);
+        }
+        let Some(run) = self.find::<Runs>(origin.run.as_str())? else { return Ok(None) };
+        let has_name = run.parameters.as_object().into_iter().flatten().any(|(_, value)| value["name"].is_string());
+        // A standby learns of an erasure while it still has the results.
+        let was_erased = run.outputs.iter().any(|output| output.name == ERASED);
+        Ok((has_name || was_erased).then(|| origin.run.clone()))
     }
 
     fn of_other(&self, id: &str) -> Result<Option<String>, StateError> {
@@ -155,7 +181,13 @@ impl<'a> Names<'a> {
         if let Some(case) = &material.terms.case {
             self.set_case(case.as_str(), entry)?;
         }
-        Ok(material.name)
+        let Some(run) = self.run_of_region(&material)? else { return Ok(material.name) };
+        let name = format!("result of {run}");
+        for text in material.terms.key.iter().chain([&material.name]) {
+            entry.detail = entry.detail.replace(text, &name);
+        }
+        entry.path = material.terms.space.map(|space| format!("{space}/{name}")).unwrap_or_default();
+        Ok(name)
     }
 
     fn set_case(&self, id: &str, entry: &mut ChainedEntry) -> Result<(), StateError> {

@@ -7,7 +7,9 @@ use super::{quotas::check_quota, records::FilesByKey};
 use crate::{
     apply_error::{ApplyError, reject},
     arrivals::repeats,
+    audit::{events::AuditEvent, log::append},
     cluster::{id_allocation::meta, records::has_grants},
+    command::Actor,
     compat::since,
     deletions::apply::keep_overwritten,
     materials::spec::MaterialSpec,
@@ -140,6 +142,11 @@ pub(crate) fn retire_overwritten(
     let kept_ms = keep_s(txn, &record.spec.terms)?.map(|seconds| seconds * 1_000);
     let is_held = record.hold_reason(at).is_some();
     let by = by.map_or("", |owner| &owner.name);
+    if meta(txn)?.protocol() >= since::FULLER_ENTRIES {
+        let name = if by.is_empty() { "(administrator)" } else { by };
+        let uploader = Actor { name: name.to_owned(), address: String::new() };
+        append(txn, at, uploader, AuditEvent::new("overwrite_material", id))?;
+    }
     if kept_ms.is_none() && !is_held && keep_overwritten(txn, at, by, id, record)? {
         return Ok(());
     }

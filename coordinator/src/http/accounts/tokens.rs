@@ -25,7 +25,7 @@ use microtome_proto::{
     token::{Bearer, CreateToken, Grantor, LEEWAY_S, MATERIAL_TOKEN_S, MATERIAL_TOKEN_S_MAX, Role},
 };
 use microtome_server::{
-    auth::{Caller, time_of, token_hash},
+    auth::{Caller, maker_of, time_of, token_hash},
     extract::{Json, Path},
 };
 
@@ -107,5 +107,5 @@ const ALREADY_INVALID: [Code; 3] = [Code::TokenExpired, Code::MaterialTokenExpir
 /// Whether `other` is the caller's own token: one of the same kind, or a material token that they created.
 fn is_same(own: &Bearer, other: &Bearer) -> bool {
     let is_same_kind = (own.role, &own.space, &own.material) == (other.role, &other.space, &other.material);
-    own.name == other.name && !own.name.is_empty() && (is_same_kind || other.role == Role::Viewer)
+    own.name == maker_of(other) && !own.name.is_empty() && (is_same_kind || other.role == Role::Viewer)
 }
