@@ -4,6 +4,7 @@ use crate::{Client, ClientError, generated_requests, transport::Call};
 use microtome_proto::{
     CaseId, Code, DeletionId, MaterialId,
     deletion::{DELETION_HEADER, DeleteOptions, Deletion, DeletionStep},
+    erasure::{Erase, Erasure},
     page::{Page, PageQuery},
 };
 
@@ -39,6 +40,11 @@ impl Client {
     /// One step of `POST /v1/deletions/{id}/purge`.
     pub async fn purge_deletion(&self, id: &DeletionId, cursor: Option<&str>) -> Result<DeletionStep, ClientError> {
         self.send_json(&generated_requests::purge_deletion(id).query("cursor", cursor)).await
+    }
+
+    /// `POST /v1/erasures`.
+    pub async fn erase(&self, wanted: &Erase) -> Result<Erasure, ClientError> {
+        self.send_json(&generated_requests::erase(wanted)?).await
     }
 
     async fn delete_with(&self, call: Call, options: &DeleteOptions) -> Result<Option<DeletionId>, ClientError> {

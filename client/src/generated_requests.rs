@@ -158,6 +158,9 @@ pub(crate) fn purge_deletion(id: impl Display) -> Call { Call::new(Method::POST,
 /// Brings back what a deletion has taken.
 pub(crate) fn undo_deletion(id: impl Display) -> Call { Call::new(Method::POST, format!("/v1/deletions/{id}/undo", id = segment(id))) }
 
+/// Erases cases and files, and says what remains.
+pub(crate) fn erase(body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::POST, "/v1/erasures").json(body) }
+
 /// Streams changes.
 pub(crate) fn listen() -> Call { Call::new(Method::GET, "/v1/events") }
 
@@ -556,6 +559,9 @@ pub(crate) fn delete_user(id: impl Display) -> Call { Call::new(Method::DELETE, 
 
 /// Changes or disables a user.
 pub(crate) fn update_user(id: impl Display, body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::PATCH, format!("/v1/users/{id}", id = segment(id))).json(body) }
+
+/// Lists what depends on a user.
+pub(crate) fn list_leftovers(id: impl Display) -> Call { Call::new(Method::GET, format!("/v1/users/{id}/leftovers", id = segment(id))) }
 
 /// Lists the logins and tokens of a user.
 pub(crate) fn list_sessions(id: impl Display) -> Call { Call::new(Method::GET, format!("/v1/users/{id}/sessions", id = segment(id))) }

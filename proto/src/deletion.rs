@@ -1,6 +1,6 @@
 //! Deletions that can be undone: `/v1/deletions`.
 
-use crate::{DeletionId, Timestamp};
+use crate::{CaseId, DeletionId, Timestamp};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -56,6 +56,9 @@ pub struct Deletion {
     pub places: Vec<String>,
     /// The keys or names of the first few files.
     pub names: Vec<String>,
+    /// The deleted case.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub case: Option<CaseId>,
 }
 
 impl Deletion {
@@ -72,6 +75,7 @@ impl Deletion {
             bytes: 0,
             places: Vec::new(),
             names: Vec::new(),
+            case: None,
         }
     }
 }

@@ -10,7 +10,7 @@ use clap::Subcommand;
 use comfy_table::Cell;
 use microtome_client::{ClientError, fetch_all_pages, transfer::failure::NotFound};
 use microtome_proto::{
-    DeletionId, Timestamp,
+    CaseId, DeletionId, Timestamp,
     case_number::number_key,
     deletion::{Deletion, DeletionKind, DeletionStep},
     page::PageQuery,
@@ -158,6 +158,13 @@ pub(crate) async fn note_overwritten(context: &Context, start: Timestamp) {
     }
 }
 
+/// Returns the cases in the trash that have this number.
+pub(crate) async fn deleted_cases(context: &Context, number: &str) -> Result<Vec<CaseId>, ClientError> {
+    let mut deletions = all(context).await?;
+    deletions.retain(|deletion| deletion.places.first().is_some_and(|name| number_key(name) == number_key(number)));
+    Ok(deletions.into_iter().filter_map(|deletion| deletion.case).collect())
+}
+
 /// Says if a text has the number of a deleted case, which no search finds.
 pub(crate) async fn note_deleted_cases(context: &Context, text: &str) {
     let wanted = number_key(text);
@@ -170,10 +177,7 @@ pub(crate) async fn note_deleted_cases(context: &Context, text: &str) {
             || text.split([' ', ',', '(', ')', '"', '=']).any(|word| word.eq_ignore_ascii_case(number))
         {
             let id = &deletion.id;
-            note(&format!(
-                "{} is in the trash: 'microtome materials undo {id}' brings it back, and 'materials purge {id}' erases it",
-                describe(&deletion)
-            ));
+            note(&format!("{} is in the trash: 'microtome materials undo {id}' brings it back", describe(&deletion)));
         }
     }
 }

@@ -30,6 +30,7 @@ table!(
     |key| key.as_bytes().to_vec(), |bytes| String::from_utf8(bytes.to_vec()).ok(),
     deleted_with: Nothing("an entry goes with the object that its request has made"),
     events: NOT_SHOWN, search: NOT_SEARCHED, recovery: MADE_ANEW, second_site: OF_THIS_CLUSTER,
+    erasure: NO_PATIENT_DATA,
 );
 
 /// Returns the object previously created with this `Idempotency-Key`.
@@ -73,6 +74,7 @@ table!(
     },
     deleted_with: Nothing("it is pruned by age"),
     events: NOT_SHOWN, search: NOT_SEARCHED, recovery: MADE_ANEW, second_site: OF_THIS_CLUSTER,
+    erasure: NO_PATIENT_DATA,
 );
 
 fn period_of(at: Timestamp) -> u64 {

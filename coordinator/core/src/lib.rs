@@ -35,6 +35,7 @@ pub mod command;
 pub mod compat;
 pub mod concatenation;
 pub mod deletions;
+pub mod erasure;
 pub mod grants;
 pub mod holds;
 pub mod idempotency;

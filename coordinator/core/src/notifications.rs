@@ -66,6 +66,7 @@ table!(
     |number| number.to_be_bytes().to_vec(), |bytes| bytes.try_into().ok().map(u64::from_be_bytes),
     deleted_with: Nothing("it goes when its work is done"),
     events: NOT_SHOWN, search: NOT_SEARCHED, recovery: MADE_ANEW, second_site: OF_THIS_CLUSTER,
+    erasure: No("it goes when it is sent"),
 );
 
 /// Queues a notification for each recipient. Drops it if the queue is full, which means that delivery is failing.

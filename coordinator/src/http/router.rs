@@ -2,7 +2,10 @@
 
 use super::{
     App, access,
-    audit::{self, clinical_data::{self, Gives}},
+    audit::{
+        self,
+        clinical_data::{self, Gives},
+    },
     internal::{self, raft},
     leader_forwarding::{self, Forwarding},
     materials::former_ids,
@@ -40,7 +43,8 @@ pub(crate) fn router(app: &Arc<App>, metrics: &Metrics, tracer: &Tracer, console
     open = open.route(CHECK_PATH, get(relay::check_mark));
     let mut routed = BTreeSet::new();
     for operation in tags::all().into_iter().flat_map(|tag| tag.operations) {
-        let Operation { handler: Some((required, handler)), method, router_path, forwarding, gives, .. } = operation else {
+        let Operation { handler: Some((required, handler)), method, router_path, forwarding, gives, .. } = operation
+        else {
             continue;
         };
         // The route for GET also serves HEAD.
@@ -82,7 +86,9 @@ type Route = MethodRouter<Arc<App>>;
 
 fn with_guard(app: &Arc<App>, route: Route, required: Requires, gives: Gives) -> Route {
     let route = match gives {
-        Gives::Always(action) => route.route_layer(from_fn_with_state((Arc::clone(app), action), clinical_data::record)),
+        Gives::Always(action) => {
+            route.route_layer(from_fn_with_state((Arc::clone(app), action), clinical_data::record))
+        }
         Gives::Nothing | Gives::Names | Gives::Recorded => route,
     };
     match required {
@@ -179,7 +185,9 @@ mod tests {
                     "/v1/sources",
                     "/v1/standby",
                     "/v1/conflicts",
+                    "/v1/erasures",
                     "/v1/holds",
+                    "/v1/users/{id}/leftovers",
                     "/v1/materials/{id}/refill",
                 ]) =>
                 {

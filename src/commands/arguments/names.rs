@@ -105,6 +105,15 @@ pub(crate) fn with_name(id: &str, name: &str) -> String {
 }
 
 pub(crate) async fn case(context: &Context, text: &str) -> anyhow::Result<CaseId> {
+    let found = listed_case(context, text).await;
+    if found.as_ref().is_err_and(anyhow::Error::is::<NotFound>) {
+        note_deleted_cases(context, text).await;
+    }
+    found
+}
+
+/// Like [`case`], without a word about the trash.
+pub(crate) async fn listed_case(context: &Context, text: &str) -> anyhow::Result<CaseId> {
     let cases = fetch_all_pages(async |PageQuery { limit, cursor }| {
         let mut search = CaseSearch { limit, cursor, ..CaseSearch::default() };
         if text.contains(char::is_alphanumeric) {
@@ -115,11 +124,7 @@ pub(crate) async fn case(context: &Context, text: &str) -> anyhow::Result<CaseId
         context.client.search_cases(&search).await.map(|page| Page { items: page.items, next_cursor: page.next_cursor })
     });
     let candidates = async { Ok(cases.await?.into_iter().map(|found| (found.case.id, found.case.name)).collect()) };
-    let found = find("case", text, candidates).await;
-    if found.as_ref().is_err_and(anyhow::Error::is::<NotFound>) {
-        note_deleted_cases(context, text).await;
-    }
-    found
+    find("case", text, candidates).await
 }
 
 pub(crate) async fn team(context: &Context, text: &str) -> anyhow::Result<TeamId> {

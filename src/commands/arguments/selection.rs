@@ -124,6 +124,20 @@ impl ChosenFiles {
         if !self.selection.is_given() {
             return Ok(self.ids);
         }
+        confirmed(context, action, self.live_and_trashed(context).await?).await
+    }
+
+    /// Like [`Self::ids_to_erase`], but asks nothing. Also returns the places of a selection in words.
+    pub(crate) async fn with_trash(self, context: &Context) -> anyhow::Result<(Vec<MaterialId>, Option<String>)> {
+        if !self.selection.is_given() {
+            return Ok((self.ids, None));
+        }
+        let files = self.live_and_trashed(context).await?;
+        let places = places_of(context, &files).await;
+        Ok((files.into_iter().map(|file| file.id).collect(), Some(places)))
+    }
+
+    async fn live_and_trashed(&self, context: &Context) -> anyhow::Result<Vec<Chosen>> {
         note_deleted_cases(context, self.selection.filter.as_deref().unwrap_or_default()).await;
         let mut files = match (self.live(context).await, self.trashed(context).await) {
             (Ok(live), Ok(trashed)) => live.into_iter().chain(trashed).collect(),
@@ -135,7 +149,7 @@ impl ChosenFiles {
         self.check_prefix(&files)?;
         // An input takes its results along, so they come first.
         files.sort_by_key(|file| !file.is_result);
-        confirmed(context, action, files).await
+        Ok(files)
     }
 
     pub(crate) async fn ids_in_trash(self, context: &Context) -> anyhow::Result<Vec<MaterialId>> {

@@ -5,6 +5,7 @@ mod attach;
 mod attributes;
 pub(super) mod daily_verbs;
 mod dicom_download;
+mod erase;
 pub(super) mod find;
 mod holds;
 mod import;
@@ -45,6 +46,8 @@ pub(crate) enum MaterialsCommand {
     Untrash(ChosenFiles),
     #[command(flatten)]
     Deletions(DeletionsCommand),
+    /// Erase a patient's cases or files for good, and say what remains elsewhere
+    Erase(erase::EraseArgs),
     /// Move materials to their archive now
     Archive(archive::ArchiveArgs),
     /// Restore materials from their archive
@@ -74,6 +77,7 @@ pub(super) async fn run(context: &Context, command: MaterialsCommand) -> anyhow:
         MaterialsCommand::Trash(options) => move_and_trash::trash(context, options).await,
         MaterialsCommand::Untrash(options) => move_and_trash::untrash(context, options).await,
         MaterialsCommand::Deletions(command) => Box::pin(deletions::run(context, command)).await,
+        MaterialsCommand::Erase(options) => Box::pin(erase::run(context, options)).await,
         MaterialsCommand::Archive(options) => archive::archive(context, options).await,
         MaterialsCommand::Unarchive(options) => archive::unarchive(context, options).await,
         MaterialsCommand::Hold(options) => holds::hold(context, options).await,

@@ -228,7 +228,7 @@ table!(
     /// All users, oldest first.
     Users, b'U', UserId => UserRecord, |id| key_encoding::numbered(id.as_str()), |bytes| key_encoding::exact(key_encoding::take_id(bytes)),
     deleted_with: User,
-    events: READ_ON_DEMAND, search: NOT_SEARCHED, recovery: ONLY_IN_BACKUPS, second_site: Yes,
+    events: READ_ON_DEMAND, search: NOT_SEARCHED, recovery: ONLY_IN_BACKUPS, second_site: Yes, erasure: NO_PATIENT_DATA,
 );
 table!(
     /// Index: users by their names in lower case.
@@ -245,6 +245,7 @@ table!(
     search: NOT_SEARCHED,
     recovery: ONLY_IN_BACKUPS,
     second_site: Partly("only the tokens of service accounts"),
+    erasure: NO_PATIENT_DATA,
 );
 table!(
     /// Index: the sessions of a user.
@@ -266,7 +267,7 @@ table!(
     /// All teams, oldest first.
     Teams, b'T', TeamId => TeamRecord, |id| key_encoding::numbered(id.as_str()), |bytes| key_encoding::exact(key_encoding::take_id(bytes)),
     deleted_with: Team, events: READ_ON_DEMAND, search: NOT_SEARCHED,
-    recovery: Partly("only with one of its cases, and without its members"), second_site: Yes,
+    recovery: Partly("only with one of its cases, and without its members"), second_site: Yes, erasure: NO_PATIENT_DATA,
 );
 table!(
     /// Index: the teams of a user.
@@ -280,6 +281,7 @@ table!(
     deleted_with: Case,
     events: Yes, search: Yes, recovery: Partly("only if it has a file"),
     second_site: Yes,
+    erasure: Yes,
 );
 table!(
     /// Index: the cases of a team, deleted ones left out.
@@ -311,6 +313,7 @@ table!(
     search: NOT_SEARCHED,
     recovery: ONLY_IN_BACKUPS,
     second_site: Partly("only single tokens"),
+    erasure: NO_PATIENT_DATA,
 );
 table!(
     /// Index: identity provider users by the [encoded owner](crate::spaces::records::owner_text) of their uploads.
@@ -337,6 +340,7 @@ table!(
     search: NOT_SEARCHED,
     recovery: ONLY_IN_BACKUPS,
     second_site: Yes,
+    erasure: NO_PATIENT_DATA,
 );
 
 /// Maximum number of sessions or tokens pruned per command.
@@ -351,5 +355,5 @@ table!(
         Some((case, String::from_utf8(reader.to_vec()).ok()?))
     },
     deleted_with: Case,
-    events: READ_ON_DEMAND, search: NOT_SEARCHED, recovery: ONLY_IN_BACKUPS, second_site: Yes,
+    events: READ_ON_DEMAND, search: NOT_SEARCHED, recovery: ONLY_IN_BACKUPS, second_site: Yes, erasure: Yes,
 );

@@ -33,6 +33,7 @@ table!(
     search: NOT_SEARCHED,
     recovery: No("an administrator admits the nodes again"),
     second_site: OF_THIS_CLUSTER,
+    erasure: NO_PATIENT_DATA,
 );
 
 table!(
@@ -45,6 +46,7 @@ table!(
     search: NOT_SEARCHED,
     recovery: No("an administrator admits the nodes again"),
     second_site: OF_THIS_CLUSTER,
+    erasure: NO_PATIENT_DATA,
 );
 
 table!(
@@ -57,4 +59,5 @@ table!(
     search: NOT_SEARCHED,
     recovery: No("an administrator admits the nodes again"),
     second_site: OF_THIS_CLUSTER,
+    erasure: NO_PATIENT_DATA,
 );

@@ -31,6 +31,7 @@ table!(
     Activity, b'_', () => ActivityRecord, |_key| Vec::new(), |bytes| bytes.is_empty().then_some(()),
     deleted_with: Nothing("newer counts replace it"),
     events: READ_ON_DEMAND, search: NOT_SEARCHED, recovery: ONLY_IN_BACKUPS, second_site: OF_THIS_CLUSTER,
+    erasure: NO_PATIENT_DATA,
 );
 
 /// Saves the counts from time to time, so that they outlive deleted files, restarted nodes and the leader.

@@ -31,6 +31,7 @@ table!(
     |key| key.as_bytes().to_vec(), |bytes| String::from_utf8(bytes.to_vec()).ok(),
     deleted_with: Nothing("it goes when its condition ends"),
     events: READ_ON_DEMAND, search: NOT_SEARCHED, recovery: MADE_ANEW, second_site: OF_THIS_CLUSTER,
+    erasure: No("it ends with its cause"),
 );
 table!(
     /// Used bytes of each node's disk, oldest first.
@@ -38,6 +39,7 @@ table!(
     |id| key_encoding::node(id), |bytes| key_encoding::exact(key_encoding::take_node(bytes)),
     deleted_with: Nothing("newer observations replace it"),
     events: READ_ON_DEMAND, search: NOT_SEARCHED, recovery: MADE_ANEW, second_site: OF_THIS_CLUSTER,
+    erasure: NO_PATIENT_DATA,
 );
 
 table!(
@@ -46,4 +48,5 @@ table!(
     |_key| Vec::new(), |bytes| bytes.is_empty().then_some(()),
     deleted_with: Nothing("newer observations replace it"),
     events: READ_ON_DEMAND, search: NOT_SEARCHED, recovery: MADE_ANEW, second_site: OF_THIS_CLUSTER,
+    erasure: NO_PATIENT_DATA,
 );

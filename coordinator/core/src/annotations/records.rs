@@ -45,14 +45,14 @@ table!(
     /// Current annotations by version.
     Annotations, b'(', (MaterialId, u64) => AnnotationRecord, |key| encode_version(key), |bytes| decode_version(bytes),
     deleted_with: Material,
-    events: Yes, search: NOT_SEARCHED, recovery: ONLY_IN_BACKUPS, second_site: Yes,
+    events: Yes, search: NOT_SEARCHED, recovery: ONLY_IN_BACKUPS, second_site: Yes, erasure: Yes,
 );
 table!(
     /// Earlier versions by the number of the change that replaced them.
     AnnotationHistory, b')', (MaterialId, u64) => AnnotationRecord,
     |key| encode_version(key), |bytes| decode_version(bytes),
     deleted_with: Material,
-    events: READ_ON_DEMAND, search: NOT_SEARCHED, recovery: ONLY_IN_BACKUPS, second_site: Yes,
+    events: READ_ON_DEMAND, search: NOT_SEARCHED, recovery: ONLY_IN_BACKUPS, second_site: Yes, erasure: Yes,
 );
 table!(
     /// Index: the current version by annotation id.
@@ -75,4 +75,5 @@ table!(
     |id| key_encoding::material(id), |bytes| key_encoding::exact(key_encoding::take_material(bytes)),
     deleted_with: Nothing("it goes when its work is done"),
     events: NOT_SHOWN, search: NOT_SEARCHED, recovery: MADE_ANEW, second_site: OF_THIS_CLUSTER,
+    erasure: NO_PATIENT_DATA,
 );

@@ -21,6 +21,7 @@ table!(
     |id| key_encoding::material(id), |bytes| key_encoding::exact(key_encoding::take_material(bytes)),
     deleted_with: Nothing("it goes when its work is done"),
     events: NOT_SHOWN, search: NOT_SEARCHED, recovery: MADE_ANEW, second_site: OF_THIS_CLUSTER,
+    erasure: NO_PATIENT_DATA,
 );
 
 /// Updates the queue for a changed material.

@@ -23,7 +23,10 @@ pub(super) fn of_deletion(command: &DeletionCommand, outcome: &Outcome) -> Cover
         DeletionCommand::FollowCase { material } => {
             Entry(AuditEvent::new("delete_material", material).with("with its case"))
         }
-        DeletionCommand::Undo { .. } | DeletionCommand::Purge { .. } | DeletionCommand::GiveWay { .. } => OwnEntries,
+        DeletionCommand::Undo { .. }
+        | DeletionCommand::Purge { .. }
+        | DeletionCommand::Erase { .. }
+        | DeletionCommand::GiveWay { .. } => OwnEntries,
         DeletionCommand::LeaveSpace { .. } => Exempt("prepares the removal of a space, which has its entry"),
     }
 }

@@ -57,6 +57,7 @@ table!(
     |sequence| key_encoding::newest_first(*sequence), |bytes| key_encoding::decode_newest_first(bytes),
     deleted_with: Nothing("the log outlives what it is about"),
     events: READ_ON_DEMAND, search: NOT_SEARCHED, recovery: ONLY_IN_BACKUPS, second_site: OF_THIS_CLUSTER,
+    erasure: No("the chain is never rewritten, so the receipt names it"),
 );
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -74,6 +75,7 @@ table!(
     AuditChain, b'{', () => ChainRecord, |_key| Vec::new(), |bytes| bytes.is_empty().then_some(()),
     deleted_with: Nothing("the log outlives what it is about"),
     events: READ_ON_DEMAND, search: NOT_SEARCHED, recovery: ONLY_IN_BACKUPS, second_site: OF_THIS_CLUSTER,
+    erasure: NO_PATIENT_DATA,
 );
 
 /// A material with consecutive entries, as an export in JSON lines.
@@ -98,6 +100,7 @@ table!(
     |first| key_encoding::newest_first(*first), |bytes| key_encoding::decode_newest_first(bytes),
     deleted_with: Nothing("the log outlives what it is about"),
     events: READ_ON_DEMAND, search: NOT_SEARCHED, recovery: ONLY_IN_BACKUPS, second_site: OF_THIS_CLUSTER,
+    erasure: NO_PATIENT_DATA,
 );
 table!(
     /// The hash of a name, and the id of a material or case that has had it. See [`super::name_index`].
@@ -110,7 +113,7 @@ table!(
     Submitters, b'`', String => Actor,
     |id| id.as_bytes().to_vec(), |bytes| String::from_utf8(bytes.to_vec()).ok(),
     deleted_with: Nothing("the log outlives what it is about"),
-    events: NOT_SHOWN, search: NOT_SEARCHED, recovery: ONLY_IN_BACKUPS, second_site: Yes,
+    events: NOT_SHOWN, search: NOT_SEARCHED, recovery: ONLY_IN_BACKUPS, second_site: Yes, erasure: NO_PATIENT_DATA,
 );
 
 /// An entry that is due for each remaining file of an input folder.
@@ -133,4 +136,5 @@ table!(
     |id| id.as_bytes().to_vec(), |bytes| String::from_utf8(bytes.to_vec()).ok(),
     deleted_with: Nothing("it goes when its work is done"),
     events: NOT_SHOWN, search: NOT_SEARCHED, recovery: MADE_ANEW, second_site: OF_THIS_CLUSTER,
+    erasure: No("it goes when its work is done"),
 );

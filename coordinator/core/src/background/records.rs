@@ -177,4 +177,5 @@ table!(
     search: NOT_SEARCHED,
     recovery: MADE_ANEW,
     second_site: OF_THIS_CLUSTER,
+    erasure: No("it ends with its cause"),
 );

@@ -74,7 +74,7 @@ table!(
         Some((batch, u32::from_be_bytes(page.try_into().ok()?)))
     },
     deleted_with: Nothing("it stays with its batch"),
-    events: NOT_SHOWN, search: NOT_SEARCHED, recovery: ONLY_IN_BACKUPS, second_site: Yes,
+    events: NOT_SHOWN, search: NOT_SEARCHED, recovery: ONLY_IN_BACKUPS, second_site: Yes, erasure: NO_PATIENT_DATA,
 );
 table!(
     /// Index: the batches that have items left.

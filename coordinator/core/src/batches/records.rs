@@ -65,6 +65,7 @@ table!(
     |id| key_encoding::newest_numbered(id.as_str()), |bytes| key_encoding::take_newest_numbered(bytes),
     deleted_with: Nothing("it stays with its runs"),
     events: Yes, search: NOT_SEARCHED, recovery: ONLY_IN_BACKUPS, second_site: Yes,
+    erasure: No("its name and parameters are those of all its runs, so the receipt names it"),
 );
 table!(
     /// The runs of a batch, including previous runs whose results it reused.

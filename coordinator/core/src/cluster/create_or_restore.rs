@@ -70,6 +70,7 @@ table!(
     Founding, b'1', () => FoundingRecord, |_key| Vec::new(), |bytes| bytes.is_empty().then_some(()),
     deleted_with: Nothing("a cluster always has it"),
     events: READ_ON_DEMAND, search: NOT_SEARCHED, recovery: MADE_ANEW, second_site: OF_THIS_CLUSTER,
+    erasure: NO_PATIENT_DATA,
 );
 
 /// Returns the founding record, or the default if there is none.

@@ -47,6 +47,9 @@ pub struct MetaRecord {
     pub audit_last: u64,
     #[serde(skip_serializing_if = "is_default")]
     pub deletion_last: u64,
+    /// After each erasure, every coordinator rewrites its folder.
+    #[serde(skip_serializing_if = "is_default")]
+    pub erasure_last: u64,
     /// Version of the token revocation list, incremented on each change.
     #[serde(skip_serializing_if = "is_default")]
     pub revoked_version: u64,
@@ -141,6 +144,7 @@ table!(
     Meta, b'0', () => MetaRecord, |_key| Vec::new(), |bytes| bytes.is_empty().then_some(()),
     deleted_with: Nothing("a cluster always has it"),
     events: READ_ON_DEMAND, search: NOT_SEARCHED, recovery: MADE_ANEW, second_site: OF_THIS_CLUSTER,
+    erasure: NO_PATIENT_DATA,
 );
 
 /// Whether all coordinators know [`since::GRANTS_WITH_PARENTS`], so that the state may change in its ways.

@@ -18,6 +18,7 @@ use crate::{
         records::{Meta, MetaRecord},
     },
     command::Actor,
+    erasure,
     materials::{
         records::{MaterialRecord, Materials},
         write_record::{discard, store_material_alone},
@@ -95,6 +96,7 @@ pub(crate) fn apply(
             }
             return Ok(Outcome::Step(purge(txn, at, &actor, materials, "for good")?));
         }
+        DeletionCommand::Erase { cases, materials } => erasure::apply::erase(txn, at, &actor, cases, materials)?,
         DeletionCommand::GiveWay { materials } => give_way(txn, at, materials)?,
         DeletionCommand::LeaveSpace { space, records } => {
             spaces::apply::require_removable(txn, at, space)?;

@@ -32,6 +32,11 @@ pub enum DeletionCommand {
         case: Option<CaseId>,
         materials: Vec<MaterialId>,
     },
+    /// See [`crate::erasure`]. A case's files come before it.
+    Erase {
+        cases: Vec<CaseId>,
+        materials: Vec<MaterialId>,
+    },
     /// Like [`Self::Purge`], for lack of room.
     GiveWay {
         materials: Vec<MaterialId>,

@@ -104,13 +104,14 @@ table!(
     deleted_with: Nothing("it goes with the last of its files"), events: READ_ON_DEMAND, search: NOT_SEARCHED,
     recovery: No("its files return as single files in the trash"),
     second_site: No("a second site has a trash of its own"),
+    erasure: NO_PATIENT_DATA,
 );
 table!(
     /// Deleted cases that can be brought back.
     KeptCases, 0xa1, CaseId => KeptCase,
     |id| key_encoding::numbered(id.as_str()), |bytes| key_encoding::exact(key_encoding::take_id(bytes)),
     deleted_with: Nothing("it goes when its time in the trash ends"), events: READ_ON_DEMAND, search: NOT_SEARCHED,
-    recovery: ONLY_IN_BACKUPS, second_site: No("a second site has a trash of its own"),
+    recovery: ONLY_IN_BACKUPS, second_site: No("a second site has a trash of its own"), erasure: Yes,
 );
 table!(
     /// Index: kept cases by the end of their time in the trash.

@@ -60,7 +60,10 @@ fn present(
     let mut deletion = Deletion::new(id.clone(), record.kind, record.at, record.until);
     let case = own_case(view, caller, record)?;
     let has_case = case.is_some();
-    deletion.places.extend(case.map(|(_, name)| name));
+    if let Some((case, name)) = case {
+        deletion.case = Some(case);
+        deletion.places.push(name);
+    }
     let prefix = key_encoding::numbered(id.as_str());
     for entry in view.scan_records::<KeptTotals>(&prefix, None) {
         let ((_, place), totals) = entry?;

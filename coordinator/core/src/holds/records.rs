@@ -79,6 +79,7 @@ table!(
     |place| place.encode(), |bytes| key_encoding::exact(CaseOrSpace::take(bytes)),
     deleted_with: Nothing("a held place cannot be deleted"), events: READ_ON_DEMAND, search: NOT_SEARCHED,
     recovery: No("it returns with the claim of any of its files"), second_site: Yes,
+    erasure: No("what is held is not erased"),
 );
 table!(
     /// Places whose changed hold has yet to reach all their files.
@@ -86,6 +87,7 @@ table!(
     |place| place.encode(), |bytes| key_encoding::exact(CaseOrSpace::take(bytes)),
     deleted_with: Nothing("it goes when all files are reached"), events: READ_ON_DEMAND, search: NOT_SEARCHED,
     recovery: No("a hold that returns spreads again"), second_site: No("a hold that arrives spreads after a take-over"),
+    erasure: NO_PATIENT_DATA,
 );
 table!(
     /// Index: files by the places whose claims they carry.

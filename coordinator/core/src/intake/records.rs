@@ -90,7 +90,7 @@ table!(
     |id| id.as_str().as_bytes().to_vec(),
     |bytes| str::from_utf8(bytes).ok()?.parse().ok(),
     deleted_with: Team,
-    events: READ_ON_DEMAND, search: Yes, recovery: ONLY_IN_BACKUPS, second_site: Yes,
+    events: READ_ON_DEMAND, search: Yes, recovery: ONLY_IN_BACKUPS, second_site: Yes, erasure: NO_PATIENT_DATA,
 );
 
 table!(
@@ -99,7 +99,7 @@ table!(
     |id| key_encoding::material(id),
     |bytes| key_encoding::exact(key_encoding::take_material(bytes)),
     deleted_with: Material,
-    events: NOT_SHOWN, search: NOT_SEARCHED, recovery: MADE_ANEW, second_site: Yes,
+    events: NOT_SHOWN, search: NOT_SEARCHED, recovery: MADE_ANEW, second_site: Yes, erasure: NO_PATIENT_DATA,
 );
 
 table!(
@@ -112,6 +112,7 @@ table!(
     search: Yes,
     recovery: ONLY_IN_BACKUPS,
     second_site: Yes,
+    erasure: Yes,
 );
 table!(
     /// Index: cases by their team and the key of each announced barcode.

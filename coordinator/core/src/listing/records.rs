@@ -97,4 +97,5 @@ table!(
     |bytes| key_encoding::take_text(bytes).map(|(scope, order)| (scope, order.to_vec())),
     deleted_with: Nothing("it indexes several tables, and an entry goes with its record"),
     events: NOT_SHOWN, search: NOT_SEARCHED, recovery: MADE_ANEW, second_site: OF_THIS_CLUSTER,
+    erasure: NO_PATIENT_DATA,
 );

@@ -405,7 +405,7 @@ table!(
     events: Yes,
     search: Yes,
     recovery: Partly("not its S3 checksums, its last use and what intake has noted"),
-    second_site: Partly("not its replicas, and no unfinished upload"),
+    second_site: Partly("not its replicas, and no unfinished upload"), erasure: Yes,
 );
 table!(
     /// Index: materials by their counter, the newest first, without [parts](MaterialRecord::is_partial).

@@ -63,6 +63,7 @@ table!(
     |id| key_encoding::material(id), |bytes| key_encoding::exact(key_encoding::take_material(bytes)),
     deleted_with: Nothing("it is pruned by age"),
     events: NOT_SHOWN, search: NOT_SEARCHED, recovery: ONLY_IN_BACKUPS, second_site: OF_THIS_CLUSTER,
+    erasure: NO_PATIENT_DATA,
 );
 table!(
     /// Index: deleted materials by the time of their deletion.

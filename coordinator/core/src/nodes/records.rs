@@ -48,6 +48,7 @@ table!(
     Nodes, b'n', NodeId => NodeRecord, |id| key_encoding::node(id), |bytes| key_encoding::exact(key_encoding::take_node(bytes)),
     deleted_with: Nothing("a removed node stays, so that its id is refused"),
     events: Yes, search: NOT_SEARCHED, recovery: No("nodes register again"), second_site: OF_THIS_CLUSTER,
+    erasure: NO_PATIENT_DATA,
 );
 table!(
     /// Node ids by instance id.

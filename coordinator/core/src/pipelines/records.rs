@@ -63,11 +63,11 @@ table!(
     Pipelines, b'L', PipelineId => PipelineRecord,
     |id| key_encoding::numbered(id.as_str()), |bytes| key_encoding::exact(key_encoding::take_id(bytes)),
     deleted_with: Nothing("it is removed on request"),
-    events: READ_ON_DEMAND, search: NOT_SEARCHED, recovery: ONLY_IN_BACKUPS, second_site: Yes,
+    events: READ_ON_DEMAND, search: NOT_SEARCHED, recovery: ONLY_IN_BACKUPS, second_site: Yes, erasure: NO_PATIENT_DATA,
 );
 table!(
     /// The hashes of the package and the layer of each `NAME@VERSION` that was removed. Only these bytes can be installed under it again.
     RemovedVersions, b'*', String => String, |title| title.as_bytes().to_vec(), |bytes| String::from_utf8(bytes.to_vec()).ok(),
     deleted_with: Nothing("it guards a version for good"),
-    events: NOT_SHOWN, search: NOT_SEARCHED, recovery: ONLY_IN_BACKUPS, second_site: Yes,
+    events: NOT_SHOWN, search: NOT_SEARCHED, recovery: ONLY_IN_BACKUPS, second_site: Yes, erasure: NO_PATIENT_DATA,
 );

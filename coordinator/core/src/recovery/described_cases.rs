@@ -46,7 +46,7 @@ table!(
     CasesToDescribe, 0x8d, CaseId => Option<u64>,
     |id| key_encoding::numbered(id.as_str()), |bytes| key_encoding::exact(key_encoding::take_id(bytes)),
     deleted_with: Nothing("it goes when its work is done"), events: NOT_SHOWN, search: NOT_SEARCHED,
-    recovery: MADE_ANEW, second_site: OF_THIS_CLUSTER,
+    recovery: MADE_ANEW, second_site: OF_THIS_CLUSTER, erasure: NO_PATIENT_DATA,
 );
 
 impl DescribedCase {

@@ -42,6 +42,7 @@ table!(
     },
     deleted_with: Material,
     events: NOT_SHOWN, search: NOT_SEARCHED, recovery: MADE_ANEW, second_site: OF_THIS_CLUSTER,
+    erasure: NO_PATIENT_DATA,
 );
 
 /// Gives a changed description its versions, unless it brings its own, and marks the replicas that lack it.

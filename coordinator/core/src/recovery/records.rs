@@ -8,5 +8,5 @@ table!(
     ChangedSinceBackup, b'6', MaterialId => Vec<String>, |id| key_encoding::material(id),
     |bytes| key_encoding::exact(key_encoding::take_material(bytes)),
     deleted_with: Nothing("it goes when the review ends"),
-    events: READ_ON_DEMAND, search: NOT_SEARCHED, recovery: MADE_ANEW, second_site: OF_THIS_CLUSTER,
+    events: READ_ON_DEMAND, search: NOT_SEARCHED, recovery: MADE_ANEW, second_site: OF_THIS_CLUSTER, erasure: Yes,
 );

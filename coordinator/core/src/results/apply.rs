@@ -126,7 +126,7 @@ fn erase_if_outputs_are_gone(txn: &mut StateTransaction<'_>, id: &RunId) -> Resu
     erase_results(txn, id)
 }
 
-fn is_gone(txn: &StateTransaction<'_>, id: &MaterialId) -> Result<bool, StateError> {
+pub(crate) fn is_gone(txn: &StateTransaction<'_>, id: &MaterialId) -> Result<bool, StateError> {
     Ok(txn.get_record::<Materials>(id)?.is_none_or(|file| file.is_deleted_for_good()))
 }
 

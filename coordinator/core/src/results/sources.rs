@@ -52,7 +52,7 @@ table!(
     |id| key_encoding::material(id),
     |bytes| key_encoding::exact(key_encoding::take_material(bytes)),
     deleted_with: Nothing("held results need it after their input has gone"),
-    events: NOT_SHOWN, search: NOT_SEARCHED, recovery: ONLY_IN_BACKUPS, second_site: Yes,
+    events: NOT_SHOWN, search: NOT_SEARCHED, recovery: ONLY_IN_BACKUPS, second_site: Yes, erasure: NO_PATIENT_DATA,
 );
 
 pub(crate) fn derivation(

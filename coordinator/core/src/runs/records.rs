@@ -244,12 +244,13 @@ table!(
     search: Partly("only to tell who may see its outputs"),
     recovery: ONLY_IN_BACKUPS,
     second_site: Partly("an unfinished one begins again"),
+    erasure: Partly("a TES task stays, and so do the figures of a published output"),
 );
 table!(
     /// The provenance of each run, as of its latest attempt.
     RunProvenances, b'#', RunId => Provenance, |id| key_encoding::run(id), |bytes| key_encoding::exact(key_encoding::take_run(bytes)),
     deleted_with: Nothing("it stays with its run"),
-    events: READ_ON_DEMAND, search: NOT_SEARCHED, recovery: ONLY_IN_BACKUPS, second_site: Yes,
+    events: READ_ON_DEMAND, search: NOT_SEARCHED, recovery: ONLY_IN_BACKUPS, second_site: Yes, erasure: Yes,
 );
 table!(
     /// Index: runs waiting for a node, by descending priority and then oldest first.

@@ -25,6 +25,7 @@ table!(
     search: NOT_SEARCHED,
     recovery: No("the client begins an unfinished upload again"),
     second_site: OF_THIS_CLUSTER,
+    erasure: No("it is no file yet, and ends by itself"),
 );
 table!(
     /// Parts by upload id and number.
@@ -36,6 +37,7 @@ table!(
     search: NOT_SEARCHED,
     recovery: No("the client begins an unfinished upload again"),
     second_site: OF_THIS_CLUSTER,
+    erasure: NO_PATIENT_DATA,
 );
 table!(
     /// Empty objects whose keys end with `/`, by space and key, with their times. They are not files of the space.
@@ -45,4 +47,5 @@ table!(
     search: NOT_SEARCHED,
     recovery: ONLY_IN_BACKUPS,
     second_site: Yes,
+    erasure: No("a folder can have the files of several patients"),
 );

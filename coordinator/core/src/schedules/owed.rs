@@ -24,7 +24,7 @@ table!(
         Some((schedule, key_encoding::exact(key_encoding::take_material(rest))?))
     },
     deleted_with: Schedule,
-    events: NOT_SHOWN, search: NOT_SEARCHED, recovery: ONLY_IN_BACKUPS, second_site: Yes,
+    events: NOT_SHOWN, search: NOT_SEARCHED, recovery: ONLY_IN_BACKUPS, second_site: Yes, erasure: NO_PATIENT_DATA,
 );
 
 /// What an occurrence has found out about the files that were owed.

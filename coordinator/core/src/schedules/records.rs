@@ -96,7 +96,7 @@ table!(
     Schedules, b'F', ScheduleId => ScheduleRecord,
     |id| key_encoding::numbered(id.as_str()), |bytes| key_encoding::exact(key_encoding::take_id(bytes)),
     deleted_with: Schedule,
-    events: READ_ON_DEMAND, search: NOT_SEARCHED, recovery: ONLY_IN_BACKUPS, second_site: Yes,
+    events: READ_ON_DEMAND, search: NOT_SEARCHED, recovery: ONLY_IN_BACKUPS, second_site: Yes, erasure: NO_PATIENT_DATA,
 );
 table!(
     /// Index: enabled schedules by due time.

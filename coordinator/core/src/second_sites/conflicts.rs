@@ -16,7 +16,7 @@ table!(
     Conflicts, 0x8e, String => Conflict,
     |id| id.as_bytes().to_vec(), |bytes| String::from_utf8(bytes.to_vec()).ok(),
     deleted_with: Nothing("an administrator dismisses it"), events: READ_ON_DEMAND, search: NOT_SEARCHED,
-    recovery: ONLY_IN_BACKUPS, second_site: Yes,
+    recovery: ONLY_IN_BACKUPS, second_site: Yes, erasure: Yes,
 );
 
 pub(crate) fn list_conflict(txn: &mut StateTransaction<'_>, at: Timestamp, text: &str) -> Result<(), StateError> {

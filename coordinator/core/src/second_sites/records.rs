@@ -22,6 +22,7 @@ table!(
     |bytes| key_encoding::take_texts(bytes),
     deleted_with: Nothing("it is removed on request"),
     events: READ_ON_DEMAND, search: NOT_SEARCHED, recovery: ONLY_IN_BACKUPS, second_site: OF_THIS_CLUSTER,
+    erasure: NO_PATIENT_DATA,
 );
 
 pub fn scope_key(scope: &SiteScope) -> String {
@@ -53,5 +54,5 @@ table!(
     Ties, 0x91, Topic => Vec<Tie>,
     |topic| topic.prefix(), |bytes| Topic::parse(&key_encoding::exact(key_encoding::take_text(bytes))?),
     deleted_with: MaterialOrCase, events: NOT_SHOWN, search: NOT_SEARCHED,
-    recovery: No("the next round finds counterparts by their identities"), second_site: Yes,
+    recovery: No("the next round finds counterparts by their identities"), second_site: Yes, erasure: Yes,
 );

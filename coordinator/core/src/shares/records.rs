@@ -72,4 +72,5 @@ table!(
     search: NOT_SEARCHED,
     recovery: ONLY_IN_BACKUPS,
     second_site: Yes,
+    erasure: Yes,
 );

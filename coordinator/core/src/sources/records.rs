@@ -94,6 +94,7 @@ table!(
     |space| space.as_bytes().to_vec(), |bytes| String::from_utf8(bytes.to_vec()).ok(),
     deleted_with: Space,
     events: READ_ON_DEMAND, search: NOT_SEARCHED, recovery: ONLY_IN_BACKUPS, second_site: OF_THIS_CLUSTER,
+    erasure: NO_PATIENT_DATA,
 );
 table!(
     /// The materials of each source. A deleted one leaves what identifies its file, so that no scan brings it back.
@@ -105,6 +106,7 @@ table!(
     },
     deleted_with: Nothing("it outlasts its material, and goes with its source"),
     events: NOT_SHOWN, search: NOT_SEARCHED, recovery: ONLY_IN_BACKUPS, second_site: OF_THIS_CLUSTER,
+    erasure: No("it keeps a scan from bringing the file back, so the receipt names it"),
 );
 table!(
     /// Index: the present files of each source, in the order in which they are hashed.

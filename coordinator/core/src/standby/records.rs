@@ -50,7 +50,7 @@ table!(
     /// Empty in a cluster that has nothing to read from another.
     SiteRole, 0x8f, () => RoleRecord, |_key| Vec::new(), |bytes| bytes.is_empty().then_some(()),
     deleted_with: Nothing("it goes when the peer is merged or forgotten"), events: READ_ON_DEMAND, search: NOT_SEARCHED,
-    recovery: ONLY_IN_BACKUPS, second_site: OF_THIS_CLUSTER,
+    recovery: ONLY_IN_BACKUPS, second_site: OF_THIS_CLUSTER, erasure: NO_PATIENT_DATA,
 );
 
 table!(
@@ -58,6 +58,7 @@ table!(
     CommonRecords, 0x90, Vec<u8> => Option<String>, |key| key.clone(), |bytes| Some(bytes.to_vec()),
     deleted_with: Nothing("it goes when the peer is merged or forgotten"), events: NOT_SHOWN, search: NOT_SEARCHED,
     recovery: ONLY_IN_BACKUPS, second_site: OF_THIS_CLUSTER,
+    erasure: No("the hand-over needs it, so the receipt names it"),
 );
 
 pub fn role(view: &dyn StateReader) -> Result<Option<RoleRecord>, StateError> {

@@ -34,6 +34,8 @@ pub struct Participation {
     pub recovery: Answer,
     /// Whether a standby mirrors it.
     pub second_site: Answer,
+    /// Whether an erasure takes what it says about the patient.
+    pub erasure: Answer,
 }
 
 impl Answer {
@@ -56,6 +58,7 @@ impl Participation {
             && self.search.is_explained()
             && self.recovery.is_explained()
             && self.second_site.is_explained()
+            && self.erasure.is_explained()
     }
 }
 
@@ -69,6 +72,7 @@ pub(crate) mod answers {
     pub(crate) const NOT_SEARCHED: Answer = No("search finds files and cases by their own fields");
     pub(crate) const ONLY_IN_BACKUPS: Answer =
         No("nodes hold descriptions of files and cases alone, so it takes a backup");
+    pub(crate) const NO_PATIENT_DATA: Answer = No("it has at most the id of a case or file");
     pub(crate) const MADE_ANEW: Answer = No("a recovered cluster makes its own");
     pub(crate) const OF_THIS_CLUSTER: Answer = No("it is about this cluster's own machines or work");
 }

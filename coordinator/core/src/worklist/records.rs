@@ -54,7 +54,7 @@ table!(
         Some((Topic::parse(&id)?, u64::from_be_bytes(number.try_into().ok()?)))
     },
     deleted_with: MaterialOrCase,
-    events: Yes, search: NOT_SEARCHED, recovery: ONLY_IN_BACKUPS, second_site: Yes,
+    events: Yes, search: NOT_SEARCHED, recovery: ONLY_IN_BACKUPS, second_site: Yes, erasure: Yes,
 );
 table!(
     /// The notes that wait for a user, newest first.
@@ -75,5 +75,5 @@ table!(
         Some((material, String::from_utf8(reader.to_vec()).ok()?))
     },
     deleted_with: Material,
-    events: READ_ON_DEMAND, search: NOT_SEARCHED, recovery: ONLY_IN_BACKUPS, second_site: Yes,
+    events: READ_ON_DEMAND, search: NOT_SEARCHED, recovery: ONLY_IN_BACKUPS, second_site: Yes, erasure: Yes,
 );

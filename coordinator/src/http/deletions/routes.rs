@@ -1,10 +1,11 @@
 //! `/v1/deletions`.
 
-use super::handlers;
+use super::{erasure, handlers};
 use crate::{
     core::access::Action,
     http::{
-        access::Requires, audit::clinical_data::Gives,
+        access::Requires,
+        audit::clinical_data::Gives,
         openapi::{
             common::{next, page, text},
             handler_types::SchemaRef,
@@ -13,7 +14,7 @@ use crate::{
     },
 };
 use microtome_proto::{Code, DeletionId};
-use serde_json::Value;
+use serde_json::{Value, json};
 
 pub(crate) fn api_tag() -> ApiTag {
     ApiTag {
@@ -38,6 +39,12 @@ pub(crate) fn api_tag() -> ApiTag {
                     .handler(Requires::Cluster(Action::See), Gives::Names, handlers::purge),
             )
             .errors(&[Code::OnHold]),
+            Operation::post("/v1/erasures", "erase", "Erases cases and files, and says what remains")
+                .handler(Requires::Cluster(Action::Administer), Gives::Names, erasure::erase)
+                .text("Also takes their links, and their names and regions in runs. If anything is held, nothing is erased.")
+                .example(json!({ "cases": ["case-1"], "dry_run": true }))
+                .returns(200, "The preview or the receipt.")
+                .errors(&[Code::NotFound, Code::OnHold, Code::Conflict, Code::Upgrading]),
         ],
     }
 }

@@ -1,0 +1,11 @@
+//! Erases a patient's data. That is a deletion for good, which also takes the texts that a deletion leaves behind.
+//!
+//! Each table [declares](crate::state::participation::Participation::erasure) what becomes of its records.
+
+pub(crate) mod apply;
+pub mod receipt;
+mod runs;
+pub mod scope;
+
+/// Takes the place of a name.
+pub(crate) const ERASED: &str = "erased";
