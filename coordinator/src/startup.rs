@@ -201,6 +201,7 @@ async fn join_and_monitor(group: &raft::RaftGroup) -> Result<(), CoordinatorErro
         never = group.exchange_heartbeats() => match never {},
         never = group.replace_failed_leaders() => match never {},
         never = group.save_state_regularly() => match never {},
+        never = Box::pin(group.rewrite_after_erasures()) => match never {},
         Err(unusable) = group.watch_store() => return Err(unusable),
         outgrown = group.wait_until_too_old() => return Err(outgrown),
     };

@@ -19,6 +19,7 @@ pub(crate) mod network;
 mod peer_calls;
 mod quorum_recovery;
 mod recent_entries;
+mod rewriting;
 mod silence_detector;
 pub(crate) mod state_machine;
 #[cfg(test)]

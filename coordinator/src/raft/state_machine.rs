@@ -124,7 +124,8 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
     async fn try_create_snapshot_builder(&mut self, force: bool) -> Option<StateSnapshotBuilder> {
         let newest = self.snapshots.newest().map_or(0, |snapshot| snapshot.header().index);
         let entries = self.position.applied.map_or(0, |applied| applied.index).saturating_sub(newest);
-        if !force && !is_worth_a_snapshot(entries, self.state.records()) && !has_many_changes(&self.state) {
+        let is_due = is_worth_a_snapshot(entries, self.state.records()) || has_many_changes(&self.state);
+        if !force && !is_due && !self.snapshots.is_wanted() {
             return None;
         }
         Some(self.get_snapshot_builder().await)

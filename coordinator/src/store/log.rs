@@ -14,7 +14,10 @@ use std::{
     io,
     ops::Range,
     path::Path,
-    sync::Arc,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
     thread,
     time::{Duration, Instant},
 };
@@ -45,6 +48,7 @@ struct Shared {
     tail: Mutex<LogTail>,
     committed: Mutex<Option<Vec<u8>>>,
     fault: Mutex<Option<StoreError>>,
+    ends_segment: AtomicBool,
 }
 
 impl Log {
@@ -57,6 +61,7 @@ impl Log {
             tail: Mutex::new(LogTail::new(entries.start, entries.end)),
             committed: Mutex::default(),
             fault: Mutex::default(),
+            ends_segment: AtomicBool::new(false),
         });
         let (queue, writes) = mpsc::channel(QUEUE_LEN_MAX);
         let writer = Arc::clone(&shared);
@@ -136,6 +141,26 @@ impl Log {
         self.durably(RecordKind::Entry, Vec::new()).await
     }
 
+    /// Begins a new segment, and returns the number of the newest. Earlier ones go once their entries are purged.
+    pub(crate) async fn begin_segment(&self) -> io::Result<u32> {
+        self.shared.ends_segment.store(true, Ordering::SeqCst);
+        self.flush().await?;
+        Ok(self.shared.segments.present()?.1)
+    }
+
+    /// Deletes the segments before this one, whose entries must be purged.
+    pub(crate) async fn delete_segments_before(&self, segment: u32) -> io::Result<()> {
+        // Only a new segment can say that the older ones are not needed. Each write then deletes one.
+        self.begin_segment().await?;
+        for _ in self.shared.segments.present()?.0..segment {
+            self.flush().await?;
+        }
+        if self.shared.segments.present()?.0 < segment {
+            return Err(io::Error::other(format!("a segment of the log before {segment} cannot be deleted")));
+        }
+        Ok(())
+    }
+
     /// Syncs the [end file](super::log_end). Blocks, but does not hold up writes.
     pub(crate) fn sync_end(&self) -> io::Result<()> {
         self.shared.segments.end.sync()
@@ -194,6 +219,7 @@ fn write_all(shared: &Shared, mut files: SegmentWriter, mut queue: mpsc::Receive
             .iter()
             .flat_map(|write| write.records.iter().map(|(number, bytes)| LogRecord::new(write.kind, *number, bytes)));
         let committed = committed.as_deref().map(|committed| LogRecord::new(RecordKind::Committed, 0, committed));
+        files.is_ended = shared.ends_segment.swap(false, Ordering::SeqCst);
         let result = files.write(records.chain(committed));
         let result = result.map_err(|error| shared.note_fault(StoreError::io(&shared.segments.folder, error)));
         let stored = shared.segments.bounds();

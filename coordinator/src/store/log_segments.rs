@@ -15,7 +15,7 @@ use parking_lot::Mutex;
 use std::{
     collections::VecDeque,
     fs::{self, File},
-    io,
+    io, mem,
     ops::Range,
     os::unix::fs::FileExt as _,
     path::{Path, PathBuf},
@@ -97,6 +97,12 @@ impl Segments {
         metadata.start..entries.back().map_or(metadata.start, |(last, _)| last + 1)
     }
 
+    /// Returns the numbers of the oldest and the newest segment on the disk.
+    pub(super) fn present(&self) -> io::Result<(u32, u32)> {
+        let numbers = segment_numbers(&self.folder)?;
+        Ok((numbers.iter().copied().min().unwrap_or(0), numbers.into_iter().max().unwrap_or(0)))
+    }
+
     /// Passes the entries in `range` to `take` in order until it returns `false`. Returns whether it took all.
     pub(super) fn read(&self, range: Range<u64>, mut take: impl FnMut(u64, &[u8]) -> bool) -> Result<bool, StoreError> {
         // The lock keeps the segments from being deleted.
@@ -126,6 +132,8 @@ pub(super) struct SegmentWriter {
     end: LogPosition,
     /// Segments that wait to be deleted.
     obsolete: Range<u32>,
+    /// Whether the next write begins a segment, even if it fits into this one.
+    pub(super) is_ended: bool,
 }
 
 impl SegmentWriter {
@@ -166,7 +174,7 @@ impl SegmentWriter {
         file.sync_data().and_then(|()| durable_fs::sync_folder(folder)).map_err(failed)?;
 
         let segments = Arc::new(Segments { folder: folder.to_owned(), end: end_file, contents: Mutex::new(contents) });
-        Ok(Self { segments, file, end, obsolete: present.into_iter().fold(oldest, u32::min)..oldest })
+        Ok(Self { segments, file, end, obsolete: present.into_iter().fold(oldest, u32::min)..oldest, is_ended: false })
     }
 
     /// Makes the records durable. A crash meanwhile may keep the first few of them.
@@ -174,7 +182,7 @@ impl SegmentWriter {
         let metadata;
         let mut records: Vec<_> = [LogRecord::synced(self.end)].into_iter().chain(records).collect();
         let len: usize = records.iter().map(LogRecord::stored_len).sum();
-        if self.end.offset as usize + len <= SEGMENT_LEN {
+        if !mem::take(&mut self.is_ended) && self.end.offset as usize + len <= SEGMENT_LEN {
             self.file.write_all_at(&log_record::encode(&records, self.end), self.end.offset.into())?;
             self.file.sync_data()?;
         } else {

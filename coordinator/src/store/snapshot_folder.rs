@@ -10,6 +10,7 @@ use std::{
     fs::{self, File},
     io::{self, Write},
     path::{Path, PathBuf},
+    sync::atomic::{AtomicU64, Ordering},
 };
 
 /// If the newest snapshot is damaged, the previous one and the log can still rebuild the state.
@@ -17,6 +18,8 @@ const KEPT: usize = 2;
 const EXTENSION: &str = "snapshot";
 /// Name prefix of incomplete files.
 const UNFINISHED: &str = ".new-";
+/// The file with the number of the last erasure after which the data folder was rewritten.
+const ERASURE_MARK: &str = "erased";
 /// Bytes written between two syncs. The log's syncs wait for these, so a single one at the end would hold up writes.
 const SYNC_LEN: usize = 2 << 20;
 
@@ -25,6 +28,8 @@ const SYNC_LEN: usize = 2 << 20;
 pub(crate) struct Snapshots {
     folder: PathBuf,
     newest: Mutex<Option<Snapshot>>,
+    /// The index of an entry that a snapshot must cover, however little has changed.
+    wanted: AtomicU64,
 }
 
 impl Snapshots {
@@ -52,7 +57,7 @@ impl Snapshots {
                 }
             }
         }
-        Ok(Self { folder: folder.to_owned(), newest: Mutex::new(newest) })
+        Ok(Self { folder: folder.to_owned(), newest: Mutex::new(newest), wanted: AtomicU64::new(0) })
     }
 
     /// The newest snapshot.
@@ -95,6 +100,41 @@ impl Snapshots {
             }
         }
         Ok(snapshot)
+    }
+
+    pub(crate) fn want(&self, index: u64) {
+        self.wanted.store(index, Ordering::Relaxed);
+    }
+
+    pub(crate) fn is_wanted(&self) -> bool {
+        self.newest.lock().as_ref().map_or(0, |newest| newest.header().index) < self.wanted.load(Ordering::Relaxed)
+    }
+
+    /// Deletes all that is older than the newest snapshot. A copy of that takes over as the reserve. Blocks.
+    pub(crate) fn delete_earlier(&self) -> io::Result<()> {
+        let Some(newest) = self.newest() else { return Ok(()) };
+        let reserve = self.folder.join(file_name(&newest)).with_extension(format!("copy.{EXTENSION}"));
+        if let Some(copy) = self.copy(&newest)?.received {
+            durable_fs::rename(&copy.keep().map_err(|error| error.error)?, &reserve)?;
+        }
+        for entry in fs::read_dir(&self.folder)? {
+            let path = entry?.path();
+            match path.extension() {
+                Some(extension) if extension == EXTENSION && path < reserve => drop(gradual_removal::remove(&path)?),
+                Some(extension) if extension == "damaged" => fs::remove_file(path)?,
+                _ => {}
+            }
+        }
+        durable_fs::sync_folder(&self.folder)
+    }
+
+    /// Returns 0 if there was none.
+    pub(crate) fn last_erasure(&self) -> u64 {
+        fs::read_to_string(self.folder.join(ERASURE_MARK)).ok().and_then(|text| text.parse().ok()).unwrap_or(0)
+    }
+
+    pub(crate) fn mark_erasure(&self, number: u64) -> io::Result<()> {
+        durable_fs::write(&self.folder.join(ERASURE_MARK), number.to_string().as_bytes())
     }
 
     /// Ignores snapshots that end before `index`. The log entries that follow them have been purged.
@@ -238,6 +278,18 @@ mod tests {
         let path = folder.path().join(format!("{:020}.snapshot", 1));
         File::options().write(true).open(&path).unwrap().set_len(len / 2).unwrap();
         assert!(Snapshots::open(folder.path()).unwrap().newest().is_none());
+    }
+
+    #[test]
+    fn after_an_erasure_a_copy_of_the_newest_snapshot_is_the_reserve() {
+        let folder = tempfile::tempdir().unwrap();
+        let snapshots = Snapshots::open(folder.path()).unwrap();
+        write(&snapshots, 1, 50);
+        write(&snapshots, 2, 60);
+        snapshots.delete_earlier().unwrap();
+        assert_eq!(files(folder.path()).unwrap().len(), 2);
+        fs::write(folder.path().join(format!("{:020}.snapshot", 2)), b"damaged").unwrap();
+        assert_eq!(Snapshots::open(folder.path()).unwrap().newest().unwrap().header().records, 60);
     }
 
     #[test]

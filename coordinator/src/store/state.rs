@@ -138,6 +138,12 @@ impl State {
         catch_panic(|| database.update(path, update)).inspect_err(|_| *self.0.read().unsaved.lock() = None)
     }
 
+    /// Like [`Self::save`], into a new database, which has no earlier values in its free pages.
+    pub(crate) fn save_anew(&self, path: &Path) -> io::Result<()> {
+        *self.0.read().unsaved.lock() = None;
+        self.save(path)
+    }
+
     /// Saves the state and closes its database. Blocks.
     pub(crate) fn close(&self, path: &Path, snapshots: &Snapshots) -> io::Result<()> {
         let saved = self.save(path);
