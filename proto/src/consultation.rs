@@ -133,6 +133,9 @@ pub struct CreateConsultationAdditions {
     /// What the guest is asked: at most 4096 bytes. It is shown as it is, whatever the link hides.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub question: Option<String>,
+    /// Whether a guest from whom identifiers are hidden sees the names, comments and authors of others' annotations.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub comments: bool,
 }
 
 /// A [`Consultation`] with its later fields.

@@ -59,10 +59,13 @@ pub(crate) struct ConsultArgs {
     /// Let the guest see annotations and add their own
     #[arg(long)]
     annotate: bool,
+    /// Also show the names, comments and authors of annotations; --hide removes nothing from these
+    #[arg(long, requires = "annotate")]
+    show_comments: bool,
 }
 
 pub(crate) async fn consult(context: &Context, options: ConsultArgs) -> anyhow::Result<()> {
-    let ConsultArgs { case, label, question, days, hide, passcode_file, downloads, annotate } = options;
+    let ConsultArgs { case, label, question, days, hide, passcode_file, downloads, annotate, show_comments } = options;
     let passcode = passcode_file.map(|file| password_input::get(Some(&file), "")).transpose()?.map(Confidential);
     let new = CreateConsultation {
         expires_in_s: u64::from(days) * 86_400,
@@ -74,6 +77,7 @@ pub(crate) async fn consult(context: &Context, options: ConsultArgs) -> anyhow::
     };
     let mut new = Extended::new(new, CreateConsultationAdditions::default());
     new.added.question = question;
+    new.added.comments = show_comments;
     let created = context.client.create_full_consultation(&names::case(context, &case).await?, &new).await?;
     let wanted_end = Timestamp::now().plus_millis(new.base.expires_in_s * 1_000);
     if created.expires_at.plus_millis(CLOCK_TOLERANCE_MS) < wanted_end {

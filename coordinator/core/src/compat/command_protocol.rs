@@ -40,6 +40,11 @@ impl Command {
             | Self::RequireVersion { .. }
             | Self::Arrival(ArrivalCommand::Restate { .. })
             | Self::Space(SpaceCommand::SkipTrash { .. }) => UNDO,
+            Self::Share(ShareCommand::Create { record, .. })
+                if record.consultation.as_ref().is_some_and(|terms| terms.comments) =>
+            {
+                UNDO
+            }
             Self::Account(AccountCommand::CreateCase(new)) if new.identity.is_some() => ARRIVALS,
             Self::CreateMaterial(new) if !is_default(&new.spec.lineage) => ARRIVALS,
             Self::ConcatenateParts(new) if !is_default(&new.spec.lineage) => ARRIVALS,

@@ -18,6 +18,7 @@ use crate::{
 };
 use microtome_proto::{
     CaseId, Extended, Timestamp,
+    annotation::AnnotationVersion,
     consultation::{
         Consultation, ConsultationAdditions, ConsultedSlide, ConsultedSlideAdditions, FullConsultation,
         SentConsultation,
@@ -25,6 +26,11 @@ use microtome_proto::{
     redaction::Redaction,
     share::ShareTarget,
 };
+use serde_json::Value;
+
+const TEAM: &str = "The team";
+const SHOWN_MEMBERS: [&str; 5] = ["type", "id", "geometry", "nucleusGeometry", "properties"];
+const SHOWN_PROPERTIES: [&str; 4] = ["objectType", "classification", "color", "isLocked"];
 
 /// A consultation whose link works.
 pub struct OpenConsultation {
@@ -41,6 +47,31 @@ impl OpenConsultation {
 
     pub fn guest(&self) -> &str {
         self.share.record.label.as_deref().unwrap_or("Consultant")
+    }
+
+    /// Signs the guest's annotations.
+    pub fn author(&self) -> String {
+        format!("{} (guest {})", self.guest(), self.share.id)
+    }
+
+    /// Leaves only the outlines and classes of what others have drawn, if their texts could identify the patient.
+    pub fn hide_texts(&self, annotations: &mut [AnnotationVersion]) {
+        if self.share.hide != Redaction::Identifiers || self.terms.comments {
+            return;
+        }
+        let guest = self.author();
+        // A colleague may have added a comment to the guest's own.
+        for annotation in annotations.iter_mut().filter(|annotation| annotation.author != guest) {
+            TEAM.clone_into(&mut annotation.author);
+            if annotation.created_by != guest {
+                TEAM.clone_into(&mut annotation.created_by);
+            }
+            let Some(feature) = &mut annotation.feature else { continue };
+            feature.retain(|member, _| SHOWN_MEMBERS.contains(&member.as_str()));
+            if let Some(Value::Object(properties)) = feature.get_mut("properties") {
+                properties.retain(|name, _| SHOWN_PROPERTIES.contains(&name.as_str()));
+            }
+        }
     }
 
     pub fn show(&self, view: &dyn StateReader) -> Result<FullConsultation, StateError> {

@@ -54,6 +54,9 @@ pub struct ConsultationTerms {
     pub annotates: bool,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub question: Option<String>,
+    /// Whether the texts of annotations are shown although identifiers are hidden.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub comments: bool,
 }
 
 impl ShareRecord {

@@ -27,8 +27,9 @@ use crate::{
     },
     http::{
         App, Shared,
-        access::{RequestActor, Requires, forbidden}, audit::clinical_data::{Gives, READ_ANNOTATIONS, READ_CASE, Reader},
+        access::{RequestActor, Requires, forbidden},
         annotations::handlers as annotating,
+        audit::clinical_data::{Gives, READ_ANNOTATIONS, READ_CASE, Reader},
         leader_forwarding,
         openapi::route_declaration::{ApiTag, Operation},
         teams::routes::case,
@@ -138,8 +139,13 @@ async fn create(
     }
     let id = ShareId::from_random(rand::random());
     let link = format!("{id}.{:032x}", rand::random::<u128>());
-    let terms =
-        ConsultationTerms { passcode, downloads: new.downloads, annotates: new.annotates, question: added.question };
+    let terms = ConsultationTerms {
+        passcode,
+        downloads: new.downloads,
+        annotates: new.annotates,
+        question: added.question,
+        comments: added.comments,
+    };
     let mut record = ShareRecord {
         is_guest_link: true,
         hide: new.hide.unwrap_or(Redaction::Identifiers),
@@ -206,7 +212,11 @@ async fn show(
     app.scan(move |snapshot| Ok(axum::Json(open.show(snapshot.view)?))).await
 }
 
-async fn list_sent(State(app): Shared, reader: Reader, Path(case): Path<CaseId>) -> Result<axum::Json<Vec<SentConsultation>>, Problem> {
+async fn list_sent(
+    State(app): Shared,
+    reader: Reader,
+    Path(case): Path<CaseId>,
+) -> Result<axum::Json<Vec<SentConsultation>>, Problem> {
     let id = case.clone();
     let sent = app.scan(move |snapshot| consultations::of_case(snapshot.view, &id, Timestamp::now())).await?;
     if !sent.is_empty() {
@@ -261,7 +271,8 @@ async fn list(
     Json(request): Json<GuestAnnotations>,
 ) -> Result<axum::Json<AnnotationPage>, Problem> {
     let (open, id) = annotated(&app, &request).await?;
-    let page = app.read_state(|view| annotations::views::page::<Annotations>(view, &id, request.since, true))?;
+    let mut page = app.read_state(|view| annotations::views::page::<Annotations>(view, &id, request.since, true))?;
+    open.hide_texts(&mut page.items);
     if !page.items.is_empty() {
         guest_reader(&app, &parts, &open).await.got_all(READ_ANNOTATIONS, [id.as_str()]);
     }
@@ -274,7 +285,7 @@ async fn change(
     Json(request): Json<GuestAnnotations>,
 ) -> Result<axum::Json<ChangedAnnotations>, Problem> {
     let (open, material) = annotated(&app, &request).await?;
-    let author = format!("{} (guest {})", open.guest(), open.share.id);
+    let author = open.author();
     let mut edits = annotating::validated_all(request.changes)?;
     for edit in &mut edits {
         let stored = app.read_state(|view| {
