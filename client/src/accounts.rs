@@ -244,6 +244,11 @@ impl Client {
         self.page(generated_requests::list_sessions(id), query).await
     }
 
+    /// `GET /v1/users/{id}/leftovers`.
+    pub async fn leftovers(&self, id: &UserId) -> Result<Vec<microtome_proto::grant::Leftover>, ClientError> {
+        self.send_json(&generated_requests::list_leftovers(id)).await
+    }
+
     /// `DELETE /v1/users/{id}/sessions/{session}`.
     ///
     /// # Errors

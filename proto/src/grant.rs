@@ -46,3 +46,22 @@ pub struct Grant {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub suspended: Option<String>,
 }
+
+/// Something that depends on a user, and needs a decision when their access ends: `GET /v1/users/{id}/leftovers`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[non_exhaustive]
+pub struct Leftover {
+    /// The id of a link, invitation, case, team or schedule, or the name of a space.
+    pub id: String,
+    /// What it is, in a sentence.
+    pub text: String,
+    /// Whether it still lets somebody in.
+    pub gives_access: bool,
+}
+
+impl Leftover {
+    /// One that lets nobody in.
+    pub fn new(id: &impl ToString, text: String) -> Self {
+        Self { id: id.to_string(), text, gives_access: false }
+    }
+}

@@ -3,14 +3,14 @@
 use super::arguments::names;
 use crate::{
     commands::{Context, arguments::password_input, teams::invite},
-    terminal::time,
+    terminal::{note, time},
     user_input::values::parse_duration,
 };
 use clap::{Args, Subcommand};
 use comfy_table::Cell;
 use microtome_client::fetch_all_pages;
 use microtome_proto::{
-    SessionId,
+    SessionId, UserId,
     account::{Confidential, CreateAccessToken, CreateInvitation, CreateUser, PatchUser, User},
 };
 use std::{path::PathBuf, time::Duration};
@@ -183,7 +183,11 @@ pub(crate) async fn run(context: &Context, command: UsersCommand) -> anyhow::Res
                 display_name: or_none(set.display_name),
                 email: or_none(set.email),
             };
-            print_user(context, &context.client.patch_user(&id, &patch).await?)
+            print_user(context, &context.client.patch_user(&id, &patch).await?)?;
+            if patch.password.is_some() || patch.disabled == Some(true) {
+                note_leftovers(context, &id).await;
+            }
+            Ok(())
         }
         UsersCommand::Rm { user, with_materials } => {
             let id = names::user(context, &user).await?;
@@ -231,6 +235,19 @@ pub(crate) async fn run(context: &Context, command: UsersCommand) -> anyhow::Res
             context.client.end_session(&id, &session).await?;
             context.terminal.done(&format!("revoked {session}"))
         }
+    }
+}
+
+async fn note_leftovers(context: &Context, user: &UserId) {
+    match context.client.leftovers(user).await {
+        Ok(leftovers) => {
+            leftovers.iter().for_each(|leftover| note(&leftover.text));
+            if leftovers.iter().any(|leftover| leftover.gives_access) {
+                note("if the password was stolen, end each link and key pair with 'microtome account grants --end ID'");
+            }
+        }
+        // The change is made, and may have ended the caller's own login.
+        Err(error) => note(&format!("cannot list what the user leaves behind: {error}")),
     }
 }
 

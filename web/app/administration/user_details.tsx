@@ -1,13 +1,13 @@
 // One user, as administrators see them.
 
 import { Edit } from "../api/edits.ts";
-import type { PatchUser, User } from "../api/generated.ts";
+import type { Leftover, PatchUser, User } from "../api/generated.ts";
 import { personName } from "../cases/colleagues.ts";
 import { localTime } from "../format.ts";
-import { api, navigate } from "../services.ts";
+import { api, navigate, store } from "../services.ts";
 import { type Actions, Pending } from "../ui/actions.tsx";
 import type { Child } from "../ui/controls.tsx";
-import { confirm, openForm } from "../ui/dialog.tsx";
+import { confirm, openForm, showMessage } from "../ui/dialog.tsx";
 import { checkbox, password, text } from "../ui/dialog_fields.tsx";
 import { useLive } from "../ui/hooks.ts";
 import { properties, Section } from "./layout.tsx";
@@ -46,10 +46,10 @@ export function UserDetails({ id }: { id: string }): Child {
   if (!user) return <Pending of={loaded} />;
   const save: Save = (patch) => api.patch(path, patch);
   const disable = () =>
-    confirm(`Disable ${user.name}?`, "All their logins and tokens end. Their files are kept.", "Disable", () => save({ disabled: true }));
+    confirm(`Disable ${user.name}?`, "All their logins and tokens end. Their files are kept.", "Disable", () => save({ disabled: true })).then(showLeftovers);
   const actions: Actions = [
     ["Edit", () => editUser(user, path)],
-    !user.service && !user.issuer && ["Set password", () => setPassword(user, save)],
+    !user.service && !user.issuer && ["Set password", () => setPassword(user, save).then(showLeftovers)],
     user.disabled ? ["Enable", () => save({ disabled: false })] : ["Disable", disable],
     ["Delete", () => deleteUser(user)],
   ];
@@ -73,7 +73,17 @@ function editUser(user: User, path: string): Promise<unknown> {
   });
 }
 
-function setPassword(user: User, save: Save): Promise<unknown> {
+async function showLeftovers(user: User | undefined): Promise<void> {
+  // Whoever sets their own password has just been logged out.
+  if (!user || user.id === store.state.me?.user?.id) return;
+  const leftovers = await api.get<Leftover[]>(`/v1/users/${user.id}/leftovers`);
+  if (leftovers.length === 0) return;
+  const advice = leftovers.some((leftover) => leftover.gives_access) && "If the password was stolen, end the links and key pairs under Grants.";
+  // The page behind it shows the change meanwhile.
+  void showMessage(`What ${user.name} leaves behind`, ...leftovers.map(({ text }) => `${text}.`), advice);
+}
+
+function setPassword(user: User, save: Save): Promise<User | undefined> {
   return openForm({
     title: `Set the password of ${user.name}`,
     text: ["All their logins end."],

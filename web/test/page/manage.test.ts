@@ -66,6 +66,8 @@ test("a user is created, edited, disabled and enabled", async () => {
   await submit(admin, { Name: "ada", Password: "a first password" });
   await act(admin, "Edit", { "E-mail address (optional)": "ada@lab.example" });
   await act(admin, "Set password", { "New password": PASSWORD });
+  await admin.getByText("Links for resetting the password go to ada@lab.example").waitFor();
+  await admin.keyboard.press("Escape");
   await act(admin, "Disable");
   const user = (await list<User>("/v1/users")).find(({ name }) => name === "ada");
   assert.deepEqual([user?.email, user?.disabled], ["ada@lab.example", true]);

@@ -55,7 +55,12 @@ pub fn list(view: &dyn StateReader, caller: &Subject, at: Timestamp) -> Result<V
     Ok(grants)
 }
 
-fn of_share(view: &dyn StateReader, id: &ShareId, share: ShareRecord, at: Timestamp) -> Result<Grant, StateError> {
+pub(super) fn of_share(
+    view: &dyn StateReader,
+    id: &ShareId,
+    share: ShareRecord,
+    at: Timestamp,
+) -> Result<Grant, StateError> {
     let valid = ValidShare::check(view, id, share.clone(), at)?;
     let verb = match &share.consultation {
         Some(terms) => [("view", true), ("annotate", terms.annotates), ("download", terms.downloads)]

@@ -5,7 +5,7 @@ use crate::{
         access::{Action, Resource, Subject},
         accounts::{commands::AccountCommand, records::Sessions},
         command::Command,
-        grants::views,
+        grants::{leftovers, views},
         shares::{commands::ShareCommand, records::ShareRecord, views::policy},
         state::reader::TableReader as _,
     },
@@ -18,8 +18,8 @@ use crate::{
 };
 use axum::{Extension, extract::State, http::StatusCode};
 use microtome_proto::{
-    Code, MaterialId, Problem, ShareId, Timestamp,
-    grant::Grant,
+    Code, MaterialId, Problem, ShareId, Timestamp, UserId,
+    grant::{Grant, Leftover},
     page::Page,
     share::ShareTarget,
     token::{CreateToken, Grantor, IssuedToken, Parent},
@@ -35,6 +35,16 @@ pub(super) async fn list(
 ) -> Result<axum::Json<Page<Grant>>, Problem> {
     let items = app.scan(move |snapshot| views::list(snapshot.view, &subject, Timestamp::now())).await?;
     Ok(axum::Json(Page { items, next_cursor: None }))
+}
+
+pub(crate) async fn leftovers(
+    State(app): Shared,
+    Path(id): Path<UserId>,
+) -> Result<axum::Json<Vec<Leftover>>, Problem> {
+    if app.read(|snapshot| snapshot.user(&id)).await?.is_none() {
+        return Err(Problem::new(Code::NotFound, format!("there is no user {id}")));
+    }
+    app.scan(move |snapshot| leftovers::list(snapshot.view, &id, Timestamp::now())).await.map(axum::Json)
 }
 
 pub(super) async fn end(

@@ -1,4 +1,4 @@
 //! `/v1/grants`, and guest links.
 
-mod handlers;
+pub(super) mod handlers;
 pub(super) mod routes;

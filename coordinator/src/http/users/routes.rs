@@ -4,7 +4,9 @@ use super::handlers;
 use crate::{
     core::access::Action,
     http::{
-        access::Requires, audit::clinical_data::Gives,
+        access::Requires,
+        audit::clinical_data::Gives,
+        grants,
         openapi::{
             common::{idempotency_key, location, next, page, user},
             handler_types::SchemaRef,
@@ -64,6 +66,12 @@ pub(crate) fn api_tag() -> ApiTag {
                 .returns(200, "A page of active sessions.")
                 .errors(&[Code::NotFound]),
             end_session(),
+            Operation::get("/v1/users/{id}/leftovers", "listLeftovers", "Lists what depends on a user")
+                .handler(Requires::Cluster(Action::Administer), Gives::Names, grants::handlers::leftovers)
+                .text("The links and schedules of the user. For a disabled one, also what needs a successor.")
+                .with([user()])
+                .returns(200, "The list.")
+                .errors(&[Code::NotFound]),
         ],
     }
 }
