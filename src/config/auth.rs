@@ -134,6 +134,12 @@ impl ConfigLayers {
                 self.effective.record_derived(variable, serde_json::json!(teams).to_string(), "[login]");
             }
         }
+        let member_group = text(&section.member_group, "LOGIN_MEMBER_GROUP")?;
+        if member_group.is_none() {
+            let message = "every user of the provider can log in, and read the space 'public' and all spaces with that \
+                           visibility: set 'member_group' under [login] to the group of those who may";
+            self.warn(issuer.origin.as_ref(), message);
+        }
         Ok(Some(microtome_coordinator::LoginProvider {
             device_client,
             prompt: text(&section.prompt, "LOGIN_PROMPT")?,
@@ -144,7 +150,7 @@ impl ConfigLayers {
             scopes: text(&section.scopes, "LOGIN_SCOPES")?,
             groups_claim: text(&section.groups_claim, "LOGIN_GROUPS_CLAIM")?.unwrap_or_else(|| "groups".to_owned()),
             administrator_group: text(&section.administrator_group, "LOGIN_ADMINISTRATOR_GROUP")?,
-            member_group: text(&section.member_group, "LOGIN_MEMBER_GROUP")?,
+            member_group,
             teams: section.teams.clone(),
             team_administrators: section.team_administrators.clone(),
             emergency_user,
