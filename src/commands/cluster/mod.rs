@@ -16,6 +16,7 @@ mod recover;
 mod recover_archive;
 mod replicate;
 #[cfg(servers)]
+mod replicated_policy;
 mod restore_coordinator;
 mod review;
 mod self_test;

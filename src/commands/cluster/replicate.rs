@@ -1,5 +1,6 @@
 //! `cluster replicate`: copies a whole cluster, a space or the cases of a team, to another cluster.
 
+use super::replicated_policy::{PolicyRefused, Spaces, with_policy};
 use crate::{
     commands::{
         Context, GlobalArgs, address_as_typed,
@@ -79,6 +80,9 @@ pub(crate) struct ReplicateArgs {
     /// Also replace files at the target that were not replicated from this space
     #[arg(long)]
     overwrite: bool,
+    /// Copy a space although the target shows labels or identifiers that the source hides
+    #[arg(long, requires = "space")]
+    without_policy: bool,
     /// Number of replicas at the target [default: the target's setting]
     #[arg(long, value_name = "N", value_parser = from_one_to(POPULATION_MAX))]
     population: Option<u32>,
@@ -131,7 +135,8 @@ pub(super) async fn run(context: &Context, args: &ReplicateArgs) -> anyhow::Resu
     if target.is_err() && !args.status {
         replicate::report_failed_start(&source, &Destination::names(&args.to)?, &options).await;
     }
-    let target = target?.transfers();
+    let at_target = target?;
+    let target = at_target.transfers();
     let names = if args.team.is_some() { Names::of_teams(&context.client).await } else { Names::default() };
     let print = |status: &Status| {
         context.display.suspend(|| context.terminal.record_or_line(status, &names.in_scope(&options.from, status)))
@@ -147,6 +152,14 @@ pub(super) async fn run(context: &Context, args: &ReplicateArgs) -> anyhow::Resu
                 standby::hand_over(&source, &target, &options, &print_standby).await
             } else if args.all {
                 standby::run(&source, &target, &options, &print_standby).await
+            } else if let Some(from) = args.space.as_deref().filter(|_| !args.without_policy) {
+                let to = args.to_space.as_deref().unwrap_or(from);
+                let spaces = Spaces { source: context, from, target: &at_target, to };
+                let outcome = with_policy(&spaces, Box::pin(replicate::run(&source, &target, &options, &print))).await;
+                if outcome.as_ref().is_err_and(anyhow::Error::is::<PolicyRefused>) {
+                    replicate::report_failed_start(&source, &Destination::names(&args.to)?, &options).await;
+                }
+                outcome
             } else {
                 replicate::run(&source, &target, &options, &print).await
             }
