@@ -32,7 +32,12 @@ impl Spaces<'_> {
         if hide.is_nothing() || hide <= settings(&self.target.client, to).await.context(AT_TARGET)?.hide {
             return Ok(());
         }
-        match self.target.client.patch_space(to, &PatchSpace { hide: Some(hide), ..PatchSpace::default() }).await {
+        let patch = PatchSpace { hide: Some(hide), ..PatchSpace::default() };
+        let mut changed = self.target.client.patch_space(to, &patch).await;
+        if changed.as_ref().is_err_and(|error| error.code() == Some(Code::NotFound)) {
+            changed = self.target.client.put_space(to, &patch).await;
+        }
+        match changed {
             Ok(_) => note(&format!("'{to}' at the target now hides the {hide}, as '{from}' does")),
             Err(error) if matches!(error.code(), Some(Code::Forbidden | Code::NotFound)) => {
                 bail!(PolicyRefused(format!(
@@ -50,7 +55,7 @@ impl Spaces<'_> {
         let count = settings(&self.source.client, self.from).await?.hide_from.len();
         if count > 0 && settings(&self.target.client, self.to).await.context(AT_TARGET)?.hide_from.is_empty() {
             note(&format!(
-                "'{}' hides more from some members ({count}). That is not copied: set it at the target with 'spaces set --hide-from'",
+                "'{}' hides more from some members ({count}). That is not copied: set it in the space's settings at the target",
                 self.from
             ));
         }

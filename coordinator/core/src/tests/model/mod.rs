@@ -17,6 +17,7 @@ use crate::{
     apply::apply,
     cluster::records::{Meta, MetaRecord},
     command::{Command, Proposal},
+    deletions::commands::DeletionCommand,
     materials::{
         commands::{NewConcatenation, NewUpload},
         records::{MaterialRecord, Materials},
@@ -313,6 +314,8 @@ impl Model {
             Command::Pipeline(PipelineCommand::Fire { due, .. }) => due.is_some(),
             // Its handler recognises a repeated request.
             Command::Worklist(WorklistCommand::AddNote { .. }) => false,
+            // Each one is recorded, and has the coordinators rewrite their folders.
+            Command::Deletion(DeletionCommand::Erase { .. }) => false,
             // Each attempt is counted.
             Command::Pipeline(PipelineCommand::NotificationFailed { .. }) => false,
             // Its parts are now claimed, so a repeat returns the same material.

@@ -31,6 +31,10 @@ impl Model {
             7 if c.is_multiple_of(2) => DeletionCommand::Purge { case, materials },
             7 => DeletionCommand::GiveWay { materials },
             8 => DeletionCommand::DeleteFile { material, way: Way::ForGood },
+            9 if c.is_multiple_of(2) => {
+                let case = case.or_else(|| self.cases.get(usize::from(b % 8)).cloned());
+                DeletionCommand::Erase { cases: Vec::from_iter(case), materials: vec![material] }
+            }
             _ => DeletionCommand::DeleteFile { material, way: Way::Apart },
         })
     }

@@ -2,6 +2,7 @@
 
 mod histories;
 mod holds;
+mod patients;
 mod rules;
 mod trash;
 
