@@ -73,6 +73,7 @@ const PAGES: &[(&str, &str)] = pages![
     "resources.md",
     "retention.md",
     "deleting.md",
+    "erasing.md",
     "s3.md",
     "scaling.md",
     "selections.md",
