@@ -4,9 +4,9 @@ use super::{holds::is_held, move_and_trash::announce_results};
 use crate::{
     commands::arguments::selection::in_trash,
     commands::{Context, arguments::selection::ChosenFiles, deletions::note_way_back},
-    terminal::note,
+    terminal::{note, time},
 };
-use anyhow::{Context as _, bail};
+use anyhow::{Context as _, bail, ensure};
 use clap::Args;
 use microtome_proto::{
     DeletionId, MaterialId, Timestamp,
@@ -95,6 +95,10 @@ async fn delete(context: &Context, id: &MaterialId, options: &mut DeleteOptions,
     if !found.as_ref().is_ok_and(|material| is_held(material, Timestamp::now())) {
         announce_results(context, id, "deleted").await.with_context(|| format!("cannot delete {id}"))?;
     }
+    if options.for_good.is_none() && found.as_ref().is_ok_and(|material| material.trashed_until.is_some()) {
+        note(&format!("{id} is in the trash already, so this deletes it for good"));
+        ensure!(context.terminal.goes_on()?, "{id} stays in the trash");
+    }
     let deletion =
         context.client.delete_material_with(id, options).await.with_context(|| format!("cannot delete {id}"))?;
     if let Ok(material) = &found
@@ -102,6 +106,12 @@ async fn delete(context: &Context, id: &MaterialId, options: &mut DeleteOptions,
         && is_named
     {
         note_earlier_versions(context, material).await;
+    }
+    if let Some(end) = found.as_ref().ok().and_then(|material| material.terms.expires_at)
+        && deletion.is_some()
+        && is_named
+    {
+        note(&format!("{id} expires at {}, also in the trash", time(end)));
     }
     if found.is_ok_and(|material| material.added.source.is_some()) {
         note(&format!("the file of {id} stays in its source, so nothing is freed there. Scans will leave it out"));

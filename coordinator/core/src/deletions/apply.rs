@@ -26,6 +26,7 @@ use crate::{
     outcome::Outcome,
     results::{self, dependents::Dependents},
     runs::records::Runs,
+    second_sites,
     spaces::{
         self,
         records::{CaseOrSpace, Spaces, space_or_default},
@@ -89,12 +90,18 @@ pub(crate) fn apply(
             return Ok(Outcome::Step(undo::undo(txn, at, &actor, case.as_ref(), materials)?));
         }
         DeletionCommand::Purge { case, materials } => {
+            let mut materials = materials.clone();
             if let Some(case) = case
-                && cases::take(txn, case)?.is_some()
+                && txn.get_record::<KeptCases>(case)?.is_some()
             {
+                // Its files that were deleted before it go too. When its time ends, theirs has ended already.
+                if by.is_some() {
+                    materials.extend(cases::kept_files(txn, case)?);
+                }
+                cases::take(txn, case)?;
                 append(txn, at, actor.clone(), AuditEvent::new("delete_case", case).with("for good"))?;
             }
-            return Ok(Outcome::Step(purge(txn, at, &actor, materials, "for good")?));
+            return Ok(Outcome::Step(purge(txn, at, &actor, &materials, "for good")?));
         }
         DeletionCommand::Erase { cases, materials } => erasure::apply::erase(txn, at, &actor, cases, materials)?,
         DeletionCommand::GiveWay { materials } => give_way(txn, at, materials)?,
@@ -130,7 +137,9 @@ pub(crate) fn delete(
         if let Some(kept) = file.kept() {
             return Ok(Some(kept.deletion.clone()));
         }
-        if let Some(deletion) = try_to_keep(txn, deleter, DeletionKind::Files, id, &file)? {
+        // Whoever deletes a file in the 24-hour trash means it.
+        let is_meant = file.trashed_until.is_some() && !is_in_deleted_case(txn, &file)?;
+        if !is_meant && let Some(deletion) = try_to_keep(txn, deleter, DeletionKind::Files, id, &file)? {
             return Ok(Some(deletion));
         }
     }
@@ -146,10 +155,44 @@ pub(crate) fn keep_overwritten(
     id: &MaterialId,
     file: &MaterialRecord,
 ) -> Result<bool, ApplyError> {
+    if file.trashed_until.is_some() {
+        return Ok(false);
+    }
     let deleter = Deleter { at, by, way: &Way::Recent };
     let Some(deletion) = try_to_keep(txn, deleter, DeletionKind::Overwritten, id, file)? else { return Ok(false) };
     append_automatic(txn, at, AuditEvent::new("trash_material", id).with(format!("overwritten, {deletion}")))?;
     Ok(true)
+}
+
+/// Keeps a file whose time in the 24-hour trash has ended like a deleted one. Returns whether it stays.
+pub(crate) fn keep_trashed(
+    txn: &mut StateTransaction<'_>,
+    at: Timestamp,
+    id: &MaterialId,
+    file: &MaterialRecord,
+) -> Result<bool, ApplyError> {
+    let is_over = file.kept.is_none() && file.trashed_until.is_some_and(|until| until <= at);
+    let has_expired = own_expiry(file).is_some_and(|end| end <= at);
+    if !is_over || has_expired || meta(txn)?.keep_deleted_s.is_none() {
+        return Ok(false);
+    }
+    // A second site has its own period, and a completed slide lives on in its successor.
+    if second_sites::records::keep_s(txn, &file.spec.terms)?.is_some() || file.spec.lineage.completed_by.is_some() {
+        return Ok(false);
+    }
+    // It shares the fate of its input, whose time ends with its own.
+    if results::apply::follows_trashed_input(txn, id, file)? {
+        return Ok(true);
+    }
+    let deleter = Deleter { at, by: "", way: &Way::Recent };
+    let Some(deletion) = try_to_keep(txn, deleter, DeletionKind::Files, id, file)? else { return Ok(false) };
+    append_automatic(txn, at, AuditEvent::new("delete_material", id).with(format!("after 24 hours, {deletion}")))?;
+    Ok(true)
+}
+
+/// Returns when a file would expire outside the trash.
+fn own_expiry(file: &MaterialRecord) -> Option<Timestamp> {
+    MaterialRecord { trashed_until: None, ..file.clone() }.expiry()
 }
 
 fn is_in_deleted_case(txn: &StateTransaction<'_>, file: &MaterialRecord) -> Result<bool, StateError> {
@@ -174,15 +217,13 @@ fn try_to_keep(
             kind = DeletionKind::Case;
             (kept.deletion, kept.until)
         }
-        // Whoever deletes a file in the trash means it.
-        _ if file.trashed_until.is_some() => return Ok(None),
         _ => match join(txn, deleter, kind, file.spec.terms.space.as_ref())? {
             Some((deletion, record)) => (deletion, record.until),
             None => return Ok(None),
         },
     };
     // Expiry stays final, so the trash promises no more than the file's own date.
-    let until = file.expiry().map_or(until, |end| end.min(until));
+    let until = own_expiry(file).map_or(until, |end| end.min(until));
     let kept = Kept { deletion, at: deleter.at, kind, follows_input: false, was_trashed: false, openness: None };
     results::apply::keep_in_folder_runs(txn, id, file, false)?;
     keep(txn, id, file, kept.clone(), until)?;
@@ -219,14 +260,15 @@ fn keep(
     until: Timestamp,
 ) -> Result<(), ApplyError> {
     let at = kept.at;
-    kept.was_trashed = file.trashed_until.is_some();
+    let trashed_until = file.trashed_until.filter(|until| *until > at);
+    kept.was_trashed = trashed_until.is_some();
     if let Some(space) = &file.spec.terms.space {
         let settings = space_or_default(txn, space)?.settings;
         kept.openness = Some((settings.visibility, settings.hide));
     }
     let mut after = file.clone();
     after.kept = Some(Box::new(kept));
-    after.trashed_until.get_or_insert(until);
+    after.trashed_until = trashed_until.or(Some(until));
     after.left_key_at.get_or_insert(at);
     after.request = None;
     store_material_alone(txn, at, id, Some(file), after)

@@ -19,12 +19,14 @@ use crate::{
     shares,
     spaces::records::CaseOrSpace,
     state::{
-        reader::{StateError, TableReader as _},
+        reader::{StateError, StateReader, TableReader as _},
         transaction::StateTransaction,
     },
     worklist::records::{Notes, Notices, Topic},
 };
-use microtome_proto::{CaseId, DeletionId, deletion::DeletionKind, portable_case::distinct_name, share::ShareTarget};
+use microtome_proto::{
+    CaseId, DeletionId, MaterialId, deletion::DeletionKind, portable_case::distinct_name, share::ShareTarget,
+};
 
 /// Returns the deletion that can undo this.
 pub(crate) fn delete(
@@ -34,16 +36,17 @@ pub(crate) fn delete(
 ) -> Result<Option<DeletionId>, ApplyError> {
     let mut deletion = None;
     if *deleter.way == Way::ForGood {
-        let mut earlier = Vec::new();
-        for key in txn.scan_keys::<KeptInPlace>(&CaseOrSpace::Case(id.clone()).encode(), None) {
-            earlier.push(key?.1);
-        }
+        let earlier = kept_files(txn, id)?;
         purge(txn, deleter.at, &automatic(), &earlier, "for good, with its case")?;
     } else {
         deletion = keep(txn, deleter, id)?;
     }
     cases::delete(txn, deleter.at, id)?;
     Ok(deletion)
+}
+
+pub(crate) fn kept_files(view: &dyn StateReader, id: &CaseId) -> Result<Vec<MaterialId>, StateError> {
+    view.scan_keys::<KeptInPlace>(&CaseOrSpace::Case(id.clone()).encode(), None).map(|key| Ok(key?.1)).collect()
 }
 
 fn keep(txn: &mut StateTransaction<'_>, deleter: Deleter<'_>, id: &CaseId) -> Result<Option<DeletionId>, ApplyError> {

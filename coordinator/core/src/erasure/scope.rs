@@ -4,7 +4,7 @@ use crate::{
     accounts::records::{Cases, MaterialsByCase},
     arrivals::records::FormerIds,
     cluster::records::Meta,
-    deletions::records::{KeptCases, KeptInPlace},
+    deletions::{cases::kept_files, records::KeptCases},
     holds::records::PlaceHolds,
     listing::pagination::PresentError,
     materials::{
@@ -111,9 +111,7 @@ fn files_of(view: &dyn StateReader, case: &CaseId) -> Result<Vec<MaterialId>, St
     for entry in view.scan_records::<MaterialsByCase>(&key_encoding::numbered(case.as_str()), None) {
         ids.push(entry?.1);
     }
-    for key in view.scan_keys::<KeptInPlace>(&CaseOrSpace::Case(case.clone()).encode(), None) {
-        ids.push(key?.1);
-    }
+    ids.extend(kept_files(view, case)?);
     Ok(ids)
 }
 

@@ -172,16 +172,23 @@ pub(crate) fn check_restore(
     id: &MaterialId,
     record: &MaterialRecord,
 ) -> Result<(), ApplyError> {
-    if let Derivation::ResultOf(run) = sources::derivation(txn, id, record)?
-        && let Some(run) = txn.get_record::<Runs>(&run)?
-        && trashed_input_until(txn, &run)?.is_some()
-    {
+    if follows_trashed_input(txn, id, record)? {
         return reject(
             Code::Conflict,
             format!("an input of {id} is in the trash: restore that, and its results return with it"),
         );
     }
     Ok(())
+}
+
+pub(crate) fn follows_trashed_input(
+    txn: &StateTransaction<'_>,
+    id: &MaterialId,
+    record: &MaterialRecord,
+) -> Result<bool, StateError> {
+    let Derivation::ResultOf(run) = sources::derivation(txn, id, record)? else { return Ok(false) };
+    let Some(run) = txn.get_record::<Runs>(&run)? else { return Ok(false) };
+    Ok(trashed_input_until(txn, &run)?.is_some())
 }
 
 /// Returns an input that was trashed or deleted while a run was on its way. Its results would be left behind.

@@ -5,7 +5,7 @@ use crate::{
     apply_error::{ApplyError, ApplyResult},
     audit::{events::AuditEvent, log::append_automatic},
     cluster::id_allocation::meta,
-    deletions::apply::keep_overwritten,
+    deletions::apply::{keep_overwritten, keep_trashed},
     materials::{
         apply::update,
         records::{MaterialRecord, Materials},
@@ -61,7 +61,7 @@ fn expire(txn: &mut StateTransaction<'_>, at: Timestamp, due: &[(MaterialId, Tim
     for (material, deadline) in due.iter().filter(|(material, _)| !in_use.contains(material)) {
         let record = txn.get_record::<Materials>(material)?;
         if let Some(record) = record.filter(|record| record.expiry() == Some(*deadline) && *deadline <= at) {
-            if keep_after_hold(txn, at, material, &record)? {
+            if keep_after_hold(txn, at, material, &record)? || keep_trashed(txn, at, material, &record)? {
                 continue;
             }
             discard(txn, at, material)?;

@@ -171,3 +171,28 @@ fn overwrites_in_two_spaces_are_two_deletions() {
     }
     assert_eq!(lab.deletions(&Subject::administrator()).iter().map(|it| it.files).collect::<Vec<_>>(), [1, 2]);
 }
+
+#[test]
+fn the_24_hour_trash_leads_into_the_longer_one() {
+    let mut lab = Lab::new();
+    let slide = lab.upload(in_space("study", "1.svs"));
+    let result = lab.result(&slide, None);
+    lab.world.accept(Command::TrashMaterial { material: slide.clone() });
+    lab.wait(3 * DAY_MS);
+    assert!(lab.is_kept(&slide) && lab.is_kept(&result));
+    lab.wait(DAY_MS);
+    lab.undo(&lab.newest_deletion());
+    assert_eq!(lab.under_key("1.svs"), Some(slide));
+    assert!(lab.is_live(&result) && lab.world.material(&result).trashed_until.is_none());
+}
+
+#[test]
+fn purging_a_case_takes_the_files_that_were_deleted_before_it() {
+    let mut lab = Lab::new();
+    let slide = lab.upload_to_case();
+    lab.world.accept(delete_file(&slide, Way::Apart));
+    lab.world.accept(delete_case(&lab.case));
+    let purge = DeletionCommand::Purge { case: Some(lab.case.clone()), materials: Vec::new() };
+    crate::tests::audit::by(&mut lab.world, "admin", Command::Deletion(purge));
+    assert!(!lab.is_kept(&slide));
+}
