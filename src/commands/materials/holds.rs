@@ -5,6 +5,7 @@ use crate::{
     commands::{
         Context,
         arguments::{dates::parse_future, names, selection::ChosenFiles},
+        deletions::deleted_cases,
     },
     terminal::note,
 };
@@ -15,6 +16,8 @@ use microtome_proto::{
     hold::{ChangePlaceHold, Hold, PatchHold},
     material::{FullMaterial, Material, MaterialState},
 };
+
+const REASON_SEPARATOR: &str = " + ";
 
 #[derive(Debug, Args)]
 #[command(mut_arg("ids", |ids| ids.required_unless_present("case")))]
@@ -65,6 +68,14 @@ pub(crate) async fn hold(context: &Context, HoldArgs { materials, until, legal }
     let patch = PatchHold { keep_until: until.map(Some), legal_hold: legal.map(Some) };
     if let Some(place) = materials.place(context).await? {
         place_holds::hold(context, &place, &patch).await?;
+        if let Some(number) = &materials.case {
+            for other in deleted_cases(context, number).await? {
+                note(&format!(
+                    "the trash has another case {number} ({other}), which is not held: 'microtome materials deletions' \
+                     lists it. Undo its deletion, and hold it too"
+                ));
+            }
+        }
         if !materials.files.has_ids() {
             return Ok(());
         }
@@ -75,7 +86,7 @@ pub(crate) async fn hold(context: &Context, HoldArgs { materials, until, legal }
              case or space does"
         ));
     }
-    change(context, &materials.files.ids(context, "hold").await?, "held", &patch).await
+    change(context, &materials.files.ids(context, "hold").await?, "held", &patch, None).await
 }
 
 pub(crate) async fn release(context: &Context, args: ReleaseArgs) -> anyhow::Result<()> {
@@ -88,16 +99,16 @@ pub(crate) async fn release(context: &Context, args: ReleaseArgs) -> anyhow::Res
         }
     }
     let ids = materials.files.ids(context, "release").await?;
-    if let Some(wanted) = legal {
+    if let Some(wanted) = &legal {
         for id in &ids {
-            if own_hold(&context.client.material_extended(id).await?).legal_hold.as_ref() != Some(&wanted) {
+            if !has_reason(&context.client.material_extended(id).await?, wanted) {
                 return Err(
                     NotFound(format!("{id} has no legal hold '{wanted}' of its own: nothing was changed")).into()
                 );
             }
         }
     }
-    change(context, &ids, "released", &patch).await
+    change(context, &ids, "released", &patch, legal.as_deref()).await
 }
 
 /// Returns the part of a file's hold that does not come from a case or a space.
@@ -105,17 +116,17 @@ pub(super) fn own_hold(material: &FullMaterial) -> &Hold {
     material.added.own_hold.as_ref().unwrap_or(&material.hold)
 }
 
-pub(super) async fn change(context: &Context, ids: &[MaterialId], done: &str, patch: &PatchHold) -> anyhow::Result<()> {
+/// `ended` is the one reason that a release ends.
+pub(super) async fn change(
+    context: &Context,
+    ids: &[MaterialId],
+    done: &str,
+    patch: &PatchHold,
+    ended: Option<&str>,
+) -> anyhow::Result<()> {
     change_each(context, ids, done, async |id| {
-        let replaced = replaced_reason(context, id, patch).await?;
+        let patch = &with_other_reasons(context, id, patch, ended).await?;
         let material = hold_when_copied(context, id, &without_shortening(context, id, patch).await?).await?;
-        if let Some(reason) = replaced {
-            note(&format!(
-                "{} ({id}) was held for '{reason}'. That reason is replaced, because a single file has one legal hold. \
-                 A case or a space can have several",
-                material.name
-            ));
-        }
         if let Some(fate) = overdue_deletion(&material, Timestamp::now()) {
             note(&format!("{} ({id}) {fate}", material.name));
         } else if patch.legal_hold == Some(None) && material.hold.legal_hold.is_some() {
@@ -134,12 +145,31 @@ pub(super) async fn change(context: &Context, ids: &[MaterialId], done: &str, pa
     .await
 }
 
-async fn replaced_reason(context: &Context, id: &MaterialId, patch: &PatchHold) -> anyhow::Result<Option<String>> {
-    let Some(Some(wanted)) = &patch.legal_hold else { return Ok(None) };
-    match &own_hold(&context.client.material_extended(id).await?).legal_hold {
-        Some(present) if present != wanted => Ok(Some(present.clone())),
-        _ => Ok(None),
+/// A file has one legal hold of its own, whose reason lists all claims.
+pub(super) async fn with_other_reasons(
+    context: &Context,
+    id: &MaterialId,
+    patch: &PatchHold,
+    ended: Option<&str>,
+) -> anyhow::Result<PatchHold> {
+    let added = patch.legal_hold.as_ref().and_then(Option::as_deref);
+    if added.is_none() && ended.is_none() {
+        return Ok(patch.clone());
     }
+    let material = context.client.material_extended(id).await?;
+    let mut reasons = reasons_of(&material);
+    reasons.retain(|reason| Some(*reason) != ended);
+    reasons.extend(added.filter(|added| !has_reason(&material, added)));
+    let legal_hold = Some((!reasons.is_empty()).then(|| reasons.join(REASON_SEPARATOR)));
+    Ok(PatchHold { legal_hold, ..patch.clone() })
+}
+
+fn reasons_of(material: &FullMaterial) -> Vec<&str> {
+    own_hold(material).legal_hold.iter().flat_map(|all| all.split(REASON_SEPARATOR)).collect()
+}
+
+pub(super) fn has_reason(material: &FullMaterial, reason: &str) -> bool {
+    reasons_of(material).contains(&reason)
 }
 
 pub(super) fn is_held(material: &Material, now: Timestamp) -> bool {
@@ -153,7 +183,7 @@ pub(super) fn overdue_deletion(material: &Material, now: Timestamp) -> Option<&'
     }
     for end in [material.terms.expires_at, material.trashed_until].into_iter().flatten() {
         if end <= now {
-            return Some("has expired, so it is now being deleted for good");
+            return Some("has expired, so it is now being deleted");
         }
     }
     let unread_s = now.millis_since(material.used_at.unwrap_or(material.created_at)) / 1_000;

@@ -27,7 +27,7 @@ pub(super) async fn hold(context: &Context, place: &ChangePlaceHold, patch: &Pat
     let files = files_in(context, place).await?;
     if present_hold(context, place).await?.is_none() {
         note("the coordinators are too old to hold a whole place: only the files that are there now are held");
-        return holds::change(context, &ids_of(&files), "held", patch).await;
+        return holds::change(context, &ids_of(&files), "held", patch, None).await;
     }
     let mut change = place.clone();
     change.legal_hold = patch.legal_hold.clone().flatten();
@@ -53,7 +53,7 @@ pub(super) async fn release(
 ) -> anyhow::Result<()> {
     let files = files_in(context, place).await?;
     let Some(before) = present_hold(context, place).await? else {
-        return holds::change(context, &ids_of(&files), "released", patch).await;
+        return holds::change(context, &ids_of(&files), "released", patch, None).await;
     };
     let mut change = place.clone();
     change.release_date = patch.keep_until.is_some();
@@ -80,7 +80,8 @@ pub(super) async fn release(
     confirm_overdue(context, &files)?;
     let after = spread(context, place, &change).await?;
     for file in &single {
-        context.client.patch_hold(&file.id, patch).await?;
+        let patch = holds::with_other_reasons(context, &file.id, patch, change.release.as_deref()).await?;
+        context.client.patch_hold(&file.id, &patch).await?;
     }
     print_files(context, place, "released").await?;
     if !after.legal_holds.is_empty() || after.keep_until.is_some() {
@@ -103,7 +104,7 @@ fn is_ended_by(change: &ChangePlaceHold, file: &FullMaterial) -> bool {
     if change.release_date {
         return own.keep_until.is_some();
     }
-    own.legal_hold.is_some() && (change.release.is_none() || own.legal_hold == change.release)
+    own.legal_hold.is_some() && change.release.as_ref().is_none_or(|reason| holds::has_reason(file, reason))
 }
 
 /// Another claim may have set these.

@@ -165,6 +165,11 @@ def test_erasing_reaches_the_trash_and_no_neighbour(tmp_path):
         assert (desk.json("materials", "deletions"), list(desk.keys("study"))) == ([], ["P10/a.svs", *KEYS])
         assert desk.says("rm", "--space", "study")[0] == 2
 
+        for reason in ["Claim 20", "Board"]:
+            desk.run("materials", "hold", desk.slides[0], "--legal", reason)
+        desk.run("materials", "release", desk.slides[0], "--legal", "Board")
+        assert desk.get(f"materials/{desk.slides[0]}")["legal_hold"] == "Claim 20"
+
         desk.run("cases", "rm", "S26-12")
         for command in ["find --trashed S26-12", "cases find s26-12", "materials hold --case S26-12 --legal Claim"]:
             assert "materials undo deletion-" in desk.says(*command.split())[1], command
