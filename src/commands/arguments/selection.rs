@@ -115,7 +115,12 @@ impl ChosenFiles {
             return Ok(self.ids);
         }
         let files = self.live(context).await?;
-        self.check_prefix(&files)?;
+        // The folder that is meant may have been deleted a moment ago.
+        let trashed = match &self.selection.prefix {
+            Some(prefix) if !prefix.ends_with('/') => self.trashed(context).await.unwrap_or_default(),
+            _ => Vec::new(),
+        };
+        self.check_prefix(&files, &trashed)?;
         confirmed(context, action, files).await
     }
 
@@ -146,7 +151,7 @@ impl ChosenFiles {
             (Ok(none), Err(error)) if is_bad_request(&error) => none,
             (Err(error), _) | (_, Err(error)) => return Err(error),
         };
-        self.check_prefix(&files)?;
+        self.check_prefix(&files, &[])?;
         // An input takes its results along, so they come first.
         files.sort_by_key(|file| !file.is_result);
         Ok(files)
@@ -176,13 +181,13 @@ impl ChosenFiles {
     }
 
     /// `P1` for the folder `P1/` would also take `P10/`, which is another patient.
-    fn check_prefix(&self, files: &[Chosen]) -> anyhow::Result<()> {
+    fn check_prefix(&self, files: &[Chosen], trashed: &[Chosen]) -> anyhow::Result<()> {
         let Some(prefix) = self.selection.prefix.as_ref().filter(|prefix| !prefix.ends_with('/')) else {
             return Ok(());
         };
         let folder = format!("{prefix}/");
         let keys = || files.iter().filter_map(|file| file.key.as_deref());
-        if keys().any(|key| key.starts_with(&folder))
+        if keys().chain(trashed.iter().filter_map(|file| file.key.as_deref())).any(|key| key.starts_with(&folder))
             && let Some(other) = keys().find(|key| !key.starts_with(&folder) && key.rfind('/') > Some(prefix.len()))
         {
             return Err(WrongUsage(format!(
@@ -220,6 +225,7 @@ pub(crate) async fn in_trash<T>(
 
 /// Number of places that a question names.
 const PLACES_NAMED_MAX: usize = 5;
+const KEYS_NAMED_MAX: usize = 3;
 
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 enum Place {
@@ -272,6 +278,10 @@ async fn places_of(context: &Context, files: &[Chosen]) -> String {
     if counts.len() > PLACES_NAMED_MAX {
         let others: u64 = counts.values().skip(PLACES_NAMED_MAX).sum();
         parts.push(format!("and {others} in {} more places", counts.len() - PLACES_NAMED_MAX));
+    }
+    let keys: Vec<_> = files.iter().filter_map(|file| file.key.as_deref()).take(KEYS_NAMED_MAX).collect();
+    if !keys.is_empty() {
+        parts.push(format!("such as {}", keys.join(", ")));
     }
     parts.join(", ")
 }

@@ -134,7 +134,9 @@ def test_holds_and_the_trash_outlast_a_restore_and_a_take_over(tmp_path_factory)
         first.run("rm", first.slides[0])
         first.run("cluster", "backup", "nightly")
         first.run("materials", "hold", "--case", "S26-12", "--legal", "Claim 17")
-        eventually(lambda: any(b"Claim 17" in file.read_bytes() for file in (first.folder / "0").rglob("*") if file.is_file()))
+        eventually(
+            lambda: any(b"Claim 17" in file.read_bytes() for file in (first.folder / "0").rglob("*") if file.is_file())
+        )
 
         restore(first, "nightly")
         eventually(lambda: first.json("materials", "holds")["places"])
@@ -161,6 +163,8 @@ def test_erasing_reaches_the_trash_and_no_neighbour(tmp_path):
             desk.scan(name, "--space", "study", "--key", key)
         erase = ["rm", "--space", "study", "--filter", "path is not empty", "--for-good", "--prefix"]
         assert "but also P10/a.svs" in desk.says(*erase, "P1")[1]
+        desk.run(*erase[:-2], "--prefix", "P1/")
+        assert "but also P10/a.svs" in desk.says(*erase[:-2], "--prefix", "P1")[1]
         assert len(desk.run(*erase, "P1/").splitlines()) == 2
         assert (desk.json("materials", "deletions"), list(desk.keys("study"))) == ([], ["P10/a.svs", *KEYS])
         assert desk.says("rm", "--space", "study")[0] == 2
