@@ -32,6 +32,11 @@ impl Client {
         self.page(generated_requests::list_deletions(), query).await
     }
 
+    /// Like [`Self::deletions`], for the deleted cases of one patient.
+    pub async fn deletions_of_patient(&self, patient: &str, query: &PageQuery) -> Result<Page<Deletion>, ClientError> {
+        self.page(generated_requests::list_deletions().query("patient", Some(patient)), query).await
+    }
+
     /// One step of `POST /v1/deletions/{id}/undo`.
     pub async fn undo_deletion(&self, id: &DeletionId, cursor: Option<&str>) -> Result<DeletionStep, ClientError> {
         self.send_json(&generated_requests::undo_deletion(id).query("cursor", cursor)).await

@@ -19,6 +19,14 @@ pub struct DeleteOptions {
     pub with: Option<DeletionId>,
 }
 
+/// The query of `GET /v1/deletions`.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[non_exhaustive]
+pub struct DeletionsQuery {
+    /// Only the deleted cases that were announced with this patient's id.
+    pub patient: Option<String>,
+}
+
 /// How files came into the trash.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]

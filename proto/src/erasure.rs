@@ -1,6 +1,6 @@
 //! Erasing a patient's data: `/v1/erasures`.
 
-use crate::{CaseId, MaterialId};
+use crate::{CaseId, MaterialId, Timestamp};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -24,8 +24,9 @@ pub struct Erase {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[non_exhaustive]
 pub struct Erasure {
-    /// Whether it has been done.
-    pub erased: bool,
+    /// When it was done. Absent in a preview.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub erased_at: Option<Timestamp>,
     /// The numbers of the cases, or the ids of those that were deleted for good before.
     pub cases: Vec<String>,
     /// The files, without the results that follow them.

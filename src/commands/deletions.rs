@@ -165,15 +165,22 @@ pub(crate) async fn deleted_cases(context: &Context, number: &str) -> Result<Vec
     Ok(deletions.into_iter().filter_map(|deletion| deletion.case).collect())
 }
 
-/// Says if a text has the number of a deleted case, which no search finds.
+/// Says if a text has the number of a deleted case or is its patient's id, which no search finds.
 pub(crate) async fn note_deleted_cases(context: &Context, text: &str) {
     let wanted = number_key(text);
     if wanted.is_empty() {
         return;
     }
-    for deletion in all(context).await.unwrap_or_default() {
+    let deletions = all(context).await.unwrap_or_default();
+    if deletions.iter().all(|deletion| deletion.case.is_none()) {
+        return;
+    }
+    let of_patient = fetch_all_pages(async |query| context.client.deletions_of_patient(text, &query).await).await;
+    let of_patient = of_patient.unwrap_or_default();
+    for deletion in deletions {
         let Some(number) = deletion.places.first().filter(|_| deletion.kind == DeletionKind::Case) else { continue };
         if number_key(number) == wanted
+            || of_patient.iter().any(|other| other.id == deletion.id)
             || text.split([' ', ',', '(', ')', '"', '=']).any(|word| word.eq_ignore_ascii_case(number))
         {
             let id = &deletion.id;

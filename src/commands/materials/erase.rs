@@ -6,7 +6,7 @@ use crate::{
         arguments::{names, selection::ChosenFiles},
         deletions::deleted_cases,
     },
-    terminal::{note, pluralise},
+    terminal::{note, pluralise, time},
 };
 use anyhow::{bail, ensure};
 use clap::Args;
@@ -28,7 +28,7 @@ pub(crate) struct EraseArgs {
     #[command(flatten)]
     files: ChosenFiles,
     /// Erase this case with all its files, even if it is in the trash; can be repeated
-    #[arg(long, conflicts_with_all = ["space", "filter"])]
+    #[arg(long)]
     case: Vec<String>,
     /// Erase nothing, and show the preview
     #[arg(long)]
@@ -98,7 +98,7 @@ fn print(context: &Context, erasure: &Erasure) -> anyhow::Result<()> {
     if context.terminal.json {
         return context.terminal.document(erasure);
     }
-    let verb = if erasure.erased { "Erased" } else { "Would erase" };
+    let verb = erasure.erased_at.map_or_else(|| "Would erase".to_owned(), |at| format!("Erased at {}", time(at)));
     context.terminal.line(&format!("{verb} {}:", describe(erasure)))?;
     for id in &erasure.materials {
         context.terminal.line(&format!("  {id}"))?;

@@ -77,9 +77,7 @@ pub(crate) fn parse_variant<T: DeserializeOwned>(text: &str) -> Result<T, serde_
 
 pub(crate) async fn materials(context: &Context, options: FindArgs) -> anyhow::Result<()> {
     let FindArgs { words, selection, kind, sort, unused_since, trashed, verdict, limit } = options;
-    if trashed {
-        note_deleted_cases(context, selection.filter.as_ref().unwrap_or(&words.join(" "))).await;
-    }
+    note_deleted_cases(context, selection.filter.as_ref().filter(|_| trashed).unwrap_or(&words.join(" "))).await;
     let search = MaterialSearch {
         q: Some(words.join(" ")),
         kind,

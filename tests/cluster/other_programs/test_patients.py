@@ -215,7 +215,11 @@ def test_after_an_erasure_markers_are_only_where_the_receipt_says(tmp_path_facto
         assert "nothing was erased, because of a hold" in ward.says("materials", "erase", "--case", NUMBER)[1]
         ward.run("materials", "release", ward.slide)
         ward.run("cases", "rm", NUMBER)
-        assert ward.json("materials", "erase", "--case", NUMBER, "--dry-run")["erased"] is False
+        assert f"the case {NUMBER} with" in ward.says("cases", "find", "markannounced")[1]
+        second = {"accession": "S26-13", "patient_id": "MARKANNOUNCED", "slides": []}
+        other = ward.by("senior", "POST teams/t-1/intake/announcements", **second).json()["case"]
+        assert f"same patient: {ward.case}." in ward.run("materials", "erase", "--case", other)
+        assert "Would erase" in ward.run("materials", "erase", "--case", NUMBER, "--dry-run")
         assert ward.markers_on_disks()
 
         ward.kill(0)

@@ -6,6 +6,7 @@ use crate::{
     accounts::{owners::subject_name, records::Cases},
     listing::pagination::{PresentError, filtered_page, page_within},
     materials::records::{MaterialRecord, Materials},
+    search::patients::{mark_of, mark_of_announced},
     spaces::records::CaseOrSpace,
     state::{
         key_encoding,
@@ -49,6 +50,24 @@ pub fn list(
         Ok(true)
     })?;
     Ok(Page { items, next_cursor })
+}
+
+/// Leaves only the deleted cases that were announced for a patient.
+pub fn of_patient(
+    view: &dyn StateReader,
+    deletions: Vec<Deletion>,
+    patient: &str,
+) -> Result<Vec<Deletion>, StateError> {
+    let mut found = Vec::new();
+    for deletion in deletions {
+        if let Some(case) = &deletion.case
+            && let Some(announced) = view.get_record::<KeptCases>(case)?.and_then(|kept| kept.announcement)
+            && mark_of_announced(&announced).is_some_and(|mark| mark_of(patient) == Some(mark))
+        {
+            found.push(deletion);
+        }
+    }
+    Ok(found)
 }
 
 fn present(

@@ -4,29 +4,31 @@ use super::scope::Scope;
 use crate::{
     accounts::records::Cases,
     cluster::records::Meta,
-    deletions::records::KeptInPlace,
-    materials::records::Materials,
+    deletions::records::{KeptCases, KeptInPlace},
+    intake::records::Announcements,
+    materials::{records::Materials, same_bytes::same_bytes},
     nodes::records::Nodes,
     results::dependents::runs_on,
     runs::records::Runs,
+    search::patients::{mark_of_announced, mark_of_series},
     second_sites::records::all_sites,
-    spaces::records::{CaseOrSpace, MaterialsByHash, Spaces},
+    spaces::records::CaseOrSpace,
     standby::records::role,
-    state::{
-        key_encoding,
-        reader::{StateError, StateReader, TableReader as _},
-    },
+    state::reader::{StateError, StateReader, TableReader as _},
     time_in_words::time,
 };
 use microtome_proto::{
-    MaterialId, NodeId,
+    CaseId, MaterialId, NodeId,
     erasure::{Erasure, Remainder},
     node::Lifecycle,
     site::SiteScope,
     standby::WHOLE_CLUSTER,
     wording::period,
 };
-use std::{collections::BTreeSet, fmt::Display};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt::Display,
+};
 
 /// Number of ids or paths that a line names.
 const NAMED_MAX: usize = 10;
@@ -39,7 +41,15 @@ pub fn preview(view: &dyn StateReader, scope: &Scope) -> Result<Erasure, StateEr
     erasure.materials = scope.files.keys().cloned().collect();
     erasure.results = scope.results.len() as u64;
     erasure.held = scope.held.iter().cloned().collect();
-    erasure.remains.extend(same_bytes(view, scope)?);
+    erasure.remains.extend(if_any(
+        "this cluster",
+        "other cases of the same patient",
+        &other_cases(view, scope)?,
+        UNTIL_ERASED,
+    ));
+    let mut copies = same_bytes(view, scope.files.values().flatten())?;
+    copies.retain(|id| !scope.has(id));
+    erasure.remains.extend(if_any("this cluster", "other uploads of the same bytes", &copies, UNTIL_ERASED));
     erasure.remains.extend(earlier_versions(view, scope)?);
     erasure.remains.extend(of_runs(view, scope)?);
     erasure.remains.extend(outside(scope));
@@ -77,20 +87,21 @@ fn if_any(place: &str, what: &str, items: &BTreeSet<impl Display>, until: &str) 
     (!items.is_empty()).then(|| Remainder::new(place, format!("{what}: {}", list(items)), until))
 }
 
-fn same_bytes(view: &dyn StateReader, scope: &Scope) -> Result<Option<Remainder>, StateError> {
-    let mut spaces = view.scan_keys::<Spaces>(&[], None).collect::<Result<Vec<_>, _>>()?;
-    spaces.push(String::new());
-    let mut copies = BTreeSet::new();
-    for file in scope.files.values().flatten().filter(|file| file.size > 0 && file.origin.is_none()) {
-        let Some(hash) = &file.blake3 else { continue };
-        for space in &spaces {
-            for key in view.scan_keys::<MaterialsByHash>(&key_encoding::texts(space, hash), None) {
-                copies.insert(key?.2);
-            }
-        }
+/// Finds them by their announcements, also in the trash.
+fn other_cases(view: &dyn StateReader, scope: &Scope) -> Result<BTreeSet<CaseId>, StateError> {
+    let mut announced = BTreeMap::new();
+    for entry in view.scan_records::<Announcements>(&[], None) {
+        let (id, announcement) = entry?;
+        announced.insert(id, mark_of_announced(&announcement));
     }
-    copies.retain(|id| !scope.has(id));
-    Ok(if_any("this cluster", "other uploads of the same bytes", &copies, UNTIL_ERASED))
+    for entry in view.scan_records::<KeptCases>(&[], None) {
+        let (id, kept) = entry?;
+        announced.insert(id, kept.announcement.as_ref().and_then(mark_of_announced));
+    }
+    let mut patients: BTreeSet<_> = scope.cases.keys().filter_map(|id| announced.remove(id).flatten()).collect();
+    patients.extend(scope.records().filter_map(|(_, file)| mark_of_series(file.dicom.as_ref()?)));
+    announced.retain(|_, patient| patient.as_ref().is_some_and(|patient| patients.contains(patient)));
+    Ok(announced.into_keys().collect())
 }
 
 fn earlier_versions(view: &dyn StateReader, scope: &Scope) -> Result<Option<Remainder>, StateError> {

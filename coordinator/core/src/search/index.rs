@@ -1,7 +1,8 @@
 //! The searchable fields of all materials and cases.
 
 use super::{
-    material_group::MaterialGroup, patients::mark_of, searched_fields::SearchedFields, word_matching::search_form,
+    material_group::MaterialGroup, patients::mark_of_announced, searched_fields::SearchedFields,
+    word_matching::search_form,
 };
 use crate::{
     access::Place,
@@ -100,8 +101,7 @@ impl SearchIndex {
     fn update_case(&mut self, view: &dyn StateReader, id: Option<CaseId>) -> Result<(), StateError> {
         let Some(id) = id else { return Ok(()) };
         self.forget_rows_of(&id);
-        let announced = view.get_record::<Announcements>(&id)?.and_then(|announced| announced.patient_id);
-        let patient = announced.as_deref().and_then(mark_of);
+        let patient = view.get_record::<Announcements>(&id)?.as_ref().and_then(mark_of_announced);
         self.patients.extend(patient.clone());
         let case = view.get_record::<Cases>(&id)?.filter(|case| case.deleted_at.is_none()).map(|case| IndexedCase {
             team: self.teams.insert_full(case.team.clone()).0,

@@ -8,7 +8,7 @@ pub mod cases;
 pub mod index;
 pub(crate) mod material_group;
 pub mod materials;
-mod patients;
+pub(crate) mod patients;
 pub(crate) mod ranking;
 pub mod searched_fields;
 pub mod visible;

@@ -58,7 +58,7 @@ pub(super) async fn erase(
         // A request that is given up must not leave half an erasure.
         let work = tokio::spawn(erase_in_steps(Arc::clone(&app), by, cases, erasure.materials.clone(), stored.clone()));
         work.await.map_err(|error| Problem::new(Code::Internal, format!("the erasure has failed: {error}")))??;
-        erasure.erased = true;
+        erasure.erased_at = Some(Timestamp::now());
         away = app.wait_for_nodes(&stored).await?;
     }
     for node in away {

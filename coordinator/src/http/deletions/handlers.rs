@@ -24,7 +24,7 @@ use axum::{
 };
 use microtome_proto::{
     CaseId, Code, DeletionId, MaterialId, Problem,
-    deletion::{DELETION_HEADER, DeleteOptions, Deletion, DeletionStep},
+    deletion::{DELETION_HEADER, DeleteOptions, Deletion, DeletionStep, DeletionsQuery},
     page::{Page, PageQuery},
     protocol::UNDO,
 };
@@ -96,9 +96,14 @@ pub(super) async fn list(
     State(app): Shared,
     Extension(caller): Extension<Caller>,
     Extension(subject): Extension<Subject>,
+    Query(wanted): Query<DeletionsQuery>,
     Query(query): Query<PageQuery>,
 ) -> Result<axum::Json<Page<Deletion>>, Problem> {
-    app.read(|snapshot| views::list(snapshot.view, &subject, caller.name(), &query)).await.map(axum::Json)
+    let mut page = app.read(|snapshot| views::list(snapshot.view, &subject, caller.name(), &query)).await?;
+    if let Some(patient) = wanted.patient {
+        page.items = app.read_state(|view| views::of_patient(view, page.items, &patient))?;
+    }
+    Ok(axum::Json(page))
 }
 
 pub(super) async fn undo(

@@ -13,7 +13,7 @@ use crate::{
         },
     },
 };
-use microtome_proto::{Code, DeletionId};
+use microtome_proto::{Code, DeletionId, deletion::DeletionsQuery};
 use serde_json::{Value, json};
 
 pub(crate) fn api_tag() -> ApiTag {
@@ -27,6 +27,7 @@ pub(crate) fn api_tag() -> ApiTag {
                 "Lists the deletions that the caller may undo, newest first",
             )
             .handler(Requires::Cluster(Action::See), Gives::Names, handlers::list)
+            .with(Parameter::fields_of::<DeletionsQuery>())
             .with(page())
             .returns(200, "A page.")
             .links([next("listDeletions")]),
