@@ -51,7 +51,7 @@ pub struct Grant {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[non_exhaustive]
 pub struct Leftover {
-    /// The id of a link, invitation, case, team or schedule, or the name of a space.
+    /// The id of a link, invitation, case, team, schedule or of the user, or the name of a space.
     pub id: String,
     /// What it is, in a sentence.
     pub text: String,

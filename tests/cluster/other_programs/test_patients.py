@@ -203,7 +203,8 @@ def test_access_ends_when_it_is_ended(tmp_path_factory):
         assert f"The urgent case {NUMBER} is still assigned" in printed
         assert "The team lab has no other administrator" in printed
         ward.write("password", f"new {PASSWORD}".encode())
-        printed = ward.says("users", "set", "senior", "--password-file", "password")[1]
+        printed = ward.says("users", "set", "senior", "--password-file", "password", "--email", "a@lab.example")[1]
+        assert "mail of a@lab.example can reset" in printed
         assert len(re.findall("for 'MARKLABEL' .* still works", printed)) == 2, printed
 
 

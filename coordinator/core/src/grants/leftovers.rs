@@ -29,6 +29,12 @@ pub fn list(view: &dyn StateReader, user: &UserId, at: Timestamp) -> Result<Vec<
         all.extend(spaces(view, user)?);
     } else {
         all.extend(invitations(view, user, at)?);
+        if let Some(address) = view.get_record::<Users>(user)?.and_then(|user| user.email) {
+            let text = format!(
+                "Whoever reads the mail of {address} can reset the password: check that this is the user's address"
+            );
+            all.push(Leftover::new(user, text));
+        }
     }
     all.extend(schedules(view, user, is_disabled)?);
     Ok(all)
@@ -50,7 +56,7 @@ fn links(view: &dyn StateReader, user: &UserId, at: Timestamp) -> Result<Vec<Lef
         let label = grant.label.map(|label| format!(" for '{label}'")).unwrap_or_default();
         let state = match grant.suspended {
             Some(_) => "has stopped, and works again if the user does".to_owned(),
-            None => format!("still works, until {}", time(grant.expires_at)),
+            None => format!("from {} still works, until {}", time(grant.created_at), time(grant.expires_at)),
         };
         let mut leftover = Leftover::new(&id, format!("The {kind} {id}{label} ({}) {state}", grant.scope));
         leftover.gives_access = grant.suspended.is_none();
