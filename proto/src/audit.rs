@@ -53,9 +53,9 @@ pub struct AuditRemarks {
     /// A sentence for each name in the search that nothing has ever had. No entries then do not mean "nobody".
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub unknown: Vec<String>,
-    /// Why entries under another name may be missing, if so.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub incomplete: Option<String>,
+    /// What the entries leave out, in sentences.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub left_out: Vec<String>,
     /// Whether the page is empty because the names are still being looked up. Go on with `next_cursor`.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub is_preparing: bool,

@@ -62,6 +62,7 @@ pub mod search;
 pub mod second_sites;
 pub mod selection;
 pub mod shares;
+mod some_of;
 pub mod sources;
 pub mod spaces;
 pub mod standby;

@@ -147,7 +147,11 @@ impl RecentAccesses {
 
     fn key(&self, access: &MaterialAccess, part: Option<SlidePart>) -> u64 {
         let key = self.hasher.hash_one((access.kind, access.material.as_str(), access.by.as_str()));
-        part.map_or(key, |part| self.hasher.hash_one((key, part)))
+        if access.kind == AccessKind::View && part.is_none() {
+            return key;
+        }
+        // A stolen login shows by its address. The check for each tile does without, because a viewing also reads a part.
+        self.hasher.hash_one((key, part, &access.address))
     }
 
     fn contains_key(&self, key: u64, at: Timestamp) -> bool {
@@ -188,6 +192,8 @@ mod tests {
         assert!(recent.insert(&access("ada", AccessKind::View, 0)));
         assert!(!recent.insert(&access("ada", AccessKind::View, 29)));
         assert!(recent.insert(&access("ada", AccessKind::Download, 29)));
+        let elsewhere = MaterialAccess { address: "10.0.0.9".to_owned(), ..access("ada", AccessKind::Download, 29) };
+        assert!(recent.insert(&elsewhere));
         assert!(recent.insert(&access("ben", AccessKind::View, 29)));
         assert!(recent.insert(&access("ada", AccessKind::View, 30)));
         for minute in 100..10_000 {

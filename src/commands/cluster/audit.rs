@@ -12,7 +12,7 @@ use crate::{
 };
 use clap::{Args, Subcommand};
 use comfy_table::Cell;
-use microtome_client::transfer::failure::NotFound;
+use microtome_client::transfer::failure::{NotFound, WrongUsage};
 use microtome_proto::{
     Timestamp,
     audit::{AuditFilter, AuditFormat, AuditRemarks, AuditSearch, ChainedEntry},
@@ -71,8 +71,14 @@ pub(crate) async fn audit(context: &Context, options: AuditArgs) -> anyhow::Resu
         );
         return verify(context, options).await;
     }
+    if from.zip(before).is_some_and(|(from, before)| before <= from) {
+        return Err(WrongUsage(
+            "--before is not later than --from. A date means the midnight that begins it".to_owned(),
+        )
+        .into());
+    }
     let remarks = look_up_names(context, &search).await?;
-    remarks.incomplete.iter().for_each(|reason| note(reason));
+    remarks.left_out.iter().for_each(|reason| note(reason));
     if !remarks.unknown.is_empty() {
         if context.terminal.json && export.is_none() {
             context.terminal.document(&Vec::<ChainedEntry>::new())?;
@@ -86,8 +92,13 @@ pub(crate) async fn audit(context: &Context, options: AuditArgs) -> anyhow::Resu
     if let Some(format) = export {
         let mut file = context.client.export_audit_search(&search, format).await?;
         let mut output = DataOutput::new();
+        let mut lines = 0;
         while let Some(bytes) = file.chunk().await? {
+            lines += bytes.split(|byte| *byte == b'\n').count() - 1;
             output.write(&bytes)?;
+        }
+        if lines == usize::from(format == AuditFormat::Csv) {
+            doubt_action(&search);
         }
         return Ok(());
     }
@@ -103,10 +114,8 @@ pub(crate) async fn audit(context: &Context, options: AuditArgs) -> anyhow::Resu
             break;
         }
     }
-    if entries.is_empty()
-        && let Some(action) = &search.filter.action
-    {
-        note(&format!("no entry matches: check the spelling of '{action}' against the list without --action"));
+    if entries.is_empty() {
+        doubt_action(&search);
     }
     if context.terminal.json {
         return context.terminal.document(&entries);
@@ -150,4 +159,10 @@ fn first_places(object: &str) -> String {
         return object.to_owned();
     }
     format!("{} and {} more", places[..PLACES_SHOWN_MAX].join(", "), places.len() - PLACES_SHOWN_MAX)
+}
+
+fn doubt_action(search: &AuditSearch) {
+    if let Some(action) = &search.filter.action {
+        note(&format!("no entry matches: check the spelling of '{action}' against the list without --action"));
+    }
 }

@@ -1,34 +1,62 @@
 """Who has seen a patient's data, and is it gone? Each field that can say something of a patient gets its own marker."""
 
+import contextlib
 import itertools
 import json
+import os
 import re
+from pathlib import Path
 
 import pytest
 import requests
+from ports import free_port
 from pydicom.uid import generate_uid
 from scanner_room import slide
-from servers import eventually
+from servers import Cluster, eventually
 from slide_writing import instance, picture, save
 from test_slips import Desk
 from test_worklist import PASSWORD
 
 NUMBER = "S26-12"
+FIELDS = {
+    "MARKFILE",
+    "MARKLABEL",
+    "MARKMETADATA",
+    "MARKATTRIBUTE",
+    "MARKDESCRIPTION",
+    "MARKANNOUNCED",
+    "MARKDICOM",
+    "MARKPROPERTY",
+    "MARKREGION",
+    "MARKCOMMENT",
+    "MARKHISTORY",
+    "MARKNOTE",
+    "MARKSLIDENOTE",
+    "MARKQUESTION",
+    "MARKOPINION",
+}
 # The only markers that an answer may have without an entry: lists are made of names, and the log itself has them.
 NAMES = {"MARKFILE", "MARKLABEL"}
 NOT_CALLED = {"/v1/events": "it never ends, and gives the same records as the lists"}
 
 
 def markers_in(data):
-    return {found.decode() for found in re.findall(rb"MARK[A-Z]+", data)} & set(Ward.FIELDS)
+    return {found.decode() for found in re.findall(rb"MARK[A-Z]+", data)} & FIELDS
+
+
+def markers_in_folders(root, names):
+    found = {}
+    for name in names:
+        # Unlike a glob, this goes on if a server removes a folder meanwhile.
+        for folder, _, files in os.walk(root / name):
+            for file in (Path(folder, file) for file in files):
+                with contextlib.suppress(FileNotFoundError):
+                    if markers := markers_in(file.read_bytes()) - NAMES:
+                        found[str(file.relative_to(root))] = markers
+    return found
 
 
 class Ward(Desk):
-    FIELDS = (
-        "MARKFILE MARKLABEL MARKMETADATA MARKATTRIBUTE MARKDESCRIPTION MARKANNOUNCED MARKDICOM MARKPROPERTY MARKREGION "
-        "MARKCOMMENT MARKHISTORY MARKNOTE MARKSLIDENOTE MARKQUESTION MARKOPINION"
-    ).split()
-
     def admit(self):
         self.found()
         self.case = self.cases()[NUMBER]["id"]
@@ -106,16 +134,7 @@ class Ward(Desk):
         return self.request(path, method, token, json={} if method == "patch" else None).content
 
     def markers_on_disks(self):
-        folders = [self.folder / name for name in ("coordinator", "0", "cold")]
-        found = {}
-        for file in itertools.chain.from_iterable(folder.rglob("*") for folder in folders):
-            try:
-                markers = markers_in(file.read_bytes()) - NAMES if file.is_file() else None
-            except FileNotFoundError:
-                continue
-            if markers:
-                found[str(file.relative_to(self.folder))] = markers
-        return found
+        return markers_in_folders(self.folder, ["coordinator", "0", "cold"])
 
 
 @pytest.fixture(scope="module")
@@ -127,7 +146,7 @@ def ward(tmp_path_factory):
 def test_every_answer_with_a_marker_has_its_entry(ward):
     seen = set()
     telling = []
-    for number, (template, operation, method, path) in enumerate(ward.calls()):
+    for number, (_, operation, method, path) in enumerate(ward.calls()):
         # One reader gets one entry for a file in half an hour, so each call needs its own.
         member = markers_in(ward.answer(method, path, ward.tokens["senior"]))
         assert not markers_in(ward.answer(method, path, ward.tokens["outsider"])), path
@@ -143,7 +162,7 @@ def test_every_answer_with_a_marker_has_its_entry(ward):
         if markers - NAMES:
             assert operation["x-gives"] == "clinical data", (path, markers)
             telling.append((reader, method, path))
-    assert seen == set(Ward.FIELDS)
+    assert seen == FIELDS
 
     def without_entry():
         readers = {entry["by"] for entry in ward.log()}
@@ -180,6 +199,11 @@ def test_the_log_tells_guests_tables_and_wrong_passwords(ward):
         assert requests.post(f"{ward.url}/v1/login", json={"name": name, "password": "wrong"}).status_code == 401
     refused = {(it.get("object_name"), it["detail"]) for it in ward.log("--action", "refuse_login")}
     assert refused == {("senior", "attempts 2"), (None, "attempts 1")}
+    copy = ward.put("MARKFILE.svs", "--space", "study")
+    assert f"own histories: {copy}" in ward.says("cluster", "audit", "--case", NUMBER)[1]
+    ward.s3("study", "senior").get_object(Bucket="study", Key="MARKFILE.svs")["Body"].read()
+    eventually(lambda: ward.log("--user", "senior", "--file", copy, "--action", "download_material"))
+    assert "through the user's links" in ward.says("cluster", "audit", "--user", "senior")[1]
     status, printed = ward.says("cluster", "audit", "--user", "senoir", "--export", "csv")
     assert (status != 0, "knows no user" in printed) == (True, True), printed
 
@@ -242,3 +266,41 @@ def test_after_an_erasure_markers_are_only_where_the_receipt_says(tmp_path_facto
         ward.restart()
         assert ward.says("cluster", "audit", "verify")[0] == 0
         assert sorted(ward.keys("study")) == ["scans/1.svs", "scans/2.svs"]
+
+
+class Trio(Cluster):
+    """Three coordinators, named "c1" to "c3", and no node."""
+
+    def __init__(self, folder):
+        super().__init__(folder, nodes=0)
+        self.urls = {"c1": self.url} | {name: f"http://127.0.0.1:{free_port()}" for name in ("c2", "c3")}
+        with (folder / "cluster.toml").open("a") as file:
+            file.writelines(f'[[coordinators]]\nid = {name[1]}\nurl = "{self.urls[name]}"\n' for name in ("c2", "c3"))
+        self.environment["MICROTOME_SERVER"] = ",".join(self.urls.values())
+
+    def __enter__(self):
+        for name in self.urls:
+            self.start_coordinator(name)
+        return self
+
+    def start_coordinator(self, name):
+        self.start(name, "coordinators", "serve", "--id", name[1])
+
+    def folders_with_markers(self):
+        return {path.split("/")[0] for path in markers_in_folders(self.folder, self.urls)}
+
+
+def test_every_coordinator_rewrites_its_folder_also_one_that_was_off(tmp_path):
+    with Trio(tmp_path) as trio:
+        eventually(lambda: trio.run("teams", "add", "lab", "--administrator", "admin", check=False))
+        for number in ["S26-1", "S26-2"]:
+            trio.run("cases", "add", "lab", number)
+        trio.run("cases", "notes", "S26-1", "--add", "MARKNOTE")
+        eventually(lambda: trio.folders_with_markers() == {"c1", "c2", "c3"})
+        trio.kill("c3")
+        eventually(lambda: trio.run("materials", "erase", "--case", "case-1", check=False))
+        eventually(lambda: trio.folders_with_markers() == {"c3"})
+        trio.start_coordinator("c3")
+        eventually(lambda: not trio.folders_with_markers())
+        trio.kill("c1")
+        eventually(lambda: "S26-2" in trio.run("cases", "ls", check=False))

@@ -16,7 +16,7 @@ import { DayFilter, TextFilter } from "../ui/filters.tsx";
 import { Table, type TableOptions } from "../ui/table.tsx";
 import { Section } from "./layout.tsx";
 
-type Remarks = { unknown?: string[]; incomplete?: string };
+type Remarks = { unknown?: string[]; left_out?: string[] };
 
 const MATERIAL_VERBS = ["view", "download", "analyse", "annotate", "create", "delete", "expire", "archive", "hold", "release"];
 const COMMON_ACTIONS = [...MATERIAL_VERBS.map((verb) => `${verb} file`), "view label", "read table", "read annotations", "refuse login", "publish result", "create share"];
@@ -26,7 +26,7 @@ export function AuditPart(): Child {
   const [remark, setRemark] = useState<{ query: string; text: string }>();
   const source = async (cursor?: string) => {
     const page: Page<AuditEntry> & Remarks = await serverPages<AuditEntry>(api, `/v1/audit${query}`)(cursor);
-    setRemark({ query, text: [...(page.unknown ?? []), page.incomplete].filter(Boolean).join(", and ") });
+    setRemark({ query, text: [...(page.unknown ?? []), ...(page.left_out ?? [])].join("; ") });
     return page;
   };
   const table: TableOptions<AuditEntry> = {

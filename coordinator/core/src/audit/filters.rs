@@ -11,7 +11,8 @@ use super::{
 };
 use crate::{
     accounts::{case_numbers::cases_with_number, records::Teams},
-    materials::records::Materials,
+    materials::{records::Materials, same_bytes::same_bytes},
+    some_of::some_of,
     spaces::records::Spaces,
     state::reader::{StateError, StateReader, TableReader as _},
     view_context::ClusterSnapshot,
@@ -23,6 +24,9 @@ use microtome_proto::{
 };
 use std::collections::BTreeSet;
 
+/// Number of files whose copies a search looks for.
+const COMPARED_MAX: usize = 1_000;
+
 /// The name in a filter, and the ids that it stands for.
 #[derive(Debug, Clone)]
 struct NameFilter {
@@ -32,6 +36,8 @@ struct NameFilter {
     /// The key of the name as a case number. An id has none.
     number: Option<String>,
     files: Whereabouts,
+    /// The links that a user has made.
+    links: BTreeSet<String>,
     /// Whether anything has had the name.
     is_known: bool,
 }
@@ -44,6 +50,7 @@ impl NameFilter {
             ids: BTreeSet::new(),
             number: if name.parse::<CaseId>().is_ok() { None } else { Some(number_key(name)) },
             files: Whereabouts::default(),
+            links: BTreeSet::new(),
             is_known: false,
         }
     }
@@ -77,6 +84,14 @@ impl NameFilter {
             self.add_id(&entry.object);
         }
         self.is_known |= self.is_user_of(entry) || self.is_name(&entry.object);
+        if entry.act == "create_share" && self.is_user_of(entry) {
+            // A key pair is for the user's own programs, and a link for others.
+            if entry.detail.contains("S3 key pair") {
+                self.add_id(&entry.object);
+            } else {
+                self.links.insert(entry.object.clone());
+            }
+        }
     }
 
     fn names_file(&self, name: &str, path: &str) -> bool {
@@ -233,13 +248,35 @@ impl AuditFilters {
         let mut unknown = Vec::new();
         for (filter, kind) in filters {
             if let Some(filter) = filter
-                && !filter.is_known
-                && filter.ids.is_empty()
+                && (filter.folded.is_empty() || (!filter.is_known && filter.ids.is_empty()))
             {
                 unknown.push(format!("the audit log knows no {kind} '{:.200}'", filter.given));
             }
         }
         unknown
+    }
+
+    /// Says what a person may expect of the search, but has a history of its own.
+    pub fn left_out(&self, view: &dyn StateReader) -> Result<Vec<String>, StateError> {
+        let mut notes = Vec::new();
+        if let Some(user) = self.user.as_ref().filter(|user| !user.links.is_empty()) {
+            notes.push(format!(
+                "what was read through the user's links is recorded under those: {}",
+                some_of(&user.links)
+            ));
+        }
+        for filter in self.object.iter().chain(&self.case) {
+            let mut files = Vec::new();
+            for id in filter.ids.iter().filter_map(|id| id.parse().ok()).take(COMPARED_MAX) {
+                files.extend(view.get_record::<Materials>(&id)?);
+            }
+            let mut copies = same_bytes(view, &files)?;
+            copies.retain(|id| !filter.ids.contains(id.as_str()));
+            if !copies.is_empty() {
+                notes.push(format!("other uploads of the same bytes have their own histories: {}", some_of(&copies)));
+            }
+        }
+        Ok(notes)
     }
 
     pub(super) fn select(&self, entry: &ChainedEntry) -> bool {

@@ -12,6 +12,7 @@ use crate::{
     runs::records::Runs,
     search::patients::{mark_of_announced, mark_of_series},
     second_sites::records::all_sites,
+    some_of::some_of,
     spaces::records::CaseOrSpace,
     standby::records::role,
     state::reader::{StateError, StateReader, TableReader as _},
@@ -30,8 +31,6 @@ use std::{
     fmt::Display,
 };
 
-/// Number of ids or paths that a line names.
-const NAMED_MAX: usize = 10;
 const UNTIL_ERASED: &str = "you erase them too";
 
 /// Leaves out the nodes, for which [`on_node`] answers.
@@ -75,16 +74,8 @@ pub fn on_node(name: &str) -> Remainder {
     Remainder::new(format!("the node {name}"), "files, with their names and attributes", "the node answers again")
 }
 
-fn list(items: &BTreeSet<impl Display>) -> String {
-    let mut text = items.iter().take(NAMED_MAX).map(ToString::to_string).collect::<Vec<_>>().join(" ");
-    if items.len() > NAMED_MAX {
-        text += &format!(" and {} more", items.len() - NAMED_MAX);
-    }
-    text
-}
-
 fn if_any(place: &str, what: &str, items: &BTreeSet<impl Display>, until: &str) -> Option<Remainder> {
-    (!items.is_empty()).then(|| Remainder::new(place, format!("{what}: {}", list(items)), until))
+    (!items.is_empty()).then(|| Remainder::new(place, format!("{what}: {}", some_of(items)), until))
 }
 
 /// Finds them by their announcements, also in the trash.

@@ -45,8 +45,8 @@ pub(crate) struct ReadLog {
     hasher: RandomState,
     /// When a reader last got an entry for a thing.
     recent: Mutex<HashMap<u64, Timestamp>>,
-    /// The numbers of wrong passwords, by account and address.
-    refusals: Mutex<BTreeMap<(String, String), u64>>,
+    /// The time of the first wrong password and their number, by account and address.
+    refusals: Mutex<BTreeMap<(String, String), (Timestamp, u64)>>,
     /// Locked while a batch is written.
     turn: tokio::sync::Mutex<()>,
 }
@@ -62,7 +62,7 @@ impl ReadLog {
         let now = Timestamp::now();
         let mut places = BTreeSet::new();
         for (id, place) in things {
-            if self.is_new(self.hasher.hash_one((&by.name, action, id, &place)), now) {
+            if self.is_new(self.hasher.hash_one((&by.name, &by.address, action, id, &place)), now) {
                 places.insert(place);
             }
         }
@@ -101,14 +101,15 @@ impl ReadLog {
         if refusals.len() >= REFUSALS_MAX && !refusals.contains_key(&key) {
             key = (String::new(), "others".to_owned());
         }
-        *refusals.entry(key).or_default() += 1;
+        refusals.entry(key).or_insert((Timestamp::now(), 0)).1 += 1;
     }
 
     fn add_refusals(&self) {
         let refusals = std::mem::take(&mut *self.refusals.lock());
-        for ((account, address), count) in refusals {
+        for ((object, address), (at, count)) in refusals {
             let by = Actor { name: "(unknown)".to_owned(), address };
-            self.add(&by, REFUSE_LOGIN, BTreeSet::from([account]), &format!("attempts {count}"));
+            let detail = format!("attempts {count}");
+            self.waiting.lock().push_back(Read { at, by, action: REFUSE_LOGIN.to_owned(), object, detail });
         }
     }
 

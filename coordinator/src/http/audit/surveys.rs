@@ -6,9 +6,11 @@ use crate::{
     core::{
         access::{Action, Subject},
         audit::{filters::AuditFilters, records::AuditChain, views::AuditPager},
+        listing::pagination::PresentError,
         materials::records::MaterialsByAge,
         search::materials,
         state::reader::{StateError, TableReader as _},
+        view_context::ClusterSnapshot,
     },
     http::App,
 };
@@ -16,6 +18,8 @@ use microtome_proto::{
     MaterialId, Problem,
     audit::{AuditFilter, AuditRemarks, AuditSearch},
     limits::PAGE_ITEMS_MAX,
+    node::{Availability, Lifecycle},
+    page::PageQuery,
     search::MaterialSearch,
 };
 use parking_lot::Mutex;
@@ -87,12 +91,17 @@ impl App {
             remarks.is_preparing = !survey.left.is_empty() && deadline <= Instant::now();
             tokio::task::yield_now().await;
         }
-        remarks.incomplete.clone_from(&survey.incomplete);
-        if !remarks.is_preparing && remarks.incomplete.is_none() {
+        remarks.left_out.extend(survey.incomplete.clone());
+        if !remarks.is_preparing && survey.incomplete.is_none() {
             remarks.unknown = survey.filters.unknown();
         }
         let filters = Arc::clone(&survey.filters);
         self.surveys.keep(survey);
+        if !remarks.is_preparing {
+            let found = Arc::clone(&filters);
+            remarks.left_out.extend(self.scan(move |snapshot| found.left_out(snapshot.view)).await?);
+            remarks.left_out.extend(self.read_local(|snapshot| nodes_that_are_away(&snapshot))?);
+        }
         Ok((filters, remarks))
     }
 
@@ -144,4 +153,11 @@ impl App {
             ids.collect::<Result<_, StateError>>()
         })
     }
+}
+
+fn nodes_that_are_away(snapshot: &ClusterSnapshot<'_>) -> Result<Option<String>, PresentError> {
+    let nodes = snapshot.nodes(&PageQuery { limit: Some(PAGE_ITEMS_MAX), cursor: None })?.items;
+    let away = nodes.iter().filter(|node| node.lifecycle == Lifecycle::Member && node.availability != Availability::Up);
+    let count = away.count();
+    Ok((count > 0).then(|| format!("the last reads of the nodes that are away ({count}) may be missing")))
 }
