@@ -55,7 +55,11 @@ impl SelectionArgs {
 
     /// Returns what `keep` makes of each selected file.
     pub(crate) async fn fetch<T>(&self, context: &Context, keep: impl Fn(SelectionRow) -> T) -> anyhow::Result<Vec<T>> {
-        fetch(context, &self.to_request(), keep).await
+        let files = fetch(context, &self.to_request(), keep).await?;
+        if files.is_empty() {
+            note(NO_MATCH);
+        }
+        Ok(files)
     }
 }
 
@@ -74,9 +78,6 @@ async fn fetch<T>(
         if query.cursor.is_none() {
             drop(progress);
             page.notes.iter().for_each(|text| note(text));
-            if all.is_empty() {
-                note(NO_MATCH);
-            }
             return Ok(all);
         }
         progress.set_fraction(all.len() as f64 / page.total as f64, &format!("{} files", all.len()));
@@ -253,6 +254,9 @@ impl Chosen {
 }
 
 async fn confirmed(context: &Context, action: &str, files: Vec<Chosen>) -> anyhow::Result<Vec<MaterialId>> {
+    if files.is_empty() {
+        note(NO_MATCH);
+    }
     note(&format!("selected files: {}", files.len()));
     if !files.is_empty() {
         context.terminal.confirm(&format!("to {action}: {}", places_of(context, &files).await))?;

@@ -228,7 +228,7 @@ def test_access_ends_when_it_is_ended(tmp_path_factory):
         assert "The team lab has no other administrator" in printed
         ward.write("password", f"new {PASSWORD}".encode())
         printed = ward.says("users", "set", "senior", "--password-file", "password", "--email", "a@lab.example")[1]
-        assert "mail of a@lab.example can reset" in printed
+        assert "password go to a@lab.example" in printed
         assert len(re.findall("for 'MARKLABEL' .* still works", printed)) == 2, printed
 
 
@@ -243,7 +243,13 @@ def test_after_an_erasure_markers_are_only_where_the_receipt_says(tmp_path_facto
         assert f"the case {NUMBER} with" in ward.says("cases", "find", "markannounced")[1]
         second = {"accession": "S26-13", "patient_id": "MARKANNOUNCED", "slides": []}
         other = ward.by("senior", "POST teams/t-1/intake/announcements", **second).json()["case"]
-        assert f"same patient: {ward.case}." in ward.run("materials", "erase", "--case", other)
+        in_study = ward.scan("copy.svs", "--space", "study", "--metadata", "pid=MARKANNOUNCED")
+        copy = ward.put("copy.svs", "--space", "study", "--key", "again.svs")
+        ward.run("rm", copy)
+        printed = ward.run("materials", "erase", "--case", other)
+        assert f"same patient: {ward.case}." in printed
+        assert f"in an attribute: {in_study}." in printed
+        assert f"same bytes: {copy}." in ward.run("materials", "erase", in_study)
         assert "Would erase" in ward.run("materials", "erase", "--case", NUMBER, "--dry-run")
         assert ward.markers_on_disks()
 

@@ -11,7 +11,10 @@ use super::{
 };
 use crate::{
     accounts::{case_numbers::cases_with_number, records::Teams},
-    materials::{records::Materials, same_bytes::same_bytes},
+    materials::{
+        records::Materials,
+        same_bytes::{hash_of, same_bytes},
+    },
     some_of::some_of,
     spaces::records::Spaces,
     state::reader::{StateError, StateReader, TableReader as _},
@@ -266,11 +269,11 @@ impl AuditFilters {
             ));
         }
         for filter in self.object.iter().chain(&self.case) {
-            let mut files = Vec::new();
+            let mut hashes = BTreeSet::new();
             for id in filter.ids.iter().filter_map(|id| id.parse().ok()).take(COMPARED_MAX) {
-                files.extend(view.get_record::<Materials>(&id)?);
+                hashes.extend(hash_of(view, &id)?);
             }
-            let mut copies = same_bytes(view, &files)?;
+            let mut copies = same_bytes(view, &hashes)?;
             copies.retain(|id| !filter.ids.contains(id.as_str()));
             if !copies.is_empty() {
                 notes.push(format!("other uploads of the same bytes have their own histories: {}", some_of(&copies)));

@@ -10,12 +10,14 @@ use crate::{
     deletions::{self, apply::Deleter, commands::Way},
     materials::{
         records::Materials,
+        same_bytes::{hash_of, same_bytes},
         write_record::{discard, write_with_indexes},
     },
     recovery::records::ChangedSinceBackup,
     results::dependents::{Dependents, runs_on},
     second_sites::conflicts::Conflicts,
     shares,
+    some_of::some_of,
     state::{
         reader::{StateError, TableReader as _},
         transaction::StateTransaction,
@@ -79,7 +81,10 @@ fn delete_file(
             discard(txn, at, result)?;
         }
     }
-    append(txn, at, by.clone(), AuditEvent::new("erase_material", id))?;
+    // Whoever asks later who has seen it must still find the readers of its copies.
+    let copies = same_bytes(txn, &BTreeSet::from_iter(hash_of(txn, id)?))?;
+    let detail = if copies.is_empty() { String::new() } else { format!("same bytes: {}", some_of(&copies)) };
+    append(txn, at, by.clone(), AuditEvent::new("erase_material", id).with(detail))?;
     Ok(affected)
 }
 

@@ -3,6 +3,7 @@
 //! Each table [declares](crate::state::participation::Participation::erasure) what becomes of its records.
 
 pub(crate) mod apply;
+mod patients;
 pub mod receipt;
 mod runs;
 pub mod scope;

@@ -1,16 +1,17 @@
 //! Says what an erasure does not reach: what it is, where, and until when.
 
-use super::scope::Scope;
+use super::{patients::Patients, scope::Scope};
 use crate::{
     accounts::records::Cases,
     cluster::records::Meta,
-    deletions::records::{KeptCases, KeptInPlace},
-    intake::records::Announcements,
-    materials::{records::Materials, same_bytes::same_bytes},
+    deletions::records::{KeptIds, KeptInPlace},
+    materials::{
+        records::Materials,
+        same_bytes::{hash_of, same_bytes},
+    },
     nodes::records::Nodes,
     results::dependents::runs_on,
     runs::records::Runs,
-    search::patients::{mark_of_announced, mark_of_series},
     second_sites::records::all_sites,
     some_of::some_of,
     spaces::records::CaseOrSpace,
@@ -19,17 +20,14 @@ use crate::{
     time_in_words::time,
 };
 use microtome_proto::{
-    CaseId, MaterialId, NodeId,
+    MaterialId, NodeId,
     erasure::{Erasure, Remainder},
     node::Lifecycle,
     site::SiteScope,
     standby::WHOLE_CLUSTER,
     wording::period,
 };
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    fmt::Display,
-};
+use std::{collections::BTreeSet, fmt::Display};
 
 const UNTIL_ERASED: &str = "you erase them too";
 
@@ -40,14 +38,12 @@ pub fn preview(view: &dyn StateReader, scope: &Scope) -> Result<Erasure, StateEr
     erasure.materials = scope.files.keys().cloned().collect();
     erasure.results = scope.results.len() as u64;
     erasure.held = scope.held.iter().cloned().collect();
-    erasure.remains.extend(if_any(
-        "this cluster",
-        "other cases of the same patient",
-        &other_cases(view, scope)?,
-        UNTIL_ERASED,
-    ));
-    let mut copies = same_bytes(view, scope.files.values().flatten())?;
-    copies.retain(|id| !scope.has(id));
+    let patients = Patients::of(view, scope)?;
+    let cases = patients.other_cases(scope);
+    erasure.remains.extend(if_any("this cluster", "other cases of the same patient", &cases, UNTIL_ERASED));
+    let files = patients.files_with_their_id(view, scope)?;
+    erasure.remains.extend(if_any("this cluster", "files with the patient's id in an attribute", &files, UNTIL_ERASED));
+    let copies = copies(view, scope)?;
     erasure.remains.extend(if_any("this cluster", "other uploads of the same bytes", &copies, UNTIL_ERASED));
     erasure.remains.extend(earlier_versions(view, scope)?);
     erasure.remains.extend(of_runs(view, scope)?);
@@ -78,21 +74,21 @@ fn if_any(place: &str, what: &str, items: &BTreeSet<impl Display>, until: &str) 
     (!items.is_empty()).then(|| Remainder::new(place, format!("{what}: {}", some_of(items)), until))
 }
 
-/// Finds them by their announcements, also in the trash.
-fn other_cases(view: &dyn StateReader, scope: &Scope) -> Result<BTreeSet<CaseId>, StateError> {
-    let mut announced = BTreeMap::new();
-    for entry in view.scan_records::<Announcements>(&[], None) {
-        let (id, announcement) = entry?;
-        announced.insert(id, mark_of_announced(&announcement));
+/// Also finds those in the trash.
+fn copies(view: &dyn StateReader, scope: &Scope) -> Result<BTreeSet<MaterialId>, StateError> {
+    let mut hashes = BTreeSet::new();
+    for id in scope.files.keys() {
+        hashes.extend(hash_of(view, id)?);
     }
-    for entry in view.scan_records::<KeptCases>(&[], None) {
-        let (id, kept) = entry?;
-        announced.insert(id, kept.announcement.as_ref().and_then(mark_of_announced));
+    let mut copies = same_bytes(view, &hashes)?;
+    for id in view.scan_keys::<KeptIds>(&[], None) {
+        let id = id?;
+        if hash_of(view, &id)?.is_some_and(|hash| hashes.contains(&hash)) {
+            copies.insert(id);
+        }
     }
-    let mut patients: BTreeSet<_> = scope.cases.keys().filter_map(|id| announced.remove(id).flatten()).collect();
-    patients.extend(scope.records().filter_map(|(_, file)| mark_of_series(file.dicom.as_ref()?)));
-    announced.retain(|_, patient| patient.as_ref().is_some_and(|patient| patients.contains(patient)));
-    Ok(announced.into_keys().collect())
+    copies.retain(|id| !scope.has(id));
+    Ok(copies)
 }
 
 fn earlier_versions(view: &dyn StateReader, scope: &Scope) -> Result<Option<Remainder>, StateError> {
@@ -212,6 +208,8 @@ fn always(view: &dyn StateReader) -> Result<Vec<Remainder>, StateError> {
         }
     }
     remains.extend(if_any("removed nodes", "what was on the disks of", &removed, "you wipe those disks"));
+    let until = "you delete them. An upload would store them again";
+    remains.push(Remainder::new("other computers", "downloads, exports and the scanner's files", until));
     let backups = match view.get_record::<Meta>(&())?.unwrap_or_default().backup_at {
         Some(at) => format!("backups up to {}", time(at)),
         None => "copies of the servers' disks".to_owned(),

@@ -30,9 +30,8 @@ pub fn list(view: &dyn StateReader, user: &UserId, at: Timestamp) -> Result<Vec<
     } else {
         all.extend(invitations(view, user, at)?);
         if let Some(address) = view.get_record::<Users>(user)?.and_then(|user| user.email) {
-            let text = format!(
-                "Whoever reads the mail of {address} can reset the password: check that this is the user's address"
-            );
+            let text =
+                format!("Links for resetting the password go to {address}: check that this is the user's address");
             all.push(Leftover::new(user, text));
         }
     }

@@ -1,6 +1,6 @@
 //! Finds further uploads of a file, in all cases and spaces.
 
-use super::records::MaterialRecord;
+use super::{records::Materials, tombstones::DeletedMaterials};
 use crate::{
     spaces::records::{MaterialsByHash, Spaces},
     state::{
@@ -11,19 +11,32 @@ use crate::{
 use microtome_proto::MaterialId;
 use std::collections::BTreeSet;
 
-/// Includes the files themselves. Empty files and results are equal by chance, and so have no copies.
-pub(crate) fn same_bytes<'a>(
+/// Returns the hash by which a file's copies are found, also for a while after its deletion.
+///
+/// Empty files and results are equal by chance, and so have none.
+pub(crate) fn hash_of(view: &dyn StateReader, id: &MaterialId) -> Result<Option<String>, StateError> {
+    match view.get_record::<Materials>(id)? {
+        Some(file) => Ok(file.blake3.filter(|_| file.size > 0 && file.origin.is_none())),
+        None => Ok(view.get_record::<DeletedMaterials>(id)?.and_then(|deleted| deleted.blake3)),
+    }
+}
+
+/// Returns the files that are not deleted and have one of these hashes.
+pub(crate) fn same_bytes(
     view: &dyn StateReader,
-    files: impl IntoIterator<Item = &'a MaterialRecord>,
+    hashes: &BTreeSet<String>,
 ) -> Result<BTreeSet<MaterialId>, StateError> {
     let mut spaces = view.scan_keys::<Spaces>(&[], None).collect::<Result<Vec<_>, _>>()?;
     spaces.push(String::new());
     let mut copies = BTreeSet::new();
-    for file in files.into_iter().filter(|file| file.size > 0 && file.origin.is_none()) {
-        let Some(hash) = &file.blake3 else { continue };
+    for hash in hashes {
         for space in &spaces {
             for key in view.scan_keys::<MaterialsByHash>(&key_encoding::texts(space, hash), None) {
-                copies.insert(key?.2);
+                let (_, _, id) = key?;
+                // A deleted file does not say whether it was a result.
+                if hash_of(view, &id)?.is_some() {
+                    copies.insert(id);
+                }
             }
         }
     }

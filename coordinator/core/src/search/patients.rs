@@ -22,6 +22,10 @@ pub(crate) fn mark_of_announced(announced: &Announcement) -> Option<String> {
     mark_of(announced.patient_id.as_deref()?)
 }
 
-pub(crate) fn mark_of_series(series: &DicomSeries) -> Option<String> {
-    mark_of(series.study.get(PATIENT_ID)?["Value"][0].as_str()?)
+pub(crate) fn id_of_series(series: &DicomSeries) -> Option<&str> {
+    series.study.get(PATIENT_ID)?["Value"][0].as_str()
+}
+
+pub(super) fn mark_of_series(series: &DicomSeries) -> Option<String> {
+    mark_of(id_of_series(series)?)
 }
