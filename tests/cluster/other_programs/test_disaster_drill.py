@@ -43,6 +43,7 @@ def add_files(site):
     site.write("report.txt", b"final")
     site.put("report.txt", "--space", "study", "--expires-in", "30d")
     site.run("materials", "hold", site.scan("held.svs", "--space", "study"), "--legal", "Claim 17")
+    site.run("cases", "add", "lab", "S26-13")
     site.scan("claimed.svs", "--case", "S26-13")
     site.run("materials", "hold", "--case", "S26-13", "--legal", "Claim 18")
     site.run("materials", "trash", site.scan("trashed.svs", "--case", "S26-12"))

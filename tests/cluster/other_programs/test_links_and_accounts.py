@@ -34,14 +34,15 @@ def test_a_link_keeps_the_policy_with_which_it_was_made(lab):
     assert "Doe" in requests.get(lab.json("shares", "add", "study")["url"]).text
 
 
-def test_a_new_space_does_not_inherit_the_link_of_a_vanished_one(lab):
-    earlier = {name: lab.put("Doe.svs", "--space", name) for name in ["vanished", "kept"]}
+def test_a_new_space_does_not_inherit_the_link_of_a_removed_one(lab):
+    earlier = {name: lab.put("Doe.svs", "--space", name) for name in ["removed", "kept"]}
     links = {name: lab.json("shares", "add", name)["url"] for name in earlier}
-    lab.run("rm", earlier["vanished"])
+    lab.run("rm", earlier["removed"])
+    lab.run("spaces", "rm", "removed")
     for name in earlier:
         lab.run("spaces", "set", name)
         lab.put("Doe.svs", "--space", name)
-    assert not requests.get(links["vanished"]).ok
+    assert not requests.get(links["removed"]).ok
     assert "Doe" in requests.get(links["kept"]).text
 
 
@@ -81,7 +82,7 @@ def test_the_audit_log_knows_every_spelling_of_a_number(lab):
     entries = lab.json("cluster", "audit", "--case", "S26.1202")
     assert "create_material" in [it["act"] for it in entries]
     assert lab.json("cluster", "audit", "--case", "s26_1202") == entries
-    assert lab.json("cluster", "audit", "--case", "s26_120") == []
+    assert "knows no case" in lab.says("cluster", "audit", "--case", "s26_120")[1]
 
 
 def test_adding_a_member_again_keeps_the_role(lab):
