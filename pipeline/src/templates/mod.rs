@@ -35,7 +35,8 @@ impl Template {
             Self::Python => files!("python": "pipeline.toml", "form.json", "README.md", "main.py", "../microtome.py"),
             Self::Onnx => {
                 files!("onnx": "pipeline.toml", "form.json", "README.md", "requirements.txt", "Containerfile",
-                "main.py", "scores.py", "../microtome.py", "make_model.py", "model.onnx")
+                "main.py", "preparation.py", "tiles.py", "scores.py", "outputs.py", "../embed/region.py",
+                "../microtome.py", "make_model.py", "model.onnx")
             }
             Self::Snakemake => {
                 files!("snakemake": "pipeline.toml", "form.json", "README.md", "requirements.txt", "Snakefile")
@@ -66,7 +67,7 @@ pub fn new_package(folder: &Path, name: &str, template: Template) -> Result<Pack
         return Err(io_error(folder, io::Error::new(io::ErrorKind::DirectoryNotEmpty, "the folder is not empty")));
     }
     for (file, bytes) in template.files() {
-        let path = folder.join(file.trim_start_matches("../"));
+        let path = folder.join(Path::new(file).file_name().unwrap_or_default());
         let is_named = ["pipeline.toml", "README.md"].contains(file);
         let bytes =
             if is_named { String::from_utf8_lossy(bytes).replace(NAME, name).into_bytes() } else { bytes.to_vec() };

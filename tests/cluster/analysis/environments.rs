@@ -92,7 +92,7 @@ async fn a_study_can_be_repeated_from_its_record() {
     assert_eq!(provenance["databases"][0]["blake3"], blake3(&fs::read(model).unwrap()), "{provenance}");
     let classes = record["run"]["result"]["classes"].as_object().unwrap();
     assert!(classes.keys().all(|name| name.starts_with("class ")), "the placeholder has run: {classes:?}");
-    assert_eq!(provenance["parameters"], json!({ "mpp": 0.5, "tissue": 0.1 }));
+    assert_eq!(provenance["parameters"], json!({ "tissue": 0.1 }));
 
     let parameters =
         provenance["parameters"].as_object().unwrap().iter().map(|(name, value)| format!("--param={name}={value}"));

@@ -1,5 +1,6 @@
 """Regions and calibration in `embed` and the template `onnx`, and ONNX models as people export them."""
 
+import csv
 import json
 import runpy
 from pathlib import Path
@@ -10,6 +11,7 @@ import onnx
 import pytest
 import tifffile
 from borrowed_python import cluster_with_this_python, install, write_script
+from PIL import Image
 
 pytestmark = pytest.mark.needs("bwrap")
 
@@ -140,12 +142,6 @@ def test_a_corrected_pixel_size_is_followed(lab):
     assert np.allclose(result["features"][0], picture()[224:448, 224:448].mean(axis=(0, 1)), atol=0.1)
 
 
-def test_helper_weighs_the_mask_by_area():
-    mask = {"width": 3, "height": 2, "runs": [[2, 1], [1, 3], [3, 1], [4, 1]]}
-    slide = {"width": 30, "height": 40, "calibration": {"mask": mask}}
-    assert runpy.run_path(HELPERS)["tissue_shares"](slide, [0, 20, 40], [0, 10, 30]) == [[0.5, 0.5], [0.5, 0.25]]
-
-
 def test_helper_refuses_an_earlier_node():
     calibrated_slide = runpy.run_path(HELPERS)["calibrated_slide"]
     calibrated_slide.__globals__["_ask"] = lambda *_: b'{"width": 1}'
@@ -184,7 +180,8 @@ def install_classifier(lab, name, batch, last="Identity", shape=", 1", **metadat
             scores = {last} (logits)
         }}
     """)
-    onnx.helper.set_model_props(model, {"classes": "pink,purple"} | metadata)
+    stated = {"classes": "pink,purple", "mpp": "0.5", "mean": "0.485,0.456,0.406", "std": "0.229,0.224,0.225"}
+    onnx.helper.set_model_props(model, stated | metadata)
     lab.run("pipelines", "new", name, "--template=onnx")
     onnx.save(model, lab.folder / name / "model.onnx")
     lab.run("pipelines", "install", name)
@@ -231,3 +228,98 @@ def test_a_model_of_another_shape_is_refused(lab, slide, name, shape, outputs, r
     onnx.save(model, lab.folder / name / "model.onnx")
     lab.run("pipelines", "install", name)
     assert reason in failure(lab, name, slide)
+
+
+WSINFER_CONFIG = {
+    "class_names": ["Other", "Tumor"],
+    "patch_size_pixels": 448,
+    "spacing_um_px": 0.25,
+    "transform": [
+        {"name": "Resize", "arguments": {"size": 100}},
+        {"name": "ToTensor"},
+        {"name": "Normalize", "arguments": {"mean": [0.72, 0.57, 0.68], "std": [0.11, 0.15, 0.12]}},
+    ],
+}
+
+
+def install_described(lab, name, config, last="Identity"):
+    """Its scores are a tile's mean red and its largest blue, which depends on how the tile is resized."""
+    model = onnx.parser.parse_model(f"""
+        <ir_version: 8, opset_import: ["": 17]>
+        colour (float[n, 3, 100, 100] tiles) => (float[n, 2] scores)
+        <float[3, 2] red = {{1, 0, 0, 0, 0, 0}}, float[3, 2] blue = {{0, 0, 0, 0, 0, -1}}>
+        {{
+            means = ReduceMean <axes = [2, 3], keepdims = 0> (tiles)
+            peaks = ReduceMax <axes = [2, 3], keepdims = 0> (tiles)
+            first = MatMul (means, red)
+            second = MatMul (peaks, blue)
+            logits = Add (first, second)
+            scores = {last} (logits)
+        }}
+    """)
+    lab.run("pipelines", "new", name, "--template=onnx")
+    onnx.save(model, lab.folder / name / "model.onnx")
+    if config:
+        (lab.folder / name / "config.json").write_text(json.dumps(config))
+    lab.run("pipelines", "install", name)
+
+
+def output_of(lab, run, name):
+    material = next(output["material"] for output in run["outputs"] if output["name"] == name)
+    lab.run("get", material, "-o", material)
+    return (lab.folder / material).read_text()
+
+
+@pytest.mark.parametrize("last", ["Identity", "Softmax"])
+def test_probabilities_are_those_of_the_models_own_preparation(lab, slide, last):
+    name = f"own-{last.lower()}"
+    install_described(lab, name, WSINFER_CONFIG, last)
+    run = lab.json("run", name, slide, region("Polygon", [ring(1, 2, 3, 4)]), "--follow")
+    rows = list(csv.DictReader(output_of(lab, run, "probabilities").splitlines()))
+    shapes = json.loads(output_of(lab, run, "tiles"))["features"]
+    corners = [(int(row["minx"]), int(row["miny"])) for row in rows]
+    assert corners == [(224, 448), (448, 448), (224, 672), (448, 672)]
+    for (x, y), row, shape in zip(corners, rows, shapes, strict=True):
+        tile = Image.fromarray(picture()[y : y + 224, x : x + 224]).resize((100, 100), Image.Resampling.BILINEAR)
+        values = (np.array(tile) / 255 - [0.72, 0.57, 0.68]) / [0.11, 0.15, 0.12]
+        tumour = 1 / (1 + np.exp(values[..., 0].mean() + values[..., 2].max()))
+        assert float(row["prob_Tumor"]) == pytest.approx(tumour, abs=1e-3)
+        assert shape["properties"]["measurements"]["prob_Tumor"] == pytest.approx(tumour, abs=1e-3)
+    assert run["result"]["fractions"] == {"Other": 0.5, "Tumor": 0.5} and "warnings" not in run["result"]
+
+
+def test_an_assumed_preparation_is_stated(lab, slide):
+    install_described(lab, "bare", None)
+    warnings = lab.json("run", "bare", slide, "--follow")["result"]["warnings"]
+    assert "ImageNet" in warnings[0] and "0.5 µm" in warnings[1]
+    stated = ["--param=mpp=1", "--param=mean=[0.5,0.5,0.5]", "--param=std=[0.5,0.5,0.5]"]
+    assert "warnings" not in lab.json("run", "bare", slide, *stated, "--follow")["result"]
+
+
+@pytest.mark.parametrize(
+    ("name", "change", "reason"),
+    [
+        ("few", {"class_names": ["Tumor"]}, "2 classes apart, but 1 are named"),
+        ("scaled", {"transform": [{"name": "Scale"}]}, "the transform 'Scale'"),
+        ("unresized", {"transform": []}, "but the model takes 100"),
+    ],
+)
+def test_a_description_that_does_not_fit_is_refused(lab, slide, name, change, reason):
+    install_described(lab, name, WSINFER_CONFIG | change)
+    assert reason in failure(lab, name, slide)
+
+
+def test_a_description_is_not_applied_to_the_placeholder(lab, slide):
+    lab.run("pipelines", "new", "forgotten", "--template=onnx")
+    (lab.folder / "forgotten/config.json").write_text(json.dumps(WSINFER_CONFIG))
+    lab.run("pipelines", "install", "forgotten")
+    assert "still the placeholder" in failure(lab, "forgotten", slide)
+
+
+def test_helper_indents_only_small_files(tmp_path):
+    write = runpy.run_path(HELPERS)["write"]
+    write.__globals__["OUTPUTS"] = tmp_path
+    write("small.json", [1])
+    write("large.json", np.ones((5000, 2), int))
+    assert (tmp_path / "small.json").read_text() == "[\n 1\n]"
+    assert (tmp_path / "large.json").read_text() == "[" + ",".join(["[1,1]"] * 5000) + "]"

@@ -1,4 +1,4 @@
-"""Turns a model's scores into classes."""
+"""Turns a model's scores into a probability for each class."""
 
 import sys
 from typing import Any
@@ -6,18 +6,21 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
-# A single score above this means the second class.
-THRESHOLDS = {"logit": 0.0, "probability": 0.5}
+# For the rounding errors of a model with half precision.
+TOLERANCE = 2e-3
 
 
 class Scores:
-    def __init__(self, metadata: dict[str, str], kind: str | None) -> None:
-        self.kind = kind or metadata.get("score")
-        self.names = metadata["classes"].split(",") if metadata.get("classes") else []
+    def __init__(self, names: list[str], kind: str | None) -> None:
+        if kind not in (None, "logit", "probability"):
+            sys.exit("The model's metadata 'score' must be 'logit' or 'probability'.")
+        if len(set(names)) < len(names):
+            sys.exit(f"Two classes have the same name: {', '.join(names)}. Give each its own.")
+        self.kind = kind
+        self.names = list(names)
         self.warnings: list[str] = []
-        self.is_single = False
-        # For each tile its single score, or else its class.
-        self.values: list[Any] = []
+        self.count = 0
+        self.batches: list[NDArray[np.float32]] = []
 
     def add(self, output: NDArray[Any], batch: int, tiles: int) -> None:
         """Takes the output for a batch, of which the first `tiles` count."""
@@ -27,33 +30,46 @@ class Scores:
         if len(output) != batch or any(side > 1 for side in output.shape[2:]):
             sys.exit(f"The model's output has the shape {output.shape} for {batch} tiles. Each needs a row of scores.")
         rows = output.reshape(batch, -1)[:tiles]
-        if np.isnan(rows).any():
+        if not np.isfinite(rows).all():
             sys.exit("The model gives scores that are not numbers.")
-        self.is_single = rows.shape[1] == 1
-        if self.is_single and rows.dtype.kind != "f":
+        is_single = rows.shape[1] == 1
+        if is_single and rows.dtype.kind != "f":
             sys.exit("The model's output is a whole number for each tile. Export it with its scores.")
-        if self.is_single and len(self.names) == 1:
+        if is_single and len(self.names) == 1:
             self.names.insert(0, f"not {self.names[0]}")
-        count = max(2, rows.shape[1])
-        if self.names and len(self.names) != count and not self.values:
-            self.warnings.append(f"The model tells {count} classes apart, but its metadata names {len(self.names)}.")
-        self.values += (rows[:, 0] if self.is_single else rows.argmax(axis=1)).tolist()
+        classes = max(2, rows.shape[1])
+        if not self.names:
+            self.names = [f"class {index}" for index in range(classes)]
+        if len(self.names) != classes:
+            sys.exit(f"The model tells {classes} classes apart, but {len(self.names)} are named. Name each once.")
+        self.batches.append(rows.astype(np.float32))
+        self.count += tiles
 
-    def classes(self) -> list[int]:
-        if not self.is_single:
-            return self.values
-        may_be_probabilities = all(-1e-5 <= score <= 1 + 1e-5 for score in self.values)
+    def probabilities(self) -> NDArray[Any]:
+        """Returns a row for each tile, and a column for each name."""
+        if not self.batches:
+            return np.zeros((0, len(self.names)))
+        scores = np.concatenate(self.batches)
+        is_single = scores.shape[1] == 1
+        is_in_range = bool(scores.min() >= -TOLERANCE and scores.max() <= 1 + TOLERANCE)
         if not self.kind:
-            self.kind = "probability" if may_be_probabilities else "logit"
+            self.kind = self.guess_kind(scores, is_in_range)
+        if self.kind == "probability":
+            if not is_in_range:
+                sys.exit("The model gives scores outside 0 to 1, which are no probabilities. Set 'score' to 'logit'.")
+            return np.hstack([1 - scores, scores]) if is_single else scores
+        if is_single:
+            # A softmax over 0 and a score is the sigmoid of that score.
+            scores = np.hstack([np.zeros_like(scores), scores])
+        powers = np.exp(scores - scores.max(axis=1, keepdims=True))
+        return np.asarray(powers / powers.sum(axis=1, keepdims=True))
+
+    def guess_kind(self, scores: NDArray[Any], is_in_range: bool) -> str:
+        kind = "probability" if is_in_range else "logit"
+        is_single = scores.shape[1] == 1
+        if is_single or (is_in_range and not np.allclose(scores.sum(axis=1), 1, atol=TOLERANCE)):
             self.warnings.append(
-                f"The model's one score was taken as a {self.kind}, judging by its range on this slide. "
+                f"Each score of the model was taken as a {kind}, judging by their range on this slide. "
                 "Set the parameter 'score' to 'logit' or 'probability'."
             )
-        if self.kind not in THRESHOLDS:
-            sys.exit("The model's metadata 'score' must be 'logit' or 'probability'.")
-        if self.kind == "probability" and not may_be_probabilities:
-            sys.exit("The model gives scores outside 0 to 1, which are no probabilities. Set 'score' to 'logit'.")
-        return [int(score > THRESHOLDS[self.kind]) for score in self.values]
-
-    def name(self, index: int) -> str:
-        return self.names[index] if index < len(self.names) else f"class {index}"
+        return kind
