@@ -7,6 +7,8 @@ pub const UNKNOWN: &str = "application/octet-stream";
 pub const SLIDE_ZIP: &str = "application/vnd.microtome.slide+zip";
 /// Like [`SLIDE_ZIP`], as a tar file.
 pub const SLIDE_TAR: &str = "application/vnd.microtome.slide+tar";
+/// The package or the layer of a user's script. No link gives it out, even before or after it belongs to a pipeline.
+pub const SCRIPT_PACKAGE: &str = "application/vnd.microtome.script-package";
 
 /// Returns true for [`SLIDE_ZIP`] and [`SLIDE_TAR`].
 pub fn is_slide_archive(media_type: &str) -> bool {

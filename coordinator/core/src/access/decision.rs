@@ -248,6 +248,9 @@ impl Rules<'_> {
             }
         }
         let decision = self.file(action, id, record)?;
+        if decision.is_ok() && record.is_package() && (action == Share || self.subject.is_anonymous()) {
+            return Ok(allow_if(false, format_args!("{id} belongs to a pipeline, so it is only for users who log in")));
+        }
         Ok(decision
             .or_else(|why| allow_if(false, format_args!("you do not have this permission on {id}: {}", why.reason))))
     }

@@ -43,6 +43,9 @@ impl Scope {
             }
             (Self::Material { .. }, _) => Some("the token only allows reading one material"),
             (Self::Share { target, .. }, _) if !contains(target, resource) => Some("the share does not cover this"),
+            (Self::Share { .. }, Resource::Material(_, record)) if record.is_package() => {
+                Some("a share has no packages of pipelines")
+            }
             (Self::Share { hide, .. }, Resource::Material(_, record))
                 if !hide.is_nothing() && !is_known_slide(record) =>
             {

@@ -315,6 +315,11 @@ impl MaterialRecord {
         self.detached || self.spec.terms.key.is_some() || self.package_of.is_some()
     }
 
+    /// Whether it is a pipeline's package or layer. That of a script is one from the start of its upload.
+    pub(crate) fn is_package(&self) -> bool {
+        self.package_of.is_some() || self.spec.media_type == microtome_proto::media_type::SCRIPT_PACKAGE
+    }
+
     /// Returns whether this only supplies the bytes of another material, as a part or a repeat. It is hidden from users.
     pub fn is_partial(&self) -> bool {
         matches!(self.concat, Some(ConcatRole::Partial { .. })) || self.spec.lineage.is_repeat
