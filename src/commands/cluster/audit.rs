@@ -163,6 +163,6 @@ fn first_places(object: &str) -> String {
 
 fn doubt_action(search: &AuditSearch) {
     if let Some(action) = &search.filter.action {
-        note(&format!("no entry matches: check the spelling of '{action}' against the list without --action"));
+        note(&format!("no entry matches. If you expected some, look for '{action}' in the list without --action"));
     }
 }
