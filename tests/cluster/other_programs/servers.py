@@ -103,6 +103,14 @@ class Cluster:
         assert done.returncode == 0 or not check, done.stderr
         return done.stdout.strip()
 
+    def says(self, *words):
+        """Returns the exit status and all that was printed."""
+        command = [os.environ["MICROTOME"], *map(str, words)]
+        done = subprocess.run(
+            command, env=self.environment, cwd=self.folder, capture_output=True, text=True, check=False, timeout=120
+        )
+        return done.returncode, done.stdout + done.stderr
+
     def run_impatiently(self, timers, *words):
         """For a command that is expected to wait in vain, until the timers of this subject end."""
         with mock.patch.dict(self.environment, TEST_SHORT_TIMERS=timers):

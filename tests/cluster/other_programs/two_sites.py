@@ -16,14 +16,6 @@ PEOPLE = ["reader", "senior", "outsider"]
 
 
 class Site(ScannerRoom):
-    def says(self, *words):
-        """Returns the exit status and all that was printed."""
-        command = [os.environ["MICROTOME"], *map(str, words)]
-        done = subprocess.run(
-            command, env=self.environment, cwd=self.folder, capture_output=True, text=True, check=False, timeout=120
-        )
-        return done.returncode, done.stdout + done.stderr
-
     def replicate(self, target, words="--all", status=0):
         found, printed = self.says(
             "cluster", "replicate", *words.split(), "--to", target.url, "--to-token", target.token
