@@ -102,7 +102,6 @@ async fn a_study_can_be_repeated_from_its_record() {
         provenance["pipeline"].as_str().unwrap(),
         input,
         &parameters[0],
-        &parameters[1],
         "--follow",
     ]);
     let material = async |output: &Value| {
