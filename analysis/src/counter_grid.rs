@@ -12,8 +12,9 @@ use std::ops::Range;
 
 /// Approximate cell width in µm, which is a few nuclei.
 const CELL_UM: f64 = 32.0;
-/// Maximum number of cells per side. Larger slides get larger cells.
-const SIDE_MAX: u64 = 1024;
+/// The most cells along a side and in all, which cover any usual slide. Larger ones get larger cells.
+const SIDE_MAX: u64 = 4096;
+const CELLS_MAX: u64 = 2_600_000;
 /// Side, in cells, of the square that one table row covers: about a quarter of a millimetre.
 pub(crate) const REGION_CELLS: u32 = 8;
 /// Largest count accepted from a block, so that sums cannot overflow.
@@ -34,7 +35,10 @@ impl CellGrid {
         let (width, height) = crate::partial_result::size(slide);
         let mut side = 1;
         let mut um = PixelSize::of(slide).mean() * std::f64::consts::SQRT_2;
-        while um < CELL_UM || width.max(height).div_ceil(side) > SIDE_MAX {
+        let are_too_many = |side: u64| {
+            width.max(height).div_ceil(side) > SIDE_MAX || width.div_ceil(side) * height.div_ceil(side) > CELLS_MAX
+        };
+        while um < CELL_UM || are_too_many(side) {
             side *= 2;
             um *= 2.0;
         }

@@ -24,7 +24,7 @@ pub struct Region {
 }
 
 impl Region {
-    /// The area that a geometry encloses.
+    /// The part of the slide that a geometry encloses.
     ///
     /// # Errors
     /// Fails if it covers nothing of the slide.
@@ -60,17 +60,16 @@ impl Region {
         self.plane.map(|[z, t]| json!({ "c": -1, "z": z, "t": t }))
     }
 
+    pub(crate) const fn area(&self) -> f64 {
+        self.area
+    }
+
     pub(crate) fn mm2(&self, slide: &Slide) -> Option<f64> {
         slide.mpp().map(|(x, y)| self.area * x * y / 1e6)
     }
 
     fn band(&self, y: f64) -> usize {
         (((y - self.min[1]) / (self.max[1] - self.min[1]) * self.bands.len() as f64) as usize).min(self.bands.len() - 1)
-    }
-
-    /// Whether the centre of a pixel is inside, in an image whose pixels are `scale` pixels of level 0 wide.
-    pub(crate) fn contains(&self, column: u32, row: u32, scale: f64) -> bool {
-        self.contains_point([column, row].map(|at| (f64::from(at) + 0.5) * scale))
     }
 
     pub(crate) fn contains_point(&self, [x, y]: Point) -> bool {

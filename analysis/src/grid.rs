@@ -1,5 +1,7 @@
 //! A small image of any values, with the filters that find shapes in it.
 
+use std::ops::Range;
+
 #[derive(Debug, Clone)]
 pub(crate) struct Grid<T> {
     pub(crate) width: usize,
@@ -40,6 +42,11 @@ impl<T: Copy> Grid<T> {
         Grid { width: self.width, values: pairs.map(|(own, others)| join(*own, *others)).collect() }
     }
 
+    pub(crate) fn part(&self, [columns, rows]: [Range<usize>; 2]) -> Self {
+        let lines = self.values.chunks(self.width).take(rows.end).skip(rows.start);
+        Self { width: columns.len(), values: lines.flat_map(|line| &line[columns.clone()]).copied().collect() }
+    }
+
     pub(crate) fn fill(&mut self, patch: &Patch, value: T) {
         patch.places.iter().for_each(|place| self.values[*place] = value);
     }
@@ -57,23 +64,42 @@ impl<T: Copy + Ord> Grid<T> {
     }
 
     fn filtered(&self, radius: usize, pick: impl Fn(T, T) -> T) -> Self {
-        let spread = |to: &mut [T], from: &[T], step: usize| {
-            for shift in (step..from.len()).step_by(step).take(radius) {
-                to.iter_mut().zip(&from[shift..]).for_each(|(own, next)| *own = pick(*own, *next));
-                to[shift..].iter_mut().zip(from).for_each(|(own, last)| *own = pick(*own, *last));
-            }
-        };
-        let mut across = self.values.clone();
-        for (to, from) in across.chunks_mut(self.width).zip(self.values.chunks(self.width)) {
-            spread(to, from, 1);
+        let mut values = self.values.clone();
+        let mut before = Vec::new();
+        for line in values.chunks_mut(self.width) {
+            spread(line, &mut before, 1, radius, &pick);
         }
-        let mut values = across.clone();
-        spread(&mut values, &across, self.width);
+        spread(&mut values, &mut before, self.width, radius, &pick);
         Self { width: self.width, values }
     }
 }
 
+/// Lets each value reach `radius` others on each side, which are `step` apart. The reach doubles with each pass.
+fn spread<T: Copy>(values: &mut [T], before: &mut Vec<T>, step: usize, radius: usize, pick: &impl Fn(T, T) -> T) {
+    let mut reach = 0;
+    while reach < radius {
+        let further = (reach + 1).min(radius - reach);
+        let shift = (further * step).min(values.len() - step);
+        before.clear();
+        before.extend_from_slice(values);
+        values.iter_mut().zip(&before[shift..]).for_each(|(own, next)| *own = pick(*own, *next));
+        values[shift..].iter_mut().zip(before.iter()).for_each(|(own, last)| *own = pick(*own, *last));
+        reach += further;
+    }
+}
+
 impl Grid<bool> {
+    /// Fills the gaps into which no square of this radius fits. Beyond the grid, nothing is set.
+    pub(crate) fn closed(&self, radius: usize) -> Self {
+        let [width, height] = self.sides();
+        let padded_width = width + 2 * radius;
+        let mut padded = Self { width: padded_width, values: vec![false; padded_width * (height + 2 * radius)] };
+        for (to, from) in padded.values.chunks_mut(padded_width).skip(radius).zip(self.values.chunks(width)) {
+            to[radius..][..width].copy_from_slice(from);
+        }
+        padded.grown(radius).shrunk(radius).part([radius..radius + width, radius..radius + height])
+    }
+
     pub(crate) fn count(&self) -> usize {
         self.values.iter().filter(|is_set| **is_set).count()
     }

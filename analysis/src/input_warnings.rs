@@ -19,14 +19,14 @@ pub(crate) fn input_warnings(
     outputs: &RenderedOutputs,
 ) -> Result<Vec<String>, AnalysisError> {
     let calibration = request.calibration()?;
-    let mut warnings = calibration.warnings(request.region);
+    let mut warnings = calibration.warnings();
     // These look at contrasts, and a picture without an even area is rightly all tissue.
     if matches!(analysis, Analysis::Nuclei | Analysis::Focus)
-        && matches!(calibration.background, Background::Hidden { is_bare: false, .. })
+        && matches!(calibration.overview.background, Background::Hidden { is_bare: false, .. })
     {
         warnings.retain(|warning| warning != HIDDEN_GLASS);
     }
-    if calibration.background != Background::Dark {
+    if calibration.overview.background != Background::Dark {
         warnings.extend(about_glass(analysis, calibration, request.region).map(str::to_owned));
         let pixels = colour_sample::pixels(request, &outputs.places)?;
         if analysis != Analysis::Focus && is_overexposed(&pixels, calibration.glass) {
@@ -52,7 +52,7 @@ fn about_glass(analysis: Analysis, calibration: &Calibration, region: Option<&Re
         Analysis::Nuclei | Analysis::Ihc | Analysis::Tissue if calibration.is_framed(region) => Some(
             "Much of the tissue borders on black that was not scanned, and its rim there may be left out. Crop the black, or choose a region away from it.",
         ),
-        Analysis::Tissue if calibration.is_faint(region) => Some(
+        Analysis::Tissue if calibration.is_faint() => Some(
             "Much of the tissue is hardly darker than the glass, so some of it may have been missed. Compare the mask with the slide.",
         ),
         _ => None,

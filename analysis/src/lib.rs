@@ -38,7 +38,7 @@ mod tissue;
 mod tissue_tile_scan;
 mod varint;
 
-pub use calibration::{Calibration, PixelSize, SizeSource};
+pub use calibration::{Calibration, CalibrationMemo, PixelSize, SizeSource};
 pub use damage::with_place;
 pub use drawn_region::Region;
 pub use label_barcodes::label_barcodes;
@@ -55,7 +55,7 @@ use std::{io, ops::ControlFlow};
 
 /// Results state it. Increment it whenever a measurement or the form of partial results changes: merging those of different
 /// versions would give an output that neither produces.
-pub const VERSION: u8 = 2;
+pub const VERSION: u8 = 3;
 
 /// An analysis. Each takes one slide, and optionally a region of it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -120,7 +120,7 @@ impl Analysis {
         }
     }
 
-    /// The slide at the resolution that the analysis works at. `tissue` needs only the overview.
+    /// The slide at the resolution that the analysis works at. `tissue` needs only the calibration.
     fn view(self, slide: &Slide) -> Option<ScaledSlide> {
         match self {
             Self::Tissue => None,
@@ -149,7 +149,7 @@ impl Analysis {
         }
     }
 
-    /// Merges all partial results, given in any order, and writes the outputs. Reads only the overview and a few small fields of the slide.
+    /// Merges all partial results, given in any order, and writes the outputs. Reads only what the calibration needs, and a few small fields of the slide.
     ///
     /// # Errors
     /// `Parts` if a partial result is missing, duplicated or mismatched, `Write` if the files cannot be written.

@@ -1,9 +1,13 @@
 //! What an analysis is asked to do.
 
-use crate::{AnalysisError, Calibration, Region, damage};
+use crate::{AnalysisError, Calibration, CalibrationMemo, Region, damage};
 use microtome_slide::Slide;
 use serde::Deserialize;
-use std::{ops::ControlFlow, path::Path, sync::OnceLock};
+use std::{
+    ops::ControlFlow,
+    path::Path,
+    sync::{Arc, OnceLock},
+};
 
 /// The same for all shards of a run and for their merge, except for the folder.
 #[derive(Debug)]
@@ -16,13 +20,22 @@ pub struct Request<'a> {
     pub parameters: Parameters,
     /// For temporary files and outputs.
     pub folder: &'a Path,
+    /// What earlier work has found out about the slide.
+    pub memo: Arc<CalibrationMemo>,
     calibration: OnceLock<Calibration>,
 }
 
 impl<'a> Request<'a> {
     /// All tissue, with the default parameters.
     pub fn new(slide: &'a Slide, folder: &'a Path) -> Self {
-        Self { slide, region: None, parameters: Parameters::default(), folder, calibration: OnceLock::new() }
+        Self {
+            slide,
+            region: None,
+            parameters: Parameters::default(),
+            folder,
+            memo: Arc::default(),
+            calibration: OnceLock::new(),
+        }
     }
 
     /// Finds the calibration once. Fails at a damaged tile in what is analysed, because the figures would lack a part.
@@ -33,9 +46,9 @@ impl<'a> Request<'a> {
         if let Some(known) = self.calibration.get() {
             return Ok(known);
         }
-        let found = Calibration::with_progress(self.slide, step)?;
-        if let Some(area) = found.unreadable_in(self.region) {
-            return Err(damage::error_in(self.slide, found.tissue.level, area).into());
+        let found = self.memo.calibrate(self.slide, self.region, step)?;
+        if let Some(first) = found.unreadable.first() {
+            return Err(damage::error_in(self.slide, first.level, first.area).into());
         }
         Ok(self.calibration.get_or_init(|| found))
     }

@@ -1,6 +1,6 @@
 //! A slide scaled to an analysis's resolution and divided into tiles and blocks.
 
-use crate::{PixelSize, partial_result::size, with_place};
+use crate::{PixelSize, damage::Area, partial_result::size, with_place};
 use microtome_slide::{
     Rgb, Slide, SlideError,
     iiif::{Plan, Request, Version},
@@ -83,13 +83,20 @@ impl ScaledSlide {
         }
     }
 
+    /// A view with exactly this scale, which lacks the pixels that the slide does not fill. It is not read by tiles.
+    pub(crate) fn at_scale(slide: &Slide, scale: f64) -> Self {
+        let [width, height] = <[u64; 2]>::from(size(slide)).map(|side| ((side as f64 / scale) as u32).max(1));
+        let read_scale = 1 << (scale as u64).ilog2();
+        Self { read_scale, scale: [scale; 2], width, height, tile: width.max(height), columns: 1, rows: 1 }
+    }
+
     /// Like [`Self::new`], but as sharp for every scanner. Averaging pixels of nearly the same size would blur them, and on a stored
     /// level, JPEG chroma subsampling would halve the resolution at which haematoxylin and eosin can be separated.
     pub(crate) fn from_finer(slide: &Slide, um: f64) -> Self {
         let mut view = Self::new(slide, um);
         let read = view.read_scale as f64;
         let is_stored = slide.levels().iter().any(|level| (0.75..1.05).contains(&(level.downsample / read)));
-        if is_stored || view.scale != [read; 2] {
+        if is_stored || !view.is_read_exactly() {
             view.read_scale = view.read_scale.div_ceil(2);
         }
         view
@@ -98,7 +105,7 @@ impl ScaledSlide {
     /// Like [`Self::new`], for a measure that even a slight blur changes.
     pub(crate) fn unblurred(slide: &Slide, um: f64) -> Self {
         let mut view = Self::new(slide, um);
-        if view.scale != [view.read_scale as f64; 2] {
+        if !view.is_read_exactly() {
             view.read_scale = view.read_scale.div_ceil(4);
         }
         view
@@ -120,9 +127,23 @@ impl ScaledSlide {
         let plan = Request::parse(Version::V3, &region, &format!("{},{}", across.read, down.read), "0", "default.png")
             .and_then(|request| Plan::new(slide, &request))
             .map_err(|error| SlideError::Outside(error.to_string()))?;
-        let (level, _) = slide.level_for_scale([self.read_scale as f64; 2].into());
-        let read = plan.draw(slide).map_err(|error| with_place(error, slide, level, [area]))?;
+        let read = plan.draw(slide).map_err(|error| with_place(error, slide, self.level(slide), [area]))?;
         Ok(read.area_scaled(across.window, down.window, pixels[0].len() as u32, pixels[1].len() as u32))
+    }
+
+    /// The stored level that is read.
+    pub(crate) fn level(&self, slide: &Slide) -> usize {
+        slide.level_for_scale([self.read_scale as f64; 2].into()).0
+    }
+
+    /// Whether its pixels are read as they are, without resampling.
+    pub(crate) fn is_read_exactly(&self) -> bool {
+        self.scale == [self.read_scale as f64; 2]
+    }
+
+    pub(crate) fn area_of(&self, pixels: &[Range<u32>; 2]) -> Area {
+        let [x, y] = [0, 1].map(|axis| self.on_slide(axis, pixels[axis].start));
+        [x, y, self.on_slide(0, pixels[0].end) - x, self.on_slide(1, pixels[1].end) - y]
     }
 
     /// The pixel of level 0 in which a column (axis 0) or a row begins.

@@ -1,8 +1,8 @@
-//! A quick check of a new scan, on its overview and a sample of its tiles. Only the table of tiles is read whole.
+//! A quick check of a new scan, on its calibration and a sample of its tiles. Only the table of tiles is read whole.
 
 use crate::{
-    Calibration, SizeSource,
-    calibration::{Background, Surface, holes},
+    Calibration, CalibrationMemo, SizeSource,
+    calibration::{Background, Surface, holes, scales},
     damage::{Area, is_of_the_file},
     focus,
     partial_result::size,
@@ -10,8 +10,8 @@ use crate::{
 };
 use microtome_slide::{Rgb, Slide, SlideError};
 
-/// A slide whose smallest level has more pixels is not checked.
-const SMALLEST_LEVEL_MAX: u64 = 200_000_000;
+/// A slide is not checked if its overview needs a level with more pixels.
+const OVERVIEW_LEVEL_MAX: u64 = 200_000_000;
 /// About 300 tiles of 256 pixels.
 const SAMPLED_PIXELS: f64 = 20e6;
 const BLURRED_SHARE_MIN: f64 = 0.1;
@@ -19,7 +19,11 @@ const BLURRED_SHARE_MIN: f64 = 0.1;
 const CUT_UM_MIN: f64 = 300.0;
 /// What reaches less far inwards is the edge of the glass, or the fringe of a stroke.
 const CUT_DEPTH_UM: f64 = 80.0;
-const TISSUE_SHARE_MIN: f64 = 0.0005;
+/// Less is a few crumbs, unless the picture is tiny.
+const TISSUE_MM2_MIN: f64 = 0.02;
+const TISSUE_SHARE_MIN: f64 = 0.01;
+/// A shorter mark may be a fold, or a vessel full of blood.
+const PEN_MARK_UM_MIN: f64 = 200.0;
 
 /// The jump in brightness at a stripe's edge. A larger one is the edge of something on the glass.
 const STRIPE_STEP: std::ops::Range<i16> = 5..60;
@@ -50,24 +54,29 @@ pub struct ScanCheck {
 ///
 /// # Errors
 /// Fails if the storage does, which says nothing about the scan.
-pub fn check_scan(slide: &Slide) -> Result<Option<ScanCheck>, SlideError> {
+pub fn check_scan(slide: &Slide, memo: &CalibrationMemo) -> Result<Option<ScanCheck>, SlideError> {
     if !has_overview(slide) {
         return Ok(None);
     }
-    let overview = Calibration::of(slide)?;
-    let mut check = ScanCheck { unreadable: overview.unreadable.clone(), ..ScanCheck::default() };
-    let is_brightfield = overview.background != Background::Dark;
-    check.sample_tiles(slide, &overview, is_brightfield)?;
-    check.holes.clone_from(&overview.holes);
+    let calibration = memo.calibration(slide)?;
+    let unreadable = calibration.unreadable.iter().map(|damage| damage.area).collect();
+    let mut check = ScanCheck { unreadable, ..ScanCheck::default() };
+    let is_brightfield = calibration.overview.background != Background::Dark;
+    check.sample_tiles(slide, &calibration, is_brightfield)?;
+    check.holes.clone_from(&calibration.holes);
     if is_brightfield {
-        let tissue = overview.surfaces.map(|surface| surface == Surface::Tissue);
-        check.lacks_tissue =
-            check.unreadable.is_empty() && (tissue.count() as f64) < TISSUE_SHARE_MIN * tissue.values.len() as f64;
-        let ink = overview.surfaces.map(|surface| surface == Surface::Ink);
-        check.pen_marks = ink.patches().map(|patch| overview.cells.bounds(&patch)).collect();
+        check.lacks_tissue = check.unreadable.is_empty()
+            && calibration.mm2(Surface::Tissue) < TISSUE_MM2_MIN
+            && calibration.area_of(Surface::Tissue) < TISSUE_SHARE_MIN * calibration.area;
+        let squares = &calibration.overview.squares;
+        for mark in calibration.surfaces.map(|surface| surface == Surface::Ink).patches() {
+            if mark.sides[0].max(mark.sides[1]) >= squares.across(PEN_MARK_UM_MIN) {
+                check.pen_marks.push(squares.bounds(&mark));
+            }
+        }
         for axis in [0, 1] {
-            check.cut_off.extend(overview.cut_edges(slide, axis));
-            check.stripes.extend(overview.stripe_edges(axis));
+            check.cut_off.extend(calibration.cut_edges(slide, axis));
+            check.stripes.extend(calibration.stripe_edges(axis));
         }
     }
     Ok(Some(check))
@@ -77,19 +86,22 @@ pub fn check_scan(slide: &Slide) -> Result<Option<ScanCheck>, SlideError> {
 ///
 /// # Errors
 /// Fails if the storage does.
-pub fn holes_at_tissue(slide: &Slide) -> Result<Vec<Area>, SlideError> {
+pub fn holes_at_tissue(slide: &Slide, memo: &CalibrationMemo) -> Result<Vec<Area>, SlideError> {
     let all = holes::near_tissue(slide, None)?;
     if all.is_empty() || !has_overview(slide) {
         return Ok(all);
     }
-    Ok(Calibration::of(slide)?.holes)
+    Ok(memo.calibration(slide)?.holes)
 }
 
 /// Whether the slide has a level that is small enough to be calibrated in a moment.
 pub fn has_overview(slide: &Slide) -> bool {
     let (width, height) = size(slide);
-    width.max(height) <= 1 << 20
-        && slide.levels().last().is_some_and(|level| level.width.saturating_mul(level.height) <= SMALLEST_LEVEL_MAX)
+    if width.max(height) > 1 << 20 {
+        return false;
+    }
+    let level = &slide.levels()[scales::of_overview(slide).level(slide)];
+    level.width.saturating_mul(level.height) <= OVERVIEW_LEVEL_MAX
 }
 
 impl ScanCheck {
@@ -102,21 +114,24 @@ impl ScanCheck {
         Ok(None)
     }
 
-    fn sample_tiles(&mut self, slide: &Slide, overview: &Calibration, is_brightfield: bool) -> Result<(), SlideError> {
+    fn sample_tiles(
+        &mut self,
+        slide: &Slide,
+        calibration: &Calibration,
+        is_brightfield: bool,
+    ) -> Result<(), SlideError> {
         let view = focus::view(slide);
         let centre = |tile: [u32; 2]| view.centre(tile.map(|at| at * view.tile + view.tile / 2));
         let on_grid = |step: usize| {
             let tiles = (0..view.rows)
                 .step_by(step)
                 .flat_map(move |row| (0..view.columns).step_by(step).map(move |column| (column, row)));
-            tiles.filter(|(column, row)| {
-                !is_brightfield || overview.surface_at(centre([*column, *row])) == Surface::Tissue
-            })
+            tiles.filter(|(column, row)| !is_brightfield || calibration.mask.at(centre([*column, *row])).is_tissue())
         };
         let wanted = SAMPLED_PIXELS / f64::from(view.tile).powi(2) / (view.scale[0] / 2.0).max(1.0).powi(2);
         let step = (on_grid(1).count() as f64 / wanted).sqrt().ceil().max(1.0);
         // Without a scale, a sharp scan at 40× cannot be told from a blurred one at 20×.
-        let measures = is_brightfield && overview.pixel_size.source != SizeSource::Assumed;
+        let measures = is_brightfield && calibration.pixel_size.source != SizeSource::Assumed;
         let mut measured = 0_u32;
         for (column, row) in on_grid(step as usize).take(2 * wanted.ceil() as usize) {
             if let Some(is_blurred) =
@@ -152,7 +167,7 @@ impl Calibration {
 
     fn band(&self, axis: usize, line: usize, from: usize, len: usize) -> Area {
         let start = line.saturating_sub(4);
-        self.cells.area(if axis == 0 { [start, from, 8, len] } else { [from, start, len, 8] })
+        self.overview.squares.area(if axis == 0 { [start, from, 8, len] } else { [from, start, len, 8] })
     }
 
     fn cut_edges(&self, slide: &Slide, axis: usize) -> Vec<Area> {
@@ -164,7 +179,7 @@ impl Calibration {
                     .parse::<u32>()
                     .ok()
                     .map(f64::from)?
-                    / self.cells.scale[axis]) as usize,
+                    / self.overview.squares.scale[axis]) as usize,
             )
         };
         let (start, len) =
@@ -172,14 +187,15 @@ impl Calibration {
         let mut areas = Vec::new();
         // The outermost pixels are mixed with what lies beyond.
         let last = (start + len).saturating_sub(2);
-        let depth = self.cells.across(CUT_DEPTH_UM);
+        let depth = self.overview.squares.across(CUT_DEPTH_UM);
         let is_tissue = |line, along| self.surfaces.values[self.index(axis, line, along)] == Surface::Tissue;
         for (line, inner) in [(start + 1, start + 1 + depth), (last, last.saturating_sub(depth))] {
             let touching: Vec<_> = (0..self.surfaces.sides()[1 - axis])
                 .filter(|along| is_tissue(line, *along) && is_tissue(inner, *along))
                 .collect();
-            let runs =
-                touching.chunk_by(|a, b| b - a <= 8).filter(|run| run.len() as f64 * self.cells.um >= CUT_UM_MIN);
+            let runs = touching
+                .chunk_by(|a, b| b - a <= 8)
+                .filter(|run| run.len() as f64 * self.overview.squares.um >= CUT_UM_MIN);
             areas.extend(runs.map(|run| self.band(axis, line, run[0], run[run.len() - 1] - run[0] + 1)));
         }
         areas
@@ -188,7 +204,7 @@ impl Calibration {
     fn stripe_edges(&self, axis: usize) -> Vec<Area> {
         let len = self.surfaces.sides()[1 - axis];
         let at = |line, along| {
-            self.cells.colours.values[self.index(axis, line, along)].map(i16::from).iter().sum::<i16>() / 3
+            self.overview.squares.colours.values[self.index(axis, line, along)].map(i16::from).iter().sum::<i16>() / 3
         };
         let jumps = |line: &usize| {
             let mut steps: Vec<_> = (0..len).map(|along| at(line + 1, along) - at(line - 1, along)).collect();

@@ -1,7 +1,6 @@
 //! Shared driver of the analyses that read the tissue tile by tile.
 //!
-//! It calibrates the slide, then reads only the tiles with tissue. Every shard repeats the calibration, which reads the whole
-//! slide if it has no low-resolution level.
+//! It calibrates the slide, then reads only the tiles with tissue.
 
 use crate::{
     Analysis, AnalysisError, Calibration, PartialResult, Region, Request, SlideShard,
@@ -115,7 +114,7 @@ impl<'a> Survey<'a> {
                 let y = around(1, row, view.height);
                 region.is_none_or(|region| region.may_overlap(&x, &y))
                     && (trusts_region
-                        || calibration.has_tissue_in([x.start, y.start, x.end - x.start, y.end - y.start]))
+                        || calibration.mask.has_tissue_in([x.start, y.start, x.end - x.start, y.end - y.start]))
             })
             .collect();
         Self { slide, grid: CellGrid::new(slide), view, calibration, trusts_region, region, near_tissue }
@@ -137,7 +136,7 @@ impl<'a> Survey<'a> {
     /// Whether a pixel of the view is tissue in the analysed region.
     pub(crate) fn is_tissue(&self, x: u32, y: u32) -> bool {
         let centre = self.view.centre([x, y]);
-        (self.trusts_region || self.calibration.tissue.is_tissue(centre[0] as u64, centre[1] as u64))
+        (self.trusts_region || self.calibration.mask.at(centre).is_tissue())
             && self.region.is_none_or(|region| region.contains_point(centre))
     }
 

@@ -14,7 +14,7 @@ pub const PIXEL_UM_RANGE: RangeInclusive<f64> = 0.01..=50.0;
 /// `method.version` in the results of the built-in analyses. The state machine compares results with it, so a higher one
 /// needs a new protocol version.
 #[doc(hidden)]
-pub const DETECTOR_VERSION: u64 = 2;
+pub const DETECTOR_VERSION: u64 = 3;
 
 /// The corrected sizes of a run's inputs.
 #[doc(hidden)]
@@ -64,6 +64,9 @@ pub struct SlideCalibration {
     pub glass: [u8; 3],
     /// What lies where.
     pub mask: SurfaceMask,
+    /// The same squares, with 1 where the glass of `mask` is the clear inside of fat cells.
+    #[serde(default)]
+    pub fat: SurfaceMask,
     /// A sentence for each fallback and each doubt.
     pub warnings: Vec<String>,
 }

@@ -1,18 +1,13 @@
-//! The overview, averaged into cells that are alike on every scanner.
+//! A picture of a slide, or of a part of it, that knows where its cells are and how large.
 
-use super::{PixelSize, glass::Colour, overview::Overview};
+use super::{PixelSize, glass::Colour, reading::Window};
 use crate::{
     damage::Area,
     grid::{Grid, Patch},
-    partial_result::size,
+    scaled_slide::ScaledSlide,
 };
-use microtome_slide::Slide;
+use microtome_slide::{Rgb, Slide};
 use std::ops::RangeInclusive;
-
-/// Large enough to average the camera's noise away, and small enough to fit between cells.
-const CELL_UM: f64 = 4.0;
-/// A larger slide has larger cells.
-const SIDE_MAX: f64 = 1024.0;
 
 #[derive(Debug)]
 pub(crate) struct Cells {
@@ -20,21 +15,31 @@ pub(crate) struct Cells {
     /// Pixels of level 0 in a cell, across and down.
     pub(crate) scale: [f64; 2],
     pub(crate) um: f64,
+    /// The top left corner, in pixels of level 0.
+    origin: [f64; 2],
 }
 
 impl Cells {
-    pub(super) fn new(slide: &Slide, overview: &Overview) -> Self {
-        let sides = <[u64; 2]>::from(size(slide)).map(|side| side as f64);
-        let pixel_um = PixelSize::of(slide).mean();
-        let scale = (CELL_UM / pixel_um).max(sides[0].max(sides[1]) / SIDE_MAX).max(overview.downsample);
-        let counts = sides.map(|side| (side / scale).round().max(1.0));
-        let [across, down] = [overview.pixels.width, overview.pixels.height].map(|side| 0.0..f64::from(side));
-        let means = overview.pixels.clone().area_scaled(across, down, counts[0] as u32, counts[1] as u32);
+    /// Takes the pixels of a window of a view.
+    pub(super) fn new(slide: &Slide, view: &ScaledSlide, window: &Window, pixels: &Rgb) -> Self {
         Self {
-            colours: Grid { width: counts[0] as usize, values: means.data.as_chunks().0.to_vec() },
-            scale: [0, 1].map(|axis| sides[axis] / counts[axis]),
-            um: scale * pixel_um,
+            colours: Grid { width: pixels.width as usize, values: pixels.data.as_chunks().0.to_vec() },
+            scale: view.scale,
+            um: view.scale[0] * PixelSize::of(slide).mean(),
+            origin: [0, 1].map(|axis| f64::from(window[axis].start) * view.scale[axis]),
         }
+    }
+
+    /// Takes all pixels of a view, and averages them if they are more than `side_max` along a side.
+    pub(super) fn averaged(slide: &Slide, view: &ScaledSlide, pixels: &Rgb, side_max: u32) -> Self {
+        let sides = [pixels.width, pixels.height].map(f64::from);
+        let factor = (sides[0].max(sides[1]) / f64::from(side_max)).max(1.0);
+        let counts = sides.map(|side| (side / factor).round().max(1.0));
+        let means = pixels.clone().area_scaled(0.0..sides[0], 0.0..sides[1], counts[0] as u32, counts[1] as u32);
+        let mut cells = Self::new(slide, view, &[0..means.width, 0..means.height], &means);
+        cells.scale = [0, 1].map(|axis| view.scale[axis] * sides[axis] / counts[axis]);
+        cells.um *= factor;
+        cells
     }
 
     /// The number of cells in a length, at least one.
@@ -45,16 +50,12 @@ impl Cells {
     /// In pixels of level 0, like all points and areas.
     pub(crate) fn centre(&self, place: usize) -> [f64; 2] {
         let position = self.colours.position(place);
-        [0, 1].map(|axis| (position[axis] as f64 + 0.5) * self.scale[axis])
+        [0, 1].map(|axis| self.origin[axis] + (position[axis] as f64 + 0.5) * self.scale[axis])
     }
 
     /// The column or row.
     pub(crate) fn line_at(&self, axis: usize, at: f64) -> usize {
-        ((at / self.scale[axis]) as usize).min(self.colours.sides()[axis] - 1)
-    }
-
-    pub(super) fn place_at(&self, [x, y]: [f64; 2]) -> usize {
-        self.line_at(1, y) * self.colours.width + self.line_at(0, x)
+        (((at - self.origin[axis]) / self.scale[axis]) as usize).min(self.colours.sides()[axis] - 1)
     }
 
     pub(super) fn places_in(&self, area: Area) -> impl Iterator<Item = usize> {
@@ -65,7 +66,8 @@ impl Cells {
     }
 
     pub(crate) fn area(&self, in_cells: [usize; 4]) -> Area {
-        std::array::from_fn(|nth| (in_cells[nth] as f64 * self.scale[nth % 2]) as u64)
+        let offsets = [self.origin[0], self.origin[1], 0.0, 0.0];
+        std::array::from_fn(|nth| (offsets[nth] + in_cells[nth] as f64 * self.scale[nth % 2]) as u64)
     }
 
     pub(crate) fn bounds(&self, Patch { start, sides, .. }: &Patch) -> Area {

@@ -1,9 +1,6 @@
 //! Signs that the glass or the mask of a slide is not to be trusted.
 
-use super::{
-    Calibration, GLASS_TINT_MAX, Surface, glass,
-    surfaces::{Tint, UNSCANNED_MAX},
-};
+use super::{Calibration, Surface, edges::UNSCANNED_MAX, glass};
 use crate::{Region, grid::Grid};
 
 /// Under a film that lets less of the light through, a score is several points too high.
@@ -16,15 +13,14 @@ const FILM_CELLS_MIN: usize = 30;
 /// If this share of the tissue barely stands out, much more is taken for glass.
 const FAINT_SHARE_MAX: f64 = 0.4;
 const FRAMED_SHARE_MAX: f64 = 0.05;
-const BARE_SHARE_MIN: f64 = 0.02;
 
 impl Calibration {
     /// Whether some of the glass beside the tissue is grey: from thin ink, a bubble or uneven light.
     pub(crate) fn has_film(&self, region: Option<&Region>) -> bool {
-        let tint = Tint::new(&self.cells, self.background, self.glass);
-        let colours = &self.cells.colours;
+        let tint = &self.overview.tint;
+        let colours = &self.overview.squares.colours;
         let stained = colours.with(&self.tissue_in(region), |colour, is_tissue| is_tissue && tint.is_coloured(colour));
-        let near = stained.grown(self.cells.across(FILM_REACH_UM) + glass::BARE_RADIUS + 1);
+        let near = stained.grown(self.overview.squares.across(FILM_REACH_UM) + glass::BARE_RADIUS + 1);
         let grey = colours.with(&self.surfaces, |colour, surface| {
             matches!(surface, Surface::Glass | Surface::Tissue) && !tint.is_coloured(colour)
         });
@@ -36,36 +32,23 @@ impl Calibration {
 
     /// Whether much of the tissue lies beside black that was not scanned, against which no nucleus stands out.
     pub(crate) fn is_framed(&self, region: Option<&Region>) -> bool {
-        let frame = self.cells.colours.with(&self.surfaces, |colour, surface| {
+        let frame = self.overview.squares.colours.with(&self.surfaces, |colour, surface| {
             surface == Surface::Debris && glass::brightest(colour) <= UNSCANNED_MAX
         });
         let tissue = self.tissue_in(region);
-        let beside = frame.grown(self.cells.across(FILM_REACH_UM)).with(&tissue, bool::min);
+        let beside = frame.grown(self.overview.squares.across(FILM_REACH_UM)).with(&tissue, bool::min);
         beside.count() as f64 > FRAMED_SHARE_MAX * tissue.count() as f64
     }
 
-    pub(crate) fn is_faint(&self, region: Option<&Region>) -> bool {
-        let tint = Tint::new(&self.cells, self.background, self.glass);
-        let tissue = self.tissue_in(region);
-        let faint = self
-            .cells
-            .colours
-            .with(&tissue, |colour, is_tissue| is_tissue && tint.strength(colour) <= 2 * GLASS_TINT_MAX);
-        faint.count() as f64 > FAINT_SHARE_MAX * tissue.count() as f64
-    }
-
-    /// Otherwise the colour of the glass is that of small gaps in the tissue.
-    pub(crate) fn has_bare_glass(&self) -> bool {
-        let bare = glass::bare_cells(&self.cells.colours);
-        bare.with(&self.surfaces, |is_bare, surface| is_bare && surface == Surface::Glass).count() as f64
-            > BARE_SHARE_MIN * bare.values.len() as f64
+    pub(crate) fn is_faint(&self) -> bool {
+        self.area_of(Surface::Faint) > FAINT_SHARE_MAX * self.area_of(Surface::Tissue)
     }
 
     fn tissue_in(&self, region: Option<&Region>) -> Grid<bool> {
         let mut tissue = self.surfaces.map(|surface| surface == Surface::Tissue);
         if let Some(region) = region {
             for (place, is_tissue) in tissue.values.iter_mut().enumerate() {
-                *is_tissue = *is_tissue && region.contains_point(self.cells.centre(place));
+                *is_tissue = *is_tissue && region.contains_point(self.overview.squares.centre(place));
             }
         }
         tissue

@@ -22,9 +22,9 @@ pub(crate) fn near_tissue(slide: &Slide, calibration: Option<&Calibration>) -> R
     let (width, height) = size(slide);
     let unsearched = holes.get(HOLES_MAX - 1).map(|&[_, top, ..]| [0, top, width, height.saturating_sub(top)]);
     if let Some(calibration) = calibration {
-        let margin = 2 * calibration.cells.scale[0].ceil() as u64;
+        let margin = 2 * calibration.overview.squares.scale[0].ceil() as u64;
         holes.retain(|&[x, y, width, height]| {
-            calibration.has_tissue_in([
+            calibration.mask.has_tissue_in([
                 x.saturating_sub(margin),
                 y.saturating_sub(margin),
                 width + 2 * margin,
@@ -40,7 +40,8 @@ pub(crate) fn near_tissue(slide: &Slide, calibration: Option<&Calibration>) -> R
 }
 
 /// Only Aperio's files tell a lost tile from one of glass. In others, it is whiter than the glass, and has tissue on most sides.
-fn white_rectangles(Calibration { cells, surfaces, glass, .. }: &Calibration) -> Vec<Area> {
+fn white_rectangles(Calibration { overview, surfaces, glass, .. }: &Calibration) -> Vec<Area> {
+    let cells = &overview.squares;
     if *glass == [u8::MAX; 3] {
         return Vec::new();
     }

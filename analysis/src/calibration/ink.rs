@@ -5,6 +5,7 @@ use crate::{
     colour_deconvolution::Densities,
     damage::is_of_the_file,
     grid::{Grid, Patch},
+    partial_result::size,
 };
 use microtome_slide::{Slide, SlideError};
 
@@ -35,9 +36,28 @@ enum Pen {
 pub(super) fn find(slide: &Slide, cells: &Cells, densities: &Densities) -> Result<Grid<bool>, SlideError> {
     let mut ink = cells.colours.map(|_| false);
     for pen in [Pen::Black, Pen::Green, Pen::Blue, Pen::Red] {
-        ink = ink.with(&strokes(slide, cells, densities, pen)?, bool::max);
+        if may_have_strokes(cells, densities, pen) {
+            ink = ink.with(&strokes(slide, cells, densities, pen)?, bool::max);
+        }
     }
     Ok(ink.grown(cells.across(RIM_UM)))
+}
+
+/// Looks at few cells: the core of a stroke covers the corners of a square that is half as wide.
+fn may_have_strokes(cells: &Cells, densities: &Densities, pen: Pen) -> bool {
+    let step = cells.across(RADIUS_UM);
+    let [width, height] = cells.colours.sides();
+    let has = |x: usize, y: usize| {
+        pen.has(densities.of(cells.colours.values[y.min(height - 1) * width + x.min(width - 1)]), 1.0)
+    };
+    for y in (0..height).step_by(step) {
+        for x in (0..width).step_by(step) {
+            if has(x, y) && has(x + step, y) && has(x, y + step) && has(x + step, y + step) {
+                return true;
+            }
+        }
+    }
+    false
 }
 
 fn strokes(slide: &Slide, cells: &Cells, densities: &Densities, pen: Pen) -> Result<Grid<bool>, SlideError> {
@@ -99,10 +119,8 @@ impl Pen {
 fn brightest_near(slide: &Slide, cells: &Cells, place: usize) -> Result<[u8; 3], SlideError> {
     let side = (2.0 * RADIUS_UM / cells.um * cells.scale[0]).clamp(1.0, LOOK_PIXELS_MAX);
     let centre = cells.centre(place);
-    let [x, y] = [0, 1].map(|axis| {
-        let end = cells.colours.sides()[axis] as f64 * cells.scale[axis];
-        (centre[axis] - side / 2.0).min(end - side).max(0.0) as i64
-    });
+    let ends = <[u64; 2]>::from(size(slide));
+    let [x, y] = [0, 1].map(|axis| (centre[axis] - side / 2.0).min(ends[axis] as f64 - side).max(0.0) as i64);
     match slide.region(x, y, 0, side as u32, side as u32) {
         Ok(mut field) => Ok(brightest_of(field.data.as_chunks_mut().0)),
         Err(error) if is_of_the_file(&error) => Ok([u8::MAX; 3]),

@@ -1,174 +1,189 @@
 //! What every analysis of a slide starts from: the size of its pixels, the colour of its glass, and where its tissue is.
 //!
-//! It is a function of the slide alone, so shards, the check of a scan, the viewer and programs all find the same.
+//! It is a function of the slide alone, so shards, the check of a scan, the viewer and programs all find the same. An
+//! [`overview`] finds the glass, and skips what is surely nothing else. The rest is sorted [`block`] by block, in cells of a
+//! fixed size.
 
+mod block;
 mod cells;
 mod doubts;
-mod fine_mask;
+mod edges;
+mod fat;
 mod glass;
 pub(crate) mod holes;
 mod ink;
+mod mask;
+mod memo;
 mod overview;
 mod pixel_size;
+mod reading;
+pub(crate) mod scales;
 mod surfaces;
 
 use crate::{
-    AnalysisError, Region,
-    colour_deconvolution::Densities,
+    Region,
     damage::{self, Area},
     grid::Grid,
+    partial_result::size,
 };
+use mask::Mask;
 use microtome_slide::{Slide, SlideError};
 use overview::Overview;
-use std::ops::ControlFlow;
-use surfaces::Tint;
+use reading::Damage;
+use std::sync::Arc;
 
 pub(crate) use cells::Cells;
-pub(crate) use fine_mask::FineMask;
 pub(crate) use glass::Background;
+pub use memo::CalibrationMemo;
 pub(crate) use pixel_size::HOW_TO_CORRECT;
 pub use pixel_size::{PixelSize, SizeSource};
 pub(crate) use surfaces::{GLASS_TINT_MAX, Surface};
 
 pub(crate) const HIDDEN_GLASS: &str = "No bare glass was found, so a grey background was assumed, and the area of tissue and the amounts of stains may be off. Scan some glass with the tissue, and check the white balance.";
 
-/// The calibration of a slide.
+/// A square shows what covers this much of it, so that loose cells and thin strokes do not vanish.
+const SHOWN_SHARE_MIN: f32 = 0.125;
+
+/// The calibration of a slide, or of a region of it.
 #[derive(Debug)]
 pub struct Calibration {
     /// The size of its pixels.
     pub pixel_size: PixelSize,
     /// The colour of bare glass.
     pub glass: [u8; 3],
-    pub(crate) background: Background,
-    pub(crate) cells: Cells,
+    pub(crate) overview: Arc<Overview>,
+    pub(crate) mask: Mask,
+    /// What lies in each square of the overview. Faint tissue is tissue here.
     pub(crate) surfaces: Grid<Surface>,
-    pub(crate) tissue: FineMask,
-    pub(crate) unreadable: Vec<Area>,
+    /// The area of the slide or region, in pixels of level 0.
+    pub(crate) area: f64,
+    /// The same for each surface but glass.
+    areas: [f64; Surface::COUNT],
+    pub(crate) unreadable: Vec<Damage>,
     /// Tiles at or in the tissue that the file lacks.
     pub(crate) holes: Vec<Area>,
     doubt_about_size: Option<String>,
 }
 
 impl Calibration {
-    /// Reads a small level, or the whole slide if it has none.
-    ///
-    /// # Errors
-    /// Fails if the disk does. Damaged tiles are marked instead.
-    pub fn of(slide: &Slide) -> Result<Self, SlideError> {
-        Self::with_progress(slide, &mut |_| ControlFlow::Continue(())).map_err(|error| match error {
-            AnalysisError::Slide(error) => error,
-            other => std::io::Error::other(other).into(),
-        })
-    }
-
-    pub(crate) fn with_progress(
-        slide: &Slide,
-        step: &mut dyn FnMut(f64) -> ControlFlow<()>,
-    ) -> Result<Self, AnalysisError> {
-        let overview = Overview::read(slide, step)?;
-        let cells = Cells::new(slide, &overview);
-        let (background, glass) =
-            if slide.is_color_image() { glass::find(&cells.colours) } else { (Background::Dark, [u8::MAX; 3]) };
-        let ink = if background == Background::Dark {
-            None
-        } else {
-            Some(ink::find(slide, &cells, &Densities::behind(glass))?)
-        };
-        let tint = Tint::new(&cells, background, glass);
-        let mut surfaces = surfaces::sort(&cells, &tint, ink.as_ref());
-        for place in overview.unreadable.iter().flat_map(|area| cells.places_in(*area)) {
-            surfaces.values[place] = Surface::Unreadable;
-        }
+    fn new(slide: &Slide, region: Option<&Region>, overview: Arc<Overview>, mask: Mask) -> Result<Self, SlideError> {
+        let mut unreadable: Vec<_> = overview.damage.iter().chain(mask.damage()).copied().collect();
+        unreadable.retain(|damage| touches(region, damage.area));
+        unreadable.sort_by_key(|damage| (damage.area[1], damage.area[0], damage.level));
+        unreadable.dedup_by_key(|damage| damage.area);
+        let (width, height) = size(slide);
         let pixel_size = PixelSize::of(slide);
         let mut found = Self {
-            tissue: FineMask::new(&overview, &cells, &surfaces, &tint),
-            unreadable: overview.unreadable,
+            pixel_size,
+            glass: overview.glass,
+            surfaces: in_squares(&mask, &overview.squares),
+            area: region.map_or(width as f64 * height as f64, Region::area),
+            areas: mask.areas(region),
+            overview,
+            mask,
+            unreadable,
             holes: Vec::new(),
             doubt_about_size: pixel_size.doubt(slide),
-            pixel_size,
-            glass,
-            background,
-            cells,
-            surfaces,
         };
         found.holes = holes::near_tissue(slide, Some(&found))?;
+        found.holes.retain(|hole| touches(region, *hole));
         Ok(found)
     }
 
-    /// The columns and rows of the mask.
+    /// The columns and rows of the picture of the mask.
     pub fn mask_size(&self) -> [u32; 2] {
         self.surfaces.sides().map(|side| side as u32)
     }
 
-    /// The mask row by row, as the number of a surface and how often it repeats.
+    /// That picture row by row, as the number of a surface and how often it repeats.
     pub fn mask_runs(&self) -> Vec<[u32; 2]> {
-        self.surfaces.values.chunk_by(PartialEq::eq).map(|run| [run[0] as u32, run.len() as u32]).collect()
+        runs(&self.surfaces.map(Surface::kind))
+    }
+
+    /// The same with 1 for fat, and 0 for all else.
+    pub fn fat_runs(&self) -> Vec<[u32; 2]> {
+        runs(&self.surfaces.map(|surface| u32::from(surface == Surface::Fat)))
+    }
+
+    /// The share of tissue and fat in each rectangle of a grid, row by row. `sides` are in pixels of level 0.
+    pub fn tissue_shares(&self, sides: [f64; 2], counts: [usize; 2]) -> Vec<Vec<f32>> {
+        let shares = self.mask.shares(sides, counts, None, |surface| surface.is_tissue() || surface == Surface::Fat);
+        shares.values.chunks(shares.width).map(<[f32]>::to_vec).collect()
     }
 
     /// The glass, or else the palest tissue. Unlike an assumed grey, it follows the tint of the lamp.
-    pub(crate) const fn palest(&self) -> [u8; 3] {
-        if let Background::Hidden { palest, .. } = self.background { palest } else { self.glass }
-    }
-
-    /// Takes a point of level 0.
-    pub(crate) fn surface_at(&self, point: [f64; 2]) -> Surface {
-        self.surfaces.values[self.cells.place_at(point)]
+    pub(crate) fn palest(&self) -> [u8; 3] {
+        if let Background::Hidden { palest, .. } = self.overview.background { palest } else { self.glass }
     }
 
     /// In a region that a person has drawn, what looks like debris may be trusted to be tissue.
     pub(crate) fn leaves_out(&self, point: [f64; 2], trusts_debris: bool) -> bool {
-        let surface = self.surface_at(point);
+        let surface = self.mask.at(point);
         surface == Surface::Ink || (surface == Surface::Debris && !trusts_debris)
     }
 
-    pub(crate) fn has_tissue_in(&self, area: Area) -> bool {
-        self.cells.places_in(area).any(|place| self.surfaces.values[place] == Surface::Tissue)
+    /// In pixels of level 0.
+    pub(crate) fn area_of(&self, surface: Surface) -> f64 {
+        match surface {
+            Surface::Glass => (self.area - self.areas.iter().sum::<f64>()).max(0.0),
+            Surface::Tissue => self.areas[Surface::Tissue as usize] + self.areas[Surface::Faint as usize],
+            other => self.areas[other as usize],
+        }
     }
 
-    pub(crate) fn mm2(&self, surface: Surface, region: Option<&Region>) -> f64 {
-        let is_counted = |place: &usize| {
-            self.surfaces.values[*place] == surface
-                && region.is_none_or(|region| region.contains_point(self.cells.centre(*place)))
-        };
-        (0..self.surfaces.values.len()).filter(is_counted).count() as f64 * (self.cells.um / 1e3).powi(2)
+    pub(crate) fn mm2(&self, surface: Surface) -> f64 {
+        self.area_of(surface) * self.pixel_size.um[0] * self.pixel_size.um[1] / 1e6
     }
 
-    pub(crate) fn unreadable_in(&self, region: Option<&Region>) -> Option<Area> {
-        first_in(&self.unreadable, region)
-    }
-
-    /// A sentence for each fallback and each doubt that concerns a region, or else the whole slide.
-    pub fn warnings(&self, region: Option<&Region>) -> Vec<String> {
+    /// A sentence for each fallback and each doubt that concerns what was calibrated.
+    pub fn warnings(&self) -> Vec<String> {
         let mut warnings = Vec::new();
-        match self.background {
+        match self.overview.background {
             Background::Glass => {}
             Background::Hidden { .. } => warnings.push(HIDDEN_GLASS.to_owned()),
             Background::Dark => warnings.push("This looks like fluorescence, so its bright parts were taken for tissue. Do not use the figures of an analysis for brightfield.".to_owned()),
         }
         warnings.extend(self.doubt_about_size.clone());
-        let ink = self.mm2(Surface::Ink, region);
+        let ink = self.mm2(Surface::Ink);
         if ink > 0.0 {
             warnings.push(format!("{ink:.3} mm² look like pen ink, and were left out with any tissue under them. Check the mask in the slide's details."));
         }
-        if let Some(first) = first_in(&self.holes, region) {
+        if let Some(first) = self.holes.first() {
             warnings.push(format!(
                 "The file lacks tiles in the tissue, which count as glass. The first is at {}.",
-                damage::describe(first)
+                damage::describe(*first)
             ));
         }
-        if let Some(first) = self.unreadable_in(region) {
+        if let Some(first) = self.unreadable.first() {
             warnings.push(format!(
                 "Damaged tiles were left out: {}, the first at {}.",
                 self.unreadable.len(),
-                damage::describe(first)
+                damage::describe(first.area)
             ));
         }
         warnings
     }
 }
 
-fn first_in(areas: &[Area], region: Option<&Region>) -> Option<Area> {
-    areas.iter().copied().find(|&[x, y, width, height]| {
-        region.is_none_or(|region| region.may_overlap(&(x..x + width), &(y..y + height)))
-    })
+fn touches(region: Option<&Region>, [x, y, width, height]: Area) -> bool {
+    region.is_none_or(|region| region.may_overlap(&(x..x + width), &(y..y + height)))
+}
+
+/// Gives each square the surface that covers most of it, apart from glass.
+fn in_squares(mask: &Mask, squares: &Cells) -> Grid<Surface> {
+    let mut best = squares.colours.map(|_| (SHOWN_SHARE_MIN, Surface::Glass));
+    let present = mask.areas(None);
+    for shown in [Surface::Debris, Surface::Fat, Surface::Tissue, Surface::Ink, Surface::Unreadable] {
+        if shown != Surface::Tissue && present[shown as usize] == 0.0 {
+            continue;
+        }
+        let wants = |surface: Surface| surface == shown || (shown == Surface::Tissue && surface.is_tissue());
+        let shares = mask.shares(squares.scale, best.sides(), None, wants);
+        best = best.with(&shares, |best, share| if share >= best.0 { (share, shown) } else { best });
+    }
+    best.map(|(_, surface)| surface)
+}
+
+fn runs(numbers: &Grid<u32>) -> Vec<[u32; 2]> {
+    numbers.values.chunk_by(PartialEq::eq).map(|run| [run[0], run.len() as u32]).collect()
 }

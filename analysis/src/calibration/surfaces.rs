@@ -2,48 +2,65 @@
 
 use super::{
     Cells,
-    glass::{Background, Colour, brightest, brightness, darkest, even_cells},
+    glass::{Background, Colour, brightest, darkest, even_cells},
 };
-use crate::grid::{Grid, Patch};
+use crate::grid::Grid;
 
 /// The highest [`Tint::strength`] of glass. A faint counterstain has little more.
 pub(crate) const GLASS_TINT_MAX: u8 = 6;
 /// Shadows and stripes are dark too, so darkness counts this much less than colour.
 const DARKNESS_DIVISOR: u8 = 6;
 /// From this difference between channels, any hue may be a stain.
-const VIVID_MIN: u8 = 30;
+pub(super) const VIVID_MIN: u8 = 30;
 /// Fluorescence is this much brighter than its background.
 const SIGNAL_MIN: u8 = 12;
-/// No ink is as black as what a scanner fills in.
-pub(super) const UNSCANNED_MAX: u8 = 14;
 /// Things within twice this distance are judged together, so that a black nucleus among others is no dust.
-const NEAR_UM: f64 = 24.0;
+pub(super) const NEAR_UM: f64 = 24.0;
 /// A stroke fades out within this distance.
-const SMEAR_UM: f64 = 80.0;
-/// The least share of coloured cells in tissue.
+pub(super) const SMEAR_UM: f64 = 80.0;
+/// The least share of coloured cells in tissue, if what is hardly darker than glass is not counted, and if it is.
 const COLOURED_SHARE_MIN: f64 = 0.15;
+const COLOURED_SHARE_OF_ALL_MIN: f64 = 0.02;
+/// Between stained cells, what is this much darker than the glass is unstained cytoplasm.
+const CYTOPLASM_DARKNESS_MIN: u8 = 8;
 /// The least share of even cells in a stroke of pale ink.
 const WASH_SHARE_MIN: f64 = 0.4;
-/// An edge is this many times as long as wide, and lies in this share of the slide along its border.
-const EDGE_ASPECT_MIN: usize = 15;
-const EDGE_ZONE: f64 = 0.15;
-const SHADOW_UM_MIN: f64 = 1_000.0;
-const SHADOW_ASPECT_MIN: usize = 4;
-/// How far the brightness of a shadow strays from an even slope, summed over the channels.
-const SHADOW_RIPPLE_MAX: u16 = 4;
 
-/// The numbers are those of the API.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Surface {
-    Glass = 0,
-    Tissue = 1,
-    Ink = 2,
+    Glass,
+    Tissue,
+    /// Tissue that hardly stands out.
+    Faint,
+    /// The clear inside of fat cells.
+    Fat,
+    Ink,
     /// Dust, the edge of the glass or of a bubble, and what was not scanned.
-    Debris = 3,
-    Unreadable = 4,
+    Debris,
+    Unreadable,
+}
+
+impl Surface {
+    pub(crate) const COUNT: usize = Self::Unreadable as usize + 1;
+
+    pub(crate) const fn is_tissue(self) -> bool {
+        matches!(self, Self::Tissue | Self::Faint)
+    }
+
+    /// Its number in the API.
+    pub(super) const fn kind(self) -> u32 {
+        match self {
+            Self::Glass | Self::Fat => 0,
+            Self::Tissue | Self::Faint => 1,
+            Self::Ink => 2,
+            Self::Debris => 3,
+            Self::Unreadable => 4,
+        }
+    }
 }
 
 /// Compares colours with the background.
+#[derive(Debug)]
 pub(super) struct Tint {
     /// Each channel's values as they would be behind white glass.
     whitened: [[u8; 256]; 3],
@@ -52,12 +69,12 @@ pub(super) struct Tint {
 }
 
 impl Tint {
-    pub(super) fn new(cells: &Cells, background: Background, glass: Colour) -> Self {
+    pub(super) fn new(colours: &Grid<Colour>, background: Background, glass: Colour) -> Self {
         let whitened =
             glass.map(|glass| std::array::from_fn(|value| (value * 255 / usize::from(glass)).min(255) as u8));
         let mut black = None;
         if background == Background::Dark {
-            let mut values = cells.colours.map(brightest).values;
+            let mut values = colours.map(brightest).values;
             let rank = values.len() / 10;
             black = Some(*values.select_nth_unstable(rank).1);
         }
@@ -80,6 +97,19 @@ impl Tint {
         }
     }
 
+    /// What a colour is before its surroundings are looked at.
+    pub(super) fn surface(&self, colour: Colour) -> Surface {
+        if self.stands_out(colour) { Surface::Tissue } else { Surface::Glass }
+    }
+
+    /// Whether a colour is far from standing out.
+    pub(super) fn is_plain(&self, colour: Colour) -> bool {
+        match self.black {
+            Some(black) => brightest(colour).saturating_sub(black) < SIGNAL_MIN / 4,
+            None => self.strength(colour) <= GLASS_TINT_MAX / 2,
+        }
+    }
+
     /// Lenses give dark things a little colour, and mounting medium is yellowish.
     pub(super) fn is_coloured(&self, colour: Colour) -> bool {
         let colour = self.whiten(colour);
@@ -90,46 +120,62 @@ impl Tint {
     }
 }
 
-pub(super) fn sort(cells: &Cells, tint: &Tint, ink: Option<&Grid<bool>>) -> Grid<Surface> {
-    let mut surfaces =
-        cells.colours.map(|colour| if tint.stands_out(colour) { Surface::Tissue } else { Surface::Glass });
-    let Some(ink) = ink else { return surfaces };
-    let unscanned = cells.colours.map(|colour| brightest(colour) <= UNSCANNED_MAX);
+/// Takes surfaces in which all that stands out is tissue.
+pub(super) fn sort(surfaces: &mut Grid<Surface>, cells: &Cells, tint: &Tint, ink: &Grid<bool>, edges: &Grid<bool>) {
     for patch in ink.clone().patches() {
-        let is_frame = 2 * unscanned.count_in(&patch) > patch.places.len() && patch.reaches_border(ink.sides());
-        surfaces.fill(
-            &patch,
-            if is_frame || is_edge(&patch, ink.sides(), EDGE_ASPECT_MIN) { Surface::Debris } else { Surface::Ink },
-        );
+        let is_edge = 2 * edges.count_in(&patch) > patch.places.len();
+        surfaces.fill(&patch, if is_edge { Surface::Debris } else { Surface::Ink });
     }
-    // A narrow frame is no ink. The cells beside it are partly black.
-    for patch in unscanned.grown(1).patches() {
-        if patch.reaches_border(ink.sides()) && (0..2).any(|axis| patch.sides[axis] == ink.sides()[axis]) {
-            surfaces.fill(&patch, Surface::Debris);
-        }
-    }
-    let is_long = |patch: &Patch| patch.sides[0].max(patch.sides[1]) >= cells.across(SHADOW_UM_MIN);
-    for patch in shadows(cells, tint, &surfaces)
-        .patches()
-        .filter(|patch| is_edge(patch, ink.sides(), SHADOW_ASPECT_MIN))
-        .filter(is_long)
-    {
-        surfaces.fill(&patch, Surface::Debris);
-    }
-    mark_pale_ink(cells, tint, &mut surfaces);
-    let rest = surfaces.map(|surface| surface == Surface::Tissue);
-    let coloured = cells.colours.with(&rest, |colour, is_rest| is_rest && tint.is_coloured(colour));
+    *surfaces = surfaces.with(
+        edges,
+        |surface, is_edge| {
+            if is_edge && surface != Surface::Glass { Surface::Debris } else { surface }
+        },
+    );
+    mark_pale_ink(cells, tint, surfaces);
+    *surfaces = surfaces.with(&cells.colours, |surface, colour| {
+        let is_faint = surface == Surface::Tissue && tint.strength(colour) <= 2 * GLASS_TINT_MAX;
+        if is_faint { Surface::Faint } else { surface }
+    });
+    mark_dust_and_smears(cells, tint, surfaces);
+    mark_cytoplasm(cells, tint, surfaces);
+}
+
+fn mark_dust_and_smears(cells: &Cells, tint: &Tint, surfaces: &mut Grid<Surface>) {
+    let rest = surfaces.map(Surface::is_tissue);
     let near_ink = surfaces.map(|surface| surface == Surface::Ink).grown(cells.across(SMEAR_UM));
     for mut patch in rest.grown(cells.across(NEAR_UM)).patches() {
         patch.places.retain(|place| rest.values[*place]);
-        let is_grey = (coloured.count_in(&patch) as f64) < COLOURED_SHARE_MIN * patch.places.len() as f64;
-        if is_grey || is_edge(&patch, rest.sides(), EDGE_ASPECT_MIN) {
+        let mut coloured = 0.0;
+        let mut dark_grey = 0.0;
+        for place in &patch.places {
+            if tint.is_coloured(cells.colours.values[*place]) {
+                coloured += 1.0;
+            } else if surfaces.values[*place] == Surface::Tissue {
+                dark_grey += 1.0;
+            }
+        }
+        if coloured < COLOURED_SHARE_MIN * (coloured + dark_grey)
+            || coloured < COLOURED_SHARE_OF_ALL_MIN * patch.places.len() as f64
+        {
             surfaces.fill(&patch, Surface::Debris);
         } else if near_ink.count_in(&patch) == patch.places.len() {
             surfaces.fill(&patch, Surface::Ink);
         }
     }
-    surfaces
+}
+
+/// With a light counterstain, only the nuclei stand out.
+fn mark_cytoplasm(cells: &Cells, tint: &Tint, surfaces: &mut Grid<Surface>) {
+    let between = surfaces.map(Surface::is_tissue).closed(cells.across(NEAR_UM));
+    for (place, surface) in surfaces.values.iter_mut().enumerate() {
+        if between.values[place]
+            && *surface == Surface::Glass
+            && u8::MAX - darkest(tint.whiten(cells.colours.values[place])) >= CYTOPLASM_DARKNESS_MIN
+        {
+            *surface = Surface::Faint;
+        }
+    }
 }
 
 /// Pale blue ink has the hue of haematoxylin, but on bare glass no structure.
@@ -138,29 +184,12 @@ fn mark_pale_ink(cells: &Cells, tint: &Tint, surfaces: &mut Grid<Surface>) {
         let [red, green, blue] = tint.whiten(colour);
         is_even && red < green && blue.saturating_sub(red) >= VIVID_MIN
     });
+    if even_blue.count() == 0 {
+        return;
+    }
     for patch in surfaces.map(|surface| surface == Surface::Tissue).patches() {
         if even_blue.count_in(&patch) as f64 > WASH_SHARE_MIN * patch.places.len() as f64 {
             surfaces.fill(&patch, Surface::Ink);
         }
     }
-}
-
-/// The edge of the glass casts a shadow that has a little colour, but no structure.
-fn shadows(cells: &Cells, tint: &Tint, surfaces: &Grid<Surface>) -> Grid<bool> {
-    let sums = cells.colours.map(brightness);
-    let slope = sums.grown(1).with(&sums.shrunk(1), u16::midpoint);
-    let smooth = sums.with(&slope, |own, expected| own.abs_diff(expected) <= SHADOW_RIPPLE_MAX);
-    let dull =
-        cells.colours.with(surfaces, |colour, surface| surface == Surface::Tissue && tint.strength(colour) < VIVID_MIN);
-    let cores = dull.with(&smooth.shrunk(1), bool::min);
-    cores.grown(cells.across(SMEAR_UM)).with(&dull, bool::min)
-}
-
-/// A needle core is as thin, but lies within the scan.
-fn is_edge(patch: &Patch, sides: [usize; 2], aspect_min: usize) -> bool {
-    let is_along_border = |axis: usize| {
-        let depth = (patch.start[axis] + patch.sides[axis]).min(sides[axis] - patch.start[axis]);
-        patch.sides[1 - axis] >= aspect_min * patch.sides[axis] && depth as f64 <= EDGE_ZONE * sides[axis] as f64
-    };
-    patch.reaches_border(sides) && (0..2).any(is_along_border)
 }

@@ -127,7 +127,7 @@ pub(super) fn about_gaps(request: &Request<'_>, nuclei: &FoundNuclei) -> Result<
     let calibration = request.calibration()?;
     let [red, ..] = calibration.glass;
     let [_, _, tint] = Stains::behind([red; 3]).of(calibration.glass);
-    if tint <= 0 || calibration.has_bare_glass() {
+    if tint <= 0 || calibration.overview.has_bare_glass {
         return Ok(None);
     }
     let threshold = request.parameters.dab_weak;

@@ -67,6 +67,7 @@ pub(crate) fn merge(request: &Request<'_>, parts: Vec<PartialResult>) -> Result<
         "strong": strong,
         "positive_percent": percent(positive, all),
         "h_score": percent(weak + 2 * moderate + 3 * strong, all),
+        "tissue_mm2": nuclei.tissue_mm2(slide).map(|mm2| rounded(mm2, 4)),
         "hot_spot": spot,
         "width": width,
         "height": height,

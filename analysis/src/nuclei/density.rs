@@ -6,7 +6,6 @@ use crate::{
     counter_grid::{CellGrid, table_regions},
     output::{ClassOpacity, LegendClass, RenderedOutputs, overlay, rounded, table},
     partial_result::size,
-    tissue_tile_scan::mm2,
 };
 use serde_json::json;
 
@@ -54,8 +53,8 @@ pub(crate) fn merge(request: &Request<'_>, parts: Vec<PartialResult>) -> Result<
         [Some(tissue), Some(found[NUCLEI]), density(found, pixels).map(|density| rounded(density, 1))]
     });
 
-    let [tissue, nuclei] = counts.sums();
-    let tissue_mm2 = mm2(slide, view, tissue);
+    let nuclei = counts.sums()[NUCLEI];
+    let tissue_mm2 = all.tissue_mm2(slide);
     let (width, height) = size(slide);
     let result = json!({
         "nuclei": nuclei,

@@ -92,6 +92,11 @@ impl FoundNuclei {
         Ok(Self { view, counts, parts, slide_size: size(slide) })
     }
 
+    /// `None` if the slide's pixel size is unknown.
+    pub(crate) fn tissue_mm2(&self, slide: &Slide) -> Option<f64> {
+        tissue_tile_scan::mm2(slide, &self.view, self.counts.sums()[TISSUE])
+    }
+
     /// The order does not depend on the number of shards.
     pub(crate) fn for_each(&self, mut take: impl FnMut(&Nucleus) -> io::Result<()>) -> Result<(), AnalysisError> {
         let (width, height) = self.slide_size;

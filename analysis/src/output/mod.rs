@@ -102,7 +102,7 @@ impl RenderedOutputs {
 pub(crate) fn method(analysis: Analysis, request: &Request<'_>) -> Result<Value, AnalysisError> {
     let calibration = request.calibration()?;
     let size = calibration.pixel_size;
-    let scale = analysis.view(request.slide).map_or(calibration.tissue.shape.downsample, |view| view.scale[0]);
+    let scale = analysis.view(request.slide).map_or(calibration.mask.scale, |view| view.scale[0]);
     let [red, green, blue] = calibration.glass;
     Ok(json!({
         "version": crate::VERSION,
@@ -110,10 +110,12 @@ pub(crate) fn method(analysis: Analysis, request: &Request<'_>) -> Result<Value,
         "pixel_size_source": size.source.name(),
         "resolution_um": rounded(scale * size.um[0], 2),
         "glass": format!("#{red:02x}{green:02x}{blue:02x}"),
-        "glass_found": calibration.background == Background::Glass,
-        "glass_is_bare": calibration.background == Background::Glass && calibration.has_bare_glass(),
-        "ink_mm2": rounded(calibration.mm2(Surface::Ink, request.region), 4),
-        "debris_mm2": rounded(calibration.mm2(Surface::Debris, request.region), 4),
+        "glass_found": calibration.overview.background == Background::Glass,
+        "glass_is_bare": calibration.overview.background == Background::Glass && calibration.overview.has_bare_glass,
+        "ink_mm2": rounded(calibration.mm2(Surface::Ink), 4),
+        "debris_mm2": rounded(calibration.mm2(Surface::Debris), 4),
+        "fat_mm2": rounded(calibration.mm2(Surface::Fat), 4),
+        "glass_mm2": rounded(calibration.mm2(Surface::Glass), 4),
     }))
 }
 

@@ -7,6 +7,7 @@ pub(crate) mod real;
 mod regions;
 mod shards;
 mod spoilt_slides;
+mod whole_slides;
 
 use crate::{Analysis, AnalysisError, PartialResult, Request, SlideShard};
 use microtome_slide::{

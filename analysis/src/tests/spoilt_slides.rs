@@ -1,7 +1,7 @@
 //! What is not a clean nuclear stain is left out or named.
 
 use super::{analyse, regions::analyse_in};
-use crate::{Analysis, Calibration, calibration::Surface, check_scan, test_slides};
+use crate::{Analysis, CalibrationMemo, calibration::Surface, check_scan, test_slides};
 use image::{Rgb, RgbImage};
 use microtome_slide::Slide;
 use serde_json::{Value, json};
@@ -58,7 +58,7 @@ fn ink_is_left_out_and_named() {
         assert!(warnings(&result).contains("pen ink"), "{result}");
         let beside = analyse_in(Analysis::Ihc, &slide, &json!([[[448, 0], [900, 0], [900, 900], [448, 900]]]));
         assert_eq!(warnings(&beside), "");
-        let check = check_scan(&slide).unwrap().unwrap();
+        let check = check_scan(&slide, &CalibrationMemo::default()).unwrap().unwrap();
         assert_eq!((check.pen_marks.len(), check.cut_off.len()), (1, 0), "{ink:?}");
     }
 }
@@ -66,19 +66,19 @@ fn ink_is_left_out_and_named() {
 #[test]
 fn dust_and_an_edge_are_no_tissue() {
     let slide = covered([0.3; 3], |x, y| x < 20 || (x.abs_diff(930) < 8 && y % 200 < 16));
-    let calibration = Calibration::of(&slide).unwrap();
-    assert_eq!([10.0, 930.0].map(|x| calibration.surface_at([x, 408.0])), [Surface::Debris; 2]);
+    let calibration = CalibrationMemo::default().calibration(&slide).unwrap();
+    assert_eq!([10.0, 930.0].map(|x| calibration.mask.at([x, 408.0])), [Surface::Debris; 2]);
     let result = analyse(Analysis::Ihc, &slide);
     assert_eq!((&result["cells"], warnings(&result).as_str()), (&json!(400), ""));
     assert!(result["method"]["debris_mm2"].as_f64() > Some(0.004), "{result}");
-    assert!(check_scan(&slide).unwrap().unwrap().cut_off.is_empty());
+    assert!(check_scan(&slide, &CalibrationMemo::default()).unwrap().unwrap().cut_off.is_empty());
 }
 
 #[test]
 fn the_white_or_black_of_what_was_not_scanned_is_no_glass() {
     for fill in [0.0, 1.045, 100.0] {
         let slide = covered([fill; 3], |x, y| x.min(y) < 128 || y >= 832);
-        assert_eq!(Calibration::of(&slide).unwrap().glass, [240; 3]);
+        assert_eq!(CalibrationMemo::default().calibration(&slide).unwrap().glass, [240; 3]);
         let warning = warnings(&analyse(Analysis::Ihc, &slide));
         // The black is only 16 µm from the tissue.
         assert!(if fill == 0.0 { warning.contains("not scanned") } else { warning.is_empty() }, "{warning}");
@@ -162,7 +162,7 @@ fn a_narrow_black_frame_is_no_tissue_and_is_named() {
     let mut field = image::imageops::crop_imm(&immunostain(in_nuclei), 160, 160, 640, 640).to_image();
     field.enumerate_pixels_mut().filter(|(x, y, _)| *x.min(y) < 32).for_each(|(_, _, pixel)| pixel.0 = [0; 3]);
     let slide = slide_of(&field, 0.5);
-    assert_eq!(Calibration::of(&slide).unwrap().surface_at([10.0, 300.0]), Surface::Debris);
+    assert_eq!(CalibrationMemo::default().calibration(&slide).unwrap().mask.at([10.0, 300.0]), Surface::Debris);
     assert!(warnings(&analyse(Analysis::Ihc, &slide)).contains("not scanned"));
 }
 

@@ -4,16 +4,19 @@
 mod tests;
 
 use crate::{
-    Analysis, AnalysisError, PartialResult, Region, Request, SlideShard,
-    calibration::{FineMask, GLASS_TINT_MAX},
+    Analysis, AnalysisError, Calibration, PartialResult, Request, SlideShard,
+    calibration::{GLASS_TINT_MAX, Surface},
     colour_sample::spread,
-    counter_grid::table_regions,
+    counter_grid::{CellGrid, REGION_CELLS, TableRegion, table_regions},
     output::{OverlayShape, RenderedOutputs},
     partial_result::{PartialResults, size},
 };
-use microtome_slide::{Slide, encode};
+use microtome_slide::encode;
 use serde_json::json;
 use std::{fmt::Write as _, ops::ControlFlow};
+
+/// The most pixels along a side of the picture of the mask. The figures do not depend on it.
+const PICTURE_SIDE_MAX: usize = 4096;
 
 /// See [`Analysis::measure`]. The calibration is all the work, so the result has no blocks.
 pub(crate) fn measure(
@@ -30,64 +33,46 @@ pub(crate) fn measure(
 pub(crate) fn merge(request: &Request<'_>, parts: Vec<PartialResult>) -> Result<RenderedOutputs, AnalysisError> {
     let slide = request.slide;
     PartialResults::new(Analysis::Tissue, slide, 0, parts)?;
-    let mut mask = request.calibration()?.tissue.clone();
-    let inside = match request.region {
-        Some(region) => limit_to(&mut mask, region),
-        None => mask.pixels.len(),
-    };
-    let tissue = mask.pixels.iter().filter(|value| **value != 0).count() as f64;
+    let calibration = request.calibration()?;
+    let mask = &calibration.mask;
+    let factor = mask.sides[0].max(mask.sides[1]).div_ceil(PICTURE_SIDE_MAX);
+    let sides = mask.sides.map(|side| side.div_ceil(factor));
+    let shape =
+        OverlayShape { width: sides[0] as u32, height: sides[1] as u32, downsample: mask.scale * factor as f64 };
+    let shares = mask.shares([shape.downsample; 2], sides, request.region, Surface::is_tissue);
+    let picture = shares.map(|share| if share >= 0.5 { u8::MAX } else { 0 });
+    let mm2 = |surface: Surface| slide.mpp().map(|_| calibration.mm2(surface));
     let (width, height) = size(slide);
-    let slide_mm2 = slide.mpp().map(|(x, y)| width as f64 * x * height as f64 * y / 1e6);
     let result = json!({
-        "fraction": tissue / inside.max(1) as f64,
-        "tissue_mm2": slide_mm2.map(|mm2| mm2 * tissue / mask.pixels.len() as f64),
+        "fraction": (calibration.area_of(Surface::Tissue) / calibration.area).min(1.0),
+        "tissue_mm2": mm2(Surface::Tissue),
+        "fat_mm2": mm2(Surface::Fat),
         "threshold": GLASS_TINT_MAX,
         "level": mask.level,
         "width": width,
         "height": height,
-        "mask": mask.shape,
+        "mask": shape,
     });
-    let OverlayShape { width, height, downsample } = mask.shape;
-    let on_slide = |at: u32| [at % width, at / width].map(|at| (f64::from(at) * downsample) as u64);
+    let with_tissue = (0..shares.values.len()).filter(|place| shares.values[*place] > 0.0);
+    let on_slide = |place: usize| shares.position(place).map(|at| (at as f64 * shape.downsample) as u64);
     Ok(RenderedOutputs {
         doubts: Vec::new(),
-        places: spread((0..width * height).filter(|at| mask.pixels[*at as usize] != 0).map(on_slide)),
+        places: spread(with_tissue.map(on_slide)),
         cell_files: Vec::new(),
         result,
-        image: encode::png_gray(width, height, &mask.pixels)?,
-        table: table(&mask, slide),
+        image: encode::png_gray(shape.width, shape.height, &picture.values)?,
+        table: table(request, calibration),
     })
 }
 
-/// Removes the tissue outside a region. Returns the number of pixels inside.
-fn limit_to(mask: &mut FineMask, region: &Region) -> usize {
-    let mut inside = 0;
-    for (row, values) in (0..).zip(mask.pixels.chunks_mut(mask.shape.width as usize)) {
-        for (column, value) in (0..).zip(values) {
-            if region.contains(column, row, mask.shape.downsample) {
-                inside += 1;
-            } else {
-                *value = 0;
-            }
-        }
-    }
-    inside
-}
-
-fn table(mask: &FineMask, slide: &Slide) -> String {
+fn table(request: &Request<'_>, calibration: &Calibration) -> String {
+    let grid = CellGrid::new(request.slide);
+    let side = grid.side * u64::from(REGION_CELLS);
+    let counts = [grid.columns, grid.rows].map(|cells| cells.div_ceil(REGION_CELLS) as usize);
+    let shares = calibration.mask.shares([side as f64; 2], counts, request.region, Surface::is_tissue);
     let mut table = "x,y,width,height,tissue\n".to_owned();
-    for region in table_regions(slide) {
-        // Average the mask pixels that the region covers. A very small region uses the nearest one.
-        let x = &region.x;
-        let y = &region.y;
-        let columns = mask.coordinate(x.start, mask.shape.width)..=mask.coordinate(x.end - 1, mask.shape.width);
-        let rows = mask.coordinate(y.start, mask.shape.height)..=mask.coordinate(y.end - 1, mask.shape.height);
-        let pixels = || {
-            let columns = columns.clone();
-            let all = rows.clone().flat_map(move |row| columns.clone().map(move |column| (column, row)));
-            all.map(|(column, row)| mask.pixels[row * mask.shape.width as usize + column])
-        };
-        let tissue = pixels().filter(|&value| value != 0).count() as f64 / pixels().count() as f64;
+    for TableRegion { x, y, .. } in table_regions(request.slide) {
+        let tissue = shares.values[(y.start / side) as usize * shares.width + (x.start / side) as usize];
         let _ = writeln!(table, "{},{},{},{},{tissue:.4}", x.start, y.start, x.end - x.start, y.end - y.start);
     }
     table

@@ -1,5 +1,6 @@
-use crate::{Analysis, AnalysisError, Calibration, output::OverlayShape, test_slides, tests::analyse};
+use crate::{Analysis, AnalysisError, CalibrationMemo, test_slides, tests::analyse};
 use microtome_slide::Slide;
+use serde_json::{Value, json};
 use std::ops::ControlFlow;
 
 const GLASS: [u8; 3] = [243, 241, 244];
@@ -11,22 +12,19 @@ struct Tissue {
     level: u64,
     width: u64,
     height: u64,
-    mask: OverlayShape,
-    pixels: Vec<u8>,
+    mask: Value,
 }
 
 fn detect(slide: &Slide) -> Tissue {
     let result = analyse(Analysis::Tissue, slide);
     let [level, width, height] = ["level", "width", "height"].map(|key| result[key].as_u64().unwrap());
-    let mask = Calibration::of(slide).unwrap().tissue;
     Tissue {
         fraction: result["fraction"].as_f64().unwrap(),
         mm2: result["tissue_mm2"].as_f64(),
         level,
         width,
         height,
-        mask: mask.shape,
-        pixels: mask.pixels,
+        mask: result["mask"].clone(),
     }
 }
 
@@ -41,17 +39,17 @@ fn noisy(rgb: [u8; 3], x: u32, y: u32) -> [u8; 3] {
 
 #[test]
 fn the_tissue_fraction_matches_the_ground_truth() {
-    // A disc of radius 150 in 640 × 400 pixels.
-    let inside = |x: u32, y: u32| (f64::from(x) - 320.0).hypot(f64::from(y) - 200.0) < 150.0;
-    let slide = test_slides::slide(&[(640, 400)], |x, y| noisy(if inside(x, y) { TISSUE } else { GLASS }, x, y));
+    // A disc of radius 600 in 1600 × 1400 pixels. The cells at its rim count whole.
+    let inside = |x: u32, y: u32| (f64::from(x) - 800.0).hypot(f64::from(y) - 700.0) < 600.0;
+    let slide = test_slides::slide(&[(1600, 1400)], |x, y| noisy(if inside(x, y) { TISSUE } else { GLASS }, x, y));
     let tissue = detect(&slide);
-    let drawn = std::f64::consts::PI * 150.0 * 150.0 / (640.0 * 400.0);
-    assert!((tissue.fraction - drawn).abs() < 0.003, "{} is not {drawn}", tissue.fraction);
-    assert_eq!((tissue.level, tissue.width, tissue.height), (0, 640, 400));
-    assert_eq!(tissue.mask, OverlayShape { width: 640, height: 400, downsample: 1.0 });
+    let drawn = std::f64::consts::PI * 600.0 * 600.0 / (1600.0 * 1400.0);
+    assert!((1.0..1.015).contains(&(tissue.fraction / drawn)), "{} is not {drawn}", tissue.fraction);
+    assert_eq!((tissue.level, tissue.width, tissue.height), (0, 1600, 1400));
+    assert_eq!(tissue.mask, json!({ "width": 200, "height": 175, "downsample": 8.0 }));
     assert_eq!(tissue.mm2, None);
-    let at = |x: usize, y: usize| tissue.pixels[y * 640 + x];
-    assert_eq!((at(320, 200), at(320, 55), at(320, 45), at(0, 0)), (255, 255, 0, 0));
+    let mask = CalibrationMemo::default().calibration(&slide).unwrap().mask;
+    assert_eq!([700.0, 110.0, 90.0].map(|y| mask.at([800.0, y]).is_tissue()), [true, true, false]);
 }
 
 #[test]
@@ -76,29 +74,29 @@ fn a_black_frame_is_not_tissue() {
 }
 
 #[test]
-fn the_largest_level_that_fits_is_used() {
+fn the_level_that_is_nearest_to_the_cells_is_used() {
     let left = |x: u32, _: u32| if x < 2048 { TISSUE } else { GLASS };
     let slide = test_slides::slide(&[(8192, 64), (2048, 16), (512, 4)], left);
     let tissue = detect(&slide);
-    assert_eq!((tissue.level, tissue.width, tissue.mask.width, tissue.mask.height), (1, 8192, 2048, 16));
-    assert!((tissue.mask.downsample - 4.0).abs() < 1e-9);
+    assert_eq!((tissue.level, tissue.width), (1, 8192));
+    assert_eq!(tissue.mask, json!({ "width": 1024, "height": 8, "downsample": 8.0 }));
     assert!((tissue.fraction - 0.25).abs() < 0.002, "{}", tissue.fraction);
 }
 
 #[test]
-fn a_slide_with_one_huge_level_is_averaged_in_boxes_over_all_blocks() {
-    // Fine stripes that require averaging. Covers 3 × 3 boxes, several blocks and a partial box at the edge.
+fn a_slide_with_one_huge_level_is_averaged_over_all_blocks() {
+    // Fine stripes that require averaging. Covers several blocks, and a partial cell at the edge.
     let paint = |x: u32, y: u32| if x < 5000 && y.is_multiple_of(3) { [150, 60, 140] } else { GLASS };
     let slide = test_slides::slide(&[(10_000, 100)], paint);
     let mut steps = Vec::new();
     let tissue = detect(&slide);
-    Calibration::with_progress(&slide, &mut |value| {
-        steps.push(value);
-        ControlFlow::Continue(())
-    })
-    .unwrap();
-    assert_eq!((tissue.mask.width, tissue.mask.height), (3334, 34));
-    assert!((tissue.mask.downsample - 3.0).abs() < 1e-9);
+    CalibrationMemo::default()
+        .calibrate(&slide, None, &mut |value| {
+            steps.push(value);
+            ControlFlow::Continue(())
+        })
+        .unwrap();
+    assert_eq!(tissue.mask, json!({ "width": 1250, "height": 12, "downsample": 8.0 }));
     assert!((tissue.fraction - 0.5).abs() < 0.002, "{}", tissue.fraction);
     assert!(steps.len() > 4 && steps.is_sorted() && steps.last() == Some(&1.0), "{steps:?}");
 }
@@ -107,7 +105,7 @@ fn a_slide_with_one_huge_level_is_averaged_in_boxes_over_all_blocks() {
 fn detection_can_be_cancelled() {
     let slide = test_slides::slide(&[(5000, 64)], |_, _| GLASS);
     let mut steps = 0;
-    let result = Calibration::with_progress(&slide, &mut |_| {
+    let result = CalibrationMemo::default().calibrate(&slide, None, &mut |_| {
         steps += 1;
         if steps == 2 { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
     });
@@ -122,7 +120,7 @@ fn the_real_slide_is_mostly_glass() {
     let tissue = detect(&slide);
     assert_eq!((tissue.width, tissue.height, tissue.level), (2220, 2967, 0));
     // Nearly two thirds of the image are bare glass.
-    assert!((0.32..0.38).contains(&tissue.fraction), "{}", tissue.fraction);
+    assert!((0.35..0.42).contains(&tissue.fraction), "{}", tissue.fraction);
     let whole_mm2 = 2220.0 * 2967.0 * 0.499 * 0.499 / 1e6;
     assert!((tissue.mm2.unwrap() - whole_mm2 * tissue.fraction).abs() < 1e-6);
 }

@@ -288,7 +288,7 @@ impl PixelEngine {
 
     /// Returns where the file lacks tiles at its tissue, and remembers it.
     pub(crate) async fn holes(&self, opened: &Arc<OpenedSlide>) -> Result<Vec<[u64; 4]>, Problem> {
-        let search = || self.read(opened, |opened| microtome_analysis::holes_at_tissue(&opened.slide));
+        let search = || self.read(opened, |opened| microtome_analysis::holes_at_tissue(&opened.slide, &opened.memo()));
         opened.holes.get_or_try_init(search).await.cloned()
     }
 

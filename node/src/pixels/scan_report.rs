@@ -1,12 +1,17 @@
 //! Reads the barcodes of a new slide and checks its scan, behind the viewers.
 
-use super::{PixelEngine, calibration::open_corrected, error, readability_check::printable};
+use super::{
+    PixelEngine,
+    calibration::{memo_of, open_corrected},
+    error,
+    readability_check::printable,
+};
 use crate::{
     dicom_json,
     pixels::readability_check::{printable_barcode, stated_barcodes},
     storage::blobs::Blob,
 };
-use microtome_analysis::{ScanCheck, check_scan, label_barcodes};
+use microtome_analysis::{CalibrationMemo, ScanCheck, check_scan, label_barcodes};
 use microtome_proto::{
     Problem,
     intake::{DefectKind, NumberSource, ScanDefect, ScanReport, Verdict},
@@ -43,7 +48,10 @@ impl PixelEngine {
         let latency = Arc::clone(&blob.latency);
         let id = blob.manifest().replica.material.clone();
         let size = blob.corrected_pixel_size();
-        let read = move || report(&open_corrected(Arc::new(YieldingReader(blob)), &Selection::default(), size)?);
+        let read = move || {
+            let slide = open_corrected(Arc::new(YieldingReader(Arc::clone(&blob))), &Selection::default(), size)?;
+            report(&slide, &memo_of(&blob, &Selection::default(), &slide))
+        };
         // A file that defeats the check must still reach its case.
         match self.scan_checker.run(latency, || panic::catch_unwind(AssertUnwindSafe(read))).await? {
             Ok(Ok(report)) => Ok(report),
@@ -55,7 +63,7 @@ impl PixelEngine {
     }
 }
 
-fn report(slide: &Slide) -> Result<ScanReport, SlideError> {
+fn report(slide: &Slide, memo: &CalibrationMemo) -> Result<ScanReport, SlideError> {
     let [accession, container] = [tag::AccessionNumber, tag::ContainerIdentifier].map(|wanted| {
         let text = printable(&dicom_json::attributes(slide.dicom_instances().first()?, &[wanted]).text(wanted));
         Some(text).filter(|text| !text.is_empty())
@@ -71,7 +79,7 @@ fn report(slide: &Slide) -> Result<ScanReport, SlideError> {
         .take(BARCODES_MAX)
         .collect();
     // What the slide says about its case counts even if its pixels defeat the check.
-    let defects = match panic::catch_unwind(AssertUnwindSafe(|| check_scan(slide))) {
+    let defects = match panic::catch_unwind(AssertUnwindSafe(|| check_scan(slide, memo))) {
         Ok(Err(SlideError::Io(cause))) if cause.kind() != io::ErrorKind::UnexpectedEof => return Err(cause.into()),
         Ok(Ok(Some(check))) => Some(defects(slide, check)),
         _ => None,

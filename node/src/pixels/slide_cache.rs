@@ -1,11 +1,17 @@
 //! Cache of open slides. A slide is opened on first use, and concurrent requests are coalesced.
 
-use super::{calibration::open_corrected, error, replica_reader::TileReader, worker_pool::BlockingPool};
+use super::{
+    calibration::{memo_of, open_corrected},
+    error,
+    replica_reader::TileReader,
+    worker_pool::BlockingPool,
+};
 use crate::storage::{
     blobs::{Blob, Urgency},
     disk::latency::DiskLatency,
 };
 use futures_util::FutureExt as _;
+use microtome_analysis::CalibrationMemo;
 use microtome_proto::{MaterialId, Problem};
 use microtome_slide::{JpegColor, ReadAt, Selection, Slide, SlideError, deep_zoom::DeepZoom};
 use moka::{Expiry, future::Cache};
@@ -42,6 +48,7 @@ pub(crate) struct OpenedSlide {
     pub(crate) native_colors: Box<[OnceLock<JpegColor>]>,
     /// Deep Zoom pyramid with the file's tile size.
     pub(crate) zoom: DeepZoom,
+    selection: Selection,
     source: Arc<TileReader>,
     content_hash: Arc<str>,
     cache_key: Arc<str>,
@@ -61,6 +68,7 @@ impl OpenedSlide {
             number,
             slide,
             zoom,
+            selection: selection.clone(),
             source,
             content_hash,
             cache_key,
@@ -69,6 +77,10 @@ impl OpenedSlide {
 
     pub(crate) fn blob(&self) -> &Arc<Blob> {
         &self.source.0
+    }
+
+    pub(super) fn memo(&self) -> Arc<CalibrationMemo> {
+        memo_of(self.blob(), &self.selection, &self.slide)
     }
 
     pub(super) fn disk(&self) -> Arc<DiskLatency> {

@@ -9,7 +9,7 @@ use super::{
 };
 use microtome_analysis::{Analysis, AnalysisError, Geometry, Parameters, PartialResult, Region, Request, SlideShard};
 use microtome_proto::run::Tails;
-use microtome_slide::{Selection, Slide, SlideError};
+use microtome_slide::Selection;
 use std::path::Path;
 
 /// Name of a shard's output, which the merge reads.
@@ -40,12 +40,14 @@ pub(super) async fn execute(
     let work = move || {
         std::fs::create_dir_all(&folder).map_err(|error| write_error(&error))?;
         let mut step = |value: f64| progress.step(value * COMPUTING_FRACTION);
-        let mut opened = open_plane(&slide, geometry.as_ref()).map_err(|error| slide.attempt_error(&error))?;
+        let plane = plane_of(geometry.as_ref());
+        let mut opened = slide.slide(&plane).map_err(|error| slide.attempt_error(&error))?;
         if let Some(mpp) = mpp {
             opened.set_mpp(mpp);
         }
         let region = geometry.map(|geometry| Region::new(&geometry, &opened)).transpose().map_err(unusable)?;
         let mut request = Request::new(&opened, &folder);
+        request.memo = slide.memo(&plane, &opened);
         request.region = region.as_ref();
         request.parameters = parameters.unwrap_or_default();
         let attempt_error = |error: AnalysisError| attempt_error(&slide, error);
@@ -71,9 +73,9 @@ pub(super) async fn execute(
     run_on_thread(job, work).await
 }
 
-fn open_plane(slide: &LocalInput, region: Option<&Geometry>) -> Result<Slide, SlideError> {
-    let Some([z, t]) = region.and_then(Geometry::plane) else { return slide.slide(&Selection::default()) };
-    slide.slide(&Selection { z: Some(z), t: Some(t), ..Selection::default() })
+fn plane_of(region: Option<&Geometry>) -> Selection {
+    let Some([z, t]) = region.and_then(Geometry::plane) else { return Selection::default() };
+    Selection { z: Some(z), t: Some(t), ..Selection::default() }
 }
 
 /// Turns `tissue mask.png` into `tissue.png`, and `nuclei cells.csv` into `nuclei.cells.csv`.

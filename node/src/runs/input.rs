@@ -8,7 +8,7 @@ use super::{
 };
 use crate::{
     pixels,
-    pixels::calibration::open_corrected,
+    pixels::calibration::{memo_of, open_corrected},
     replicas::store::ReplicaStore,
     spawn_helpers::blocking,
     storage::{
@@ -16,6 +16,7 @@ use crate::{
         disk::SpaceReservation,
     },
 };
+use microtome_analysis::CalibrationMemo;
 use microtome_client::ClientError;
 use microtome_proto::{Code, MaterialId, Problem, material::StorageOptions, token::Transfer};
 use microtome_slide::{FileSource, ReadAt, Selection, Slide, SlideError};
@@ -234,6 +235,14 @@ impl LocalInput {
     /// Opens the input as a slide. Blocks.
     pub(super) fn slide(&self, selection: &Selection) -> Result<Slide, SlideError> {
         open_corrected(self.source()?, selection, self.pixel_size)
+    }
+
+    /// What is known of the slide's calibration. Nothing is kept of a file that was fetched for one run.
+    pub(super) fn memo(&self, selection: &Selection, slide: &Slide) -> Arc<CalibrationMemo> {
+        match &self.location {
+            InputLocation::Replica { blob, .. } => memo_of(blob, selection, slide),
+            InputLocation::Fetched { .. } => Arc::default(),
+        }
     }
 
     pub(super) fn source(&self) -> std::io::Result<Arc<dyn ReadAt>> {

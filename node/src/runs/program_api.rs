@@ -55,6 +55,9 @@ const OPEN_SLIDES_MAX: usize = 64;
 /// Maximum length of a progress label in bytes.
 const LABEL_LEN_MAX: usize = 200;
 
+/// Rectangles of 32 µm cover the largest slides with fewer.
+const TISSUE_SHARES_MAX: f64 = 4e6;
+
 /// The socket's name in a run's folder.
 const API: &str = "api.sock";
 
@@ -95,6 +98,7 @@ impl RunApi {
         let router = Router::new()
             .route("/notify", post(notify))
             .route("/v1/materials/{id}/slide", get(slide))
+            .route("/v1/materials/{id}/tissue", get(tissue))
             .route("/regions/{id}", get(region))
             .route_layer(middleware::from_fn_with_state(Arc::clone(&shared), require_token))
             // This route has the token in its path.
@@ -292,9 +296,43 @@ async fn slide(
         let mut added = SlideAdditions::default();
         added.corrected_mpp = slide.given_mpp();
         if params.calibration {
-            added.calibration = Some(calibrate(&slide).map_err(|error| input.problem(&error))?);
+            let found = calibrate(&slide, &input.memo(&selection, &slide));
+            added.calibration = Some(found.map_err(|error| input.problem(&error))?);
         }
         Ok(axum::Json(FullSlideDescription::new(describe(&slide, &selection, &input.id, &input.name), added)))
+    })
+    .await
+}
+
+/// The sides of a grid's rectangles, in pixels of level 0.
+#[derive(Debug, Deserialize)]
+struct GridParams {
+    w: f64,
+    h: f64,
+}
+
+/// The share of tissue in each rectangle of a grid, row by row.
+async fn tissue(
+    State(shared): ApiState,
+    Path(id): Path<String>,
+    Query(GridParams { w, h }): Query<GridParams>,
+    Selected(selection): Selected,
+) -> Result<axum::Json<Vec<Vec<f32>>>, Problem> {
+    let index = shared.input(&id)?;
+    let _permit = shared.permit().await?;
+    run_blocking(move || {
+        let input = &shared.inputs[index];
+        let slide = shared.slide(input, &selection)?;
+        let top = &slide.levels()[0];
+        let counts = [(top.width as f64 / w).ceil(), (top.height as f64 / h).ceil()];
+        let fits = counts[0] >= 1.0 && counts[1] >= 1.0 && counts[0] * counts[1] <= TISSUE_SHARES_MAX;
+        if !fits {
+            let detail =
+                format!("a grid must have 1 to {TISSUE_SHARES_MAX} rectangles: choose other sides than {w} × {h}");
+            return Err(Problem::new(Code::BadRequest, detail));
+        }
+        let found = input.memo(&selection, &slide).calibration(&slide).map_err(|error| input.problem(&error))?;
+        Ok(axum::Json(found.tissue_shares([w, h], counts.map(|count| count as usize))))
     })
     .await
 }

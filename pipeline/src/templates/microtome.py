@@ -8,7 +8,6 @@ import json
 import os
 import socket
 import sys
-from itertools import accumulate
 from pathlib import Path
 from urllib.parse import unquote, urlencode, urlsplit
 
@@ -17,8 +16,6 @@ ROOT = os.environ.get("MICROTOME_ROOT", "")
 # pipeline.toml can override these folders.
 INPUTS = Path(ROOT + os.environ.get("MICROTOME_INPUTS", "/inputs"))
 OUTPUTS = Path(ROOT + os.environ.get("MICROTOME_OUTPUTS", "/outputs"))
-# In a calibration's mask. The other kinds are 0 glass, 2 ink, 3 dust or edge, and 4 unreadable.
-TISSUE = 1
 
 
 def run():
@@ -38,8 +35,9 @@ def calibrated_slide(material: str, **plane: int) -> dict:
     """
     query = urlencode({"calibration": "true", **plane})
     found = json.loads(_ask("GET", f"/v1/materials/{material}/slide?{query}"))
-    if "calibration" not in found:
-        sys.exit("The node gives no calibration of the slide, because it has an earlier version. Upgrade the node.")
+    if "fat" not in found.get("calibration", {}):
+        sys.exit("The node cannot find the slide's tissue for this pipeline, because it has an earlier version. Upgrade the node.")
+    found["calibration"]["plane"] = plane
     return found
 
 
@@ -51,33 +49,15 @@ def pixel_size(slide: dict) -> float:
 
 
 def tissue_shares(slide: dict, xs: "list[float]", ys: "list[float]") -> "list[list[float]]":
-    """Returns the share of tissue in each cell of a grid on a calibrated slide, row by row.
+    """Returns the share of tissue and fat in each cell of a grid on a calibrated slide, row by row.
 
-    xs and ys are the grid's lines, rising, in pixels of the largest level. Beyond the slide there is no tissue.
+    xs and ys are the grid's lines in pixels of the largest level: evenly spaced from 0, and up to the slide's edges.
     """
-    mask = slide["calibration"]["mask"]
-    width = mask["width"]
-    tissue = b"".join(bytes([kind == TISSUE]) * length for kind, length in mask["runs"])
-    xs = [x * width / slide["width"] for x in xs]
-    ys = [y * mask["height"] / slide["height"] for y in ys]
-    rows = [_means(tissue[first : first + width], xs) for first in range(0, len(tissue), width)]
-    columns = [_means(column, ys) for column in zip(*rows)]
-    # Rounded, so that a full cell has exactly 1.
-    return [[round(column[row], 9) for column in columns] for row in range(len(ys) - 1)]
-
-
-def _means(values: "bytes | tuple[float, ...]", lines: "list[float]") -> "list[float]":
-    """The mean between each two lines. A value that a line cuts counts in part."""
-    sums = [0, *accumulate(values)]
-    before = []
-    for line in lines:
-        if line >= len(values):
-            before.append(sums[-1])
-        elif line <= 0:
-            before.append(0)
-        else:
-            before.append(sums[int(line)] + line % 1 * values[int(line)])
-    return [(before[nth + 1] - before[nth]) / (lines[nth + 1] - lines[nth]) for nth in range(len(lines) - 1)]
+    if len(xs) < 2 or len(ys) < 2:
+        return [[] for _ in ys[1:]]
+    query = urlencode({"w": xs[1], "h": ys[1], **slide["calibration"]["plane"]})
+    rows = json.loads(_ask("GET", f"/v1/materials/{slide['id']}/tissue?{query}"))
+    return [row[: len(xs) - 1] for row in rows[: len(ys) - 1]]
 
 
 def region(material, level, x, y, width, height):
@@ -117,8 +97,11 @@ def _plain(value: object) -> object:
 
 
 def write(name, value):
-    """Writes an output as JSON."""
-    (OUTPUTS / name).write_text(json.dumps(value, indent=1, default=_plain), encoding="utf-8")
+    """Writes an output as JSON. Only a small one is indented: outlines would become several times as large."""
+    text = json.dumps(value, separators=(",", ":"), default=_plain)
+    if len(text) <= 4096:
+        text = json.dumps(value, indent=1, default=_plain)
+    (OUTPUTS / name).write_text(text, encoding="utf-8")
 
 
 def of_part(part, name):

@@ -727,6 +727,7 @@ export interface Associated {
   width: number;
 }
 export interface SlideCalibration {
+  fat: SurfaceMask;
   glass: number[];
   mask: SurfaceMask;
   pixel_size_source: string;

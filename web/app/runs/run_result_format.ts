@@ -26,6 +26,7 @@ const NAMES: Record<string, string> = {
   fraction: "tissue",
   tissue_fraction: "tissue",
   tissue_mm2: "tissue area",
+  fat_mm2: "fat",
   measured_mm2: "measured",
   nuclei_per_mm2: "per mm²",
   region_mm2: "region",
@@ -35,7 +36,7 @@ const NAMES: Record<string, string> = {
   h_score: "H-score",
 };
 /** The most important keys. A result's keys are not in the author's order. */
-const FIRST = ["positive_percent", "h_score", "hot_spot", "cells", "positive", "negative", "patches", "fraction", "tissue_fraction", "nuclei", "nuclei_per_mm2", "sharp", "blurred", "haematoxylin", "eosin"];
+const FIRST = ["positive_percent", "h_score", "hot_spot", "cells", "positive", "negative", "patches", "fraction", "tissue_fraction", "nuclei", "nuclei_per_mm2", "sharp", "blurred", "haematoxylin", "eosin", "tissue_mm2"];
 
 /** Figures of a region must not be taken for those of the whole slide. */
 export function resultTitle({ pipeline, parameters }: { pipeline: string; parameters?: Values }): string {
@@ -52,7 +53,18 @@ export function compareResultKeys(a: string, b: string): number {
 export function findings(result: Values | undefined): Finding[] {
   const entries = Object.entries(result ?? {}).filter(([key]) => !HIDDEN_KEYS.has(key));
   const sorted = entries.sort(([a], [b]) => compareResultKeys(a, b));
-  return sorted.flatMap(([key, value]) => toFindings(key, value)).slice(0, SHOWN_MAX);
+  const figures = sorted.flatMap(([key, value]) => (key === "fat_mm2" && value === 0 ? [] : toFindings(key, value)));
+  return [...figures.slice(0, SHOWN_MAX), ...leftOut(result)];
+}
+
+/** The areas that a built-in analysis has not measured. */
+function leftOut(result: Values | undefined): Finding[] {
+  const method = result?.["method"] as Values | null | undefined;
+  const kinds = result?.["fat_mm2"] === undefined ? ["ink", "debris", "fat"] : ["ink", "debris"];
+  return kinds.flatMap((kind) => {
+    const mm2 = method?.[`${kind}_mm2`];
+    return typeof mm2 === "number" && mm2 > 0 ? [{ label: `${kind} left out`, value: area(mm2) }] : [];
+  });
 }
 
 /** The first two findings on one line: 34.2 % tissue · 12.3 mm² */

@@ -4,7 +4,7 @@ import { useLayoutEffect, useState } from "preact/hooks";
 import type { SlideCalibration, SlideInfo, SurfaceMask } from "../../api/generated.ts";
 import { correctPixelSize } from "../../files/pixel_size.ts";
 import { Warnings } from "../../runs/run_parts.tsx";
-import { runs, store } from "../../services.ts";
+import { store } from "../../services.ts";
 import { ActionButton } from "../../ui/actions.tsx";
 import { Button, type Child, Facts, Swatch } from "../../ui/controls.tsx";
 import { useLoad } from "../../ui/hooks.ts";
@@ -17,6 +17,8 @@ const SURFACES = [
   { kind: 3, label: "Dust or edge, left out", colour: "#0078d8" },
   { kind: 4, label: "Unreadable", colour: "#e60000" },
 ];
+/** By the kinds of the mask of fat. */
+const FAT = [{ kind: 1, label: "Fat, measured apart", colour: "#e6c800" }];
 const OPACITY = 0.45;
 const OVERLAY_SIDE = 2_048;
 
@@ -27,7 +29,6 @@ interface Props {
 
 export function CalibrationPanel({ pane, slide }: Props): Child {
   const [isShown, show] = useState(false);
-  useLoad(() => runs.followPixelSize(slide.id, slide.corrected_mpp), [slide]);
   const path = `/v1/materials/${slide.id}/slide?calibration=true&image=${slide.image ?? 0}`;
   const load = (): Promise<SlideInfo> => pane.open.source.json<SlideInfo>(path, new AbortController().signal);
   // Finding the tissue takes the node a moment, which opening a slide should not cost.
@@ -57,9 +58,11 @@ function sizeText(slide: SlideInfo): string {
 }
 
 function Surfaces({ pane, slide, found }: Props & { found: SlideCalibration }): Child {
-  useLayoutEffect(() => pane.viewer.addOverlay(maskUrl(found.mask, slide), OPACITY, () => undefined).remove, [found]);
+  useLayoutEffect(() => pane.viewer.addOverlay(maskUrl(found, slide), OPACITY, () => undefined).remove, [found]);
   const glass = { label: `Glass: ${found.glass.join(", ")}`, colour: `rgb(${found.glass.join(" ")})` };
-  const present = SURFACES.filter(({ kind }) => found.mask.runs.some(([own]) => own === kind));
+  const present = layersOf(found).flatMap(([mask, surfaces]) =>
+    surfaces.filter(({ kind }) => mask.runs.some(([own]) => own === kind)),
+  );
   return (
     <>
       {[glass, ...present].map(({ label, colour }) => (
@@ -73,18 +76,30 @@ function Surfaces({ pane, slide, found }: Props & { found: SlideCalibration }): 
   );
 }
 
+/** A node of an earlier version gives no fat. */
+function layersOf({ mask, fat }: SlideCalibration): [SurfaceMask, typeof SURFACES][] {
+  const layers: [SurfaceMask, typeof SURFACES][] = [[mask, SURFACES]];
+  if (fat) layers.push([fat, FAT]);
+  return layers;
+}
+
 /** The picture has the slide's proportions, because the viewer fits only its width. */
-function maskUrl(mask: SurfaceMask, slide: SlideInfo): string {
+function maskUrl(found: SlideCalibration, slide: SlideInfo): string {
   const canvas = document.createElement("canvas");
   const scale = OVERLAY_SIDE / Math.max(slide.width, slide.height);
   canvas.width = Math.ceil(slide.width * scale);
   canvas.height = Math.ceil(slide.height * scale);
+  for (const [mask, surfaces] of layersOf(found)) paint(canvas, mask, surfaces);
+  return canvas.toDataURL();
+}
+
+function paint(canvas: HTMLCanvasElement, mask: SurfaceMask, surfaces: typeof SURFACES): void {
   const context = canvas.getContext("2d") as CanvasRenderingContext2D;
   const left = (column: number): number => Math.round((column * canvas.width) / mask.width);
   const top = (row: number): number => Math.round((row * canvas.height) / mask.height);
   let at = 0;
   for (const [kind, length = 0] of mask.runs) {
-    context.fillStyle = SURFACES.find((surface) => surface.kind === kind)?.colour ?? "transparent";
+    context.fillStyle = surfaces.find((surface) => surface.kind === kind)?.colour ?? "transparent";
     const end = at + length;
     while (at < end) {
       const row = Math.floor(at / mask.width);
@@ -94,5 +109,4 @@ function maskUrl(mask: SurfaceMask, slide: SlideInfo): string {
       at += width;
     }
   }
-  return canvas.toDataURL();
 }
