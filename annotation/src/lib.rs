@@ -20,5 +20,6 @@ mod stored_features;
 pub use error::ReadError;
 pub use geometry::{Geometry, Point};
 pub use import_plan::{ImportPlan, PlannedEdit, SeekRead, StoredAnnotation, plan_import};
+pub use shapes::ShapeIndex;
 pub use slide_frame::SlideFrame;
-pub use stored_features::{is_annotation_of_class, prepare_for_export, region_of, repair_stored};
+pub use stored_features::{ClassMember, member_of_class, prepare_for_export, region_of, repair_stored};

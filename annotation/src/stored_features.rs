@@ -21,14 +21,31 @@ pub fn prepare_for_export(feature: &mut Map<String, Value>, offset: [i64; 2]) {
     });
 }
 
-/// Whether a feature has this class, in any letter case. Cells and other detections of the class do not count.
-pub fn is_annotation_of_class(feature: &Value, class: &str) -> bool {
+/// What can be a part of the region of a class.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ClassMember {
+    /// An outline.
+    Drawn,
+    /// A square that a classifier has judged.
+    Tile,
+}
+
+/// `None` unless a feature has an area and this class, in any letter case. Cells and other detections do not count.
+pub fn member_of_class(feature: &Value, class: &str) -> Option<ClassMember> {
     let properties = &feature["properties"];
     let derived: Vec<_> =
         properties[CLASS]["names"].as_array().into_iter().flatten().filter_map(Value::as_str).collect();
     let name = properties[CLASS]["name"].as_str().map_or_else(|| derived.join(": "), str::to_owned);
-    !matches!(properties["objectType"].as_str(), Some("cell" | "detection" | "tile"))
-        && name.trim().to_lowercase() == class.trim().to_lowercase()
+    let has_area =
+        matches!(feature["geometry"]["type"].as_str(), Some("Polygon" | "MultiPolygon" | "GeometryCollection"));
+    if !has_area || name.trim().to_lowercase() != class.trim().to_lowercase() {
+        return None;
+    }
+    match properties["objectType"].as_str() {
+        Some("cell" | "detection") => None,
+        Some("tile") => Some(ClassMember::Tile),
+        _ => Some(ClassMember::Drawn),
+    }
 }
 
 /// Returns all areas of a feature's geometry as one `Polygon` or `MultiPolygon`.

@@ -254,3 +254,22 @@ pub struct ResultCounts {
     /// Number of files that stay, because they are published or held.
     pub kept: usize,
 }
+
+/// A slide's result of one analysis in one region. `GET /v1/materials/{id}/results` lists them.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[non_exhaustive]
+pub struct SlideResult {
+    /// The pipeline, with the parameters that differ from their defaults, as the columns of a table have it.
+    pub analysis: String,
+    /// Why a new run would give other figures. It is empty if the result is current.
+    pub outdated: Vec<String>,
+    /// The run. It has failed or is unfinished only if none of this outline has succeeded.
+    pub run: Run,
+}
+
+impl SlideResult {
+    /// Creates one.
+    pub const fn new(analysis: String, outdated: Vec<String>, run: Run) -> Self {
+        Self { analysis, outdated, run }
+    }
+}

@@ -14,7 +14,7 @@ use crate::{
         write_record::{require_complete, store_material},
     },
     outcome::Outcome,
-    runs::outdated::name_of_size,
+    runs::pixel_sizes::name_of_size,
     schedules::triggers::file_changed,
     state::{
         reader::{StateError, StateReader},

@@ -16,6 +16,7 @@ use crate::{
     materials::{self, records::Materials},
     outcome::Outcome,
     pipelines::commands::NewBatch,
+    results::outdated::despite_same_request,
     runs::{
         self,
         records::{RunRecord, Runs, RunsOnNode, SuspendedRuns, WaitingRuns},
@@ -125,7 +126,7 @@ pub(super) fn add_run(
     let key = dedup_key(&record.pipeline, &record.parameters, &record.options, &record.inputs);
     if let Some((run, state)) = find_previous_run(txn, &key)?
         && reuse.takes(state)
-        && !is_by_earlier_detectors(txn, &run)?
+        && !is_outdated(txn, &run)?
         && !has_unusable_output(txn, &run)?
     {
         tally.earlier += 1;
@@ -141,10 +142,9 @@ pub(super) fn add_run(
     Ok((run, record.state))
 }
 
-/// Schedules leave such files out before they get here, so an upgrade does not set off the analysis of a whole archive.
-fn is_by_earlier_detectors(txn: &StateTransaction<'_>, run: &RunId) -> Result<bool, ApplyError> {
+fn is_outdated(txn: &StateTransaction<'_>, run: &RunId) -> Result<bool, ApplyError> {
     Ok(meta(txn)?.protocol() >= since::CALIBRATION
-        && runs::write_record::require_run(txn, run)?.is_by_earlier_detectors())
+        && !despite_same_request(txn, &runs::write_record::require_run(txn, run)?)?.is_empty())
 }
 
 fn has_unusable_output(txn: &StateTransaction<'_>, run: &RunId) -> Result<bool, ApplyError> {

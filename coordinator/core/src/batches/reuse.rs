@@ -3,6 +3,7 @@
 use crate::{
     cluster::records::has_grants,
     materials::records::Materials,
+    results::outdated::{Outdated, despite_same_request},
     runs::records::{RunOptions, Runs},
     state::{
         catalog::RunsByDedupKey,
@@ -45,7 +46,9 @@ pub fn find_previous_run<V: StateReader + ?Sized>(
 ) -> Result<Option<(RunId, RunState)>, StateError> {
     let Some(id) = view.get_record::<RunsByDedupKey>(&dedup_key.to_owned())? else { return Ok(None) };
     let Some(run) = view.get_record::<Runs>(&id)? else { return Ok(None) };
-    if (run.was_stopped() && has_grants(view)?) || run.has_outdated_pixel_size(view)? {
+    // Schedules ask only here, so an upgrade does not set off the analysis of a whole archive.
+    let is_outdated = despite_same_request(view, &run)?.iter().any(|reason| *reason != Outdated::Detectors);
+    if is_outdated || (run.was_stopped() && has_grants(view)?) {
         return Ok(None);
     }
     for output in &run.outputs {

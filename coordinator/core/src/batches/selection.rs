@@ -150,7 +150,7 @@ impl BatchSelection {
         // Otherwise the batch's steps look at the file, so that a request for a million is answered quickly.
         if self.schedule.is_some() || !self.uses_backlog() {
             let Some(record) = view.get_record::<Materials>(id)? else { return Ok(()) };
-            if let Some(reason) = unfit(view, &record, &self.request.pipeline, self.backlog.takes_only_slides)? {
+            if let Some(reason) = unfit(view, id, &record, &self.request.pipeline, self.backlog.takes_only_slides)? {
                 *self.backlog.skipped.entry(reason.to_owned()).or_default() += 1;
                 return Ok(());
             }

@@ -11,6 +11,8 @@ use crate::{
     access::{Action, Resource, Subject},
     apply_error::{ApplyError, ApplyResult},
     batches::reuse::Reuse,
+    cluster::id_allocation::meta,
+    compat::{since, superseded_regions::is_superseded},
     materials::{
         records::{MaterialRecord, Materials, MaterialsByAge},
         write_record::require_material,
@@ -25,12 +27,12 @@ use crate::{
         reader::{StateError, StateReader, TableReader as _},
         transaction::StateTransaction,
     },
-    tables::newest_results::is_superseded,
 };
 use microtome_proto::{
     BatchId, MaterialId, RunId, Timestamp,
     limits::{BATCH_INPUTS_MAX, BATCH_LEN_MAX, RUNS_WAITING_MAX},
     material::Content,
+    pipeline::BUILT_IN,
     search::MaterialKind,
 };
 use serde::{Deserialize, Serialize};
@@ -129,7 +131,7 @@ impl PlannedStep {
             if !self.submitter.may(view, Action::Analyse, Resource::Material(&id, &file))? {
                 return skip(UNREADABLE);
             }
-            if let Some(reason) = unfit(view, &file, &self.record.pipeline, backlog.takes_only_slides)? {
+            if let Some(reason) = unfit(view, &id, &file, &self.record.pipeline, backlog.takes_only_slides)? {
                 return skip(reason);
             }
             if backlog.takes_only_slides && file.kind() == MaterialKind::Other {
@@ -156,22 +158,31 @@ pub fn file_at(view: &dyn StateReader, sequence: u64) -> Result<Option<(Material
 /// Says why a pipeline cannot take a file. Its own outputs would be processed endlessly.
 pub(super) fn unfit(
     view: &dyn StateReader,
+    id: &MaterialId,
     file: &MaterialRecord,
     pipeline: &str,
     takes_only_slides: bool,
 ) -> Result<Option<&'static str>, StateError> {
     let mut is_other = file.content == Some(Content::Other);
     if let Some(origin) = &file.origin {
-        if view
-            .get_record::<Runs>(&origin.run)?
-            .is_some_and(|run| without_version(&run.pipeline) == without_version(pipeline))
-        {
+        let run = view.get_record::<Runs>(&origin.run)?;
+        if run.as_ref().is_some_and(|run| without_version(&run.pipeline) == without_version(pipeline)) {
             return Ok(Some(OWN_OUTPUT));
         }
         // No node inspects results.
-        is_other = !looks_like_slide(&file.spec.media_type, &file.spec.name);
+        is_other = !looks_like_slide(&file.spec.media_type, &file.spec.name)
+            || run.is_some_and(|run| is_picture_of_result(&run, id));
     }
     Ok(if takes_only_slides && is_other { Some(NO_SLIDE) } else { None })
+}
+
+/// Whether an image only shows a result on its slide. No built-in analysis makes other images.
+fn is_picture_of_result(run: &RunRecord, id: &MaterialId) -> bool {
+    if BUILT_IN.iter().any(|(name, _)| *name == run.pipeline) {
+        return true;
+    }
+    let Some(output) = run.outputs.iter().find(|output| output.material == *id) else { return false };
+    matches!(output.name.trim_end_matches(".png").rsplit('-').next(), Some("mask" | "overlay"))
 }
 
 pub(crate) fn without_version(pipeline: &str) -> &str {
@@ -242,6 +253,7 @@ fn add_runs(
         };
         let mut force = backlog.force;
         if !of_regions.is_empty()
+            && meta(txn)?.protocol() < since::ONE_RESULT
             && let Some((earlier, _)) =
                 find_previous_run(txn, &dedup_key(&batch.pipeline, parameters, &backlog.options, inputs))?
         {
@@ -260,7 +272,7 @@ fn add_runs(
     Ok(None)
 }
 
-pub(super) fn has_all_inputs(view: &dyn StateReader, inputs: &[MaterialId]) -> Result<bool, StateError> {
+pub(crate) fn has_all_inputs(view: &dyn StateReader, inputs: &[MaterialId]) -> Result<bool, StateError> {
     for input in inputs {
         if view.get_record::<Materials>(input)?.is_none_or(|input| input.is_deleted() || input.trashed_until.is_some())
         {

@@ -3,3 +3,4 @@
 
 mod command_protocol;
 pub mod since;
+pub(crate) mod superseded_regions;

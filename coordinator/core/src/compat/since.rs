@@ -79,3 +79,8 @@ pub(crate) const SPACE_RECORDS: u32 = UNDO;
 /// Entries name a link's kind and label, and who overwrote a file, but no region.
 pub(crate) const FULLER_ENTRIES: u32 = UNDO;
 pub const RECORDED_READS: u32 = UNDO;
+/// Batches repeat the runs of the detectors that found tissue at the scale of an overview.
+pub(crate) const TISSUE_AT_FIXED_SCALE: u32 = UNDO;
+/// A batch takes the earlier run of an outline that was put back.
+pub(crate) const ONE_RESULT: u32 = UNDO;
+pub(crate) const MEMORY_OF_RUNS: u32 = UNDO;

@@ -17,7 +17,7 @@ const LISTED_FILES_MAX: usize = 100;
 const DATABASES_LISTED_MAX: usize = 1_000;
 
 /// Adds a database to the options of a run. The inner error is a message for the user.
-pub(super) fn add(
+pub(crate) fn add(
     view: &dyn StateReader,
     name: &str,
     options: &mut RunOptions,

@@ -3,7 +3,7 @@
 pub mod admission;
 pub mod apply;
 pub mod commands;
-mod databases;
+pub(crate) mod databases;
 pub mod parameter_schema;
 pub mod records;
 pub mod resolve;

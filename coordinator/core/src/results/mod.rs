@@ -1,6 +1,9 @@
-//! The ties between the results of runs and the files that they are derived from.
+//! The results of runs: which one is a slide's, whether it still holds, and its ties to the files that it is derived from.
 
 pub mod apply;
 pub mod dependents;
 pub(crate) mod keys;
+pub(crate) mod of_slide;
+pub(crate) mod outdated;
+pub mod regions;
 pub mod sources;

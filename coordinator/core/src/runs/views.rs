@@ -11,15 +11,16 @@ use crate::{
     listing::pagination::{PresentError, filtered_page},
     placement::room::Room,
     plan_context::PlanContext,
+    results::{of_slide::ResultFinder, outdated::Judge},
     runs::slots::RunSlots,
     state::reader::{StateError, TableReader as _},
     view_context::ClusterSnapshot,
 };
 use microtome_proto::{
-    RunId,
+    MaterialId, RunId,
     internal::RunBeat,
     page::{Page, PageQuery},
-    run::{Progress, Run, RunState, Tails},
+    run::{Progress, Run, RunState, SlideResult, Tails},
 };
 
 impl ClusterSnapshot<'_> {
@@ -29,7 +30,7 @@ impl ClusterSnapshot<'_> {
     /// Fails if the state cannot be read.
     pub fn run(&self, caller: &Subject, id: &RunId) -> Result<Option<Run>, StateError> {
         let Some(record) = self.view.get_record::<Runs>(id)? else { return Ok(None) };
-        let mut run = self.present_run_to(caller, id.clone(), record)?;
+        let mut run = self.present_run_to(caller, &mut Judge::default(), id.clone(), record)?;
         self.explain_waits(std::slice::from_mut(&mut run))?;
         Ok(Some(run))
     }
@@ -37,11 +38,12 @@ impl ClusterSnapshot<'_> {
     /// Like [`Self::run`], for a list. Skips those that do not exist.
     pub fn runs_by_id(&self, caller: &Subject, ids: impl IntoIterator<Item = RunId>) -> Result<Vec<Run>, StateError> {
         let mut runs = Vec::new();
+        let mut judge = Judge::default();
         for id in ids {
             runs.extend(
                 self.view
                     .get_record::<Runs>(&id)?
-                    .map(|record| self.present_in_list(caller, id, record))
+                    .map(|record| self.present_in_list(caller, &mut judge, id, record))
                     .transpose()?,
             );
         }
@@ -49,22 +51,50 @@ impl ClusterSnapshot<'_> {
         Ok(runs)
     }
 
-    fn present_in_list(&self, caller: &Subject, id: RunId, record: RunRecord) -> Result<Run, StateError> {
-        let reason = record.reason_with_last_error();
-        self.present_run_to(
-            caller,
-            id,
-            RunRecord { reason, parameters: without_large_regions(record.parameters), ..record },
-        )
+    /// A slide's result of each analysis, for each region.
+    pub fn results_of(&self, caller: &Subject, slide: &MaterialId) -> Result<Vec<SlideResult>, StateError> {
+        let mut results = Vec::new();
+        for mut found in ResultFinder::default().results_of(self.view, caller, slide)? {
+            found.run.warn_of(&found.outdated);
+            let mut run = self.present_run(found.id, for_list(found.run))?;
+            if run.state == RunState::Waiting {
+                self.explain_waits(std::slice::from_mut(&mut run))?;
+            }
+            results.push(SlideResult::new(
+                found.analysis,
+                found.outdated.iter().map(ToString::to_string).collect(),
+                run,
+            ));
+        }
+        Ok(results)
     }
 
-    fn present_run_to(&self, caller: &Subject, id: RunId, record: RunRecord) -> Result<Run, StateError> {
-        if caller.may(self.view, Action::Read, Resource::Run(&record))? {
-            self.present_run(id, record)
-        } else {
+    fn present_in_list(
+        &self,
+        caller: &Subject,
+        judge: &mut Judge,
+        id: RunId,
+        record: RunRecord,
+    ) -> Result<Run, StateError> {
+        self.present_run_to(caller, judge, id, for_list(record))
+    }
+
+    fn present_run_to(
+        &self,
+        caller: &Subject,
+        judge: &mut Judge,
+        id: RunId,
+        mut record: RunRecord,
+    ) -> Result<Run, StateError> {
+        if !caller.may(self.view, Action::Read, Resource::Run(&record))? {
             // The program writes the label of its progress.
-            Ok(Run { progress: Progress::default(), ..self.present_run(id, state_only(record))? })
+            return Ok(Run { progress: Progress::default(), ..self.present_run(id, state_only(record))? });
         }
+        if record.result.is_some() {
+            let reasons = judge.reasons(self.view, &record)?;
+            record.warn_of(&reasons);
+        }
+        self.present_run(id, record)
     }
 
     /// Lists the runs that the caller submitted or whose inputs the caller may all read, newest first. Omits shards.
@@ -79,16 +109,16 @@ impl ClusterSnapshot<'_> {
             Ok(run.shard_of().is_none() && caller.may(self.view, Action::See, Resource::Run(run))?)
         };
         let (entries, next_cursor) = filtered_page::<Runs>(self.view, &[], query, is_visible)?;
+        let mut judge = Judge::default();
         let mut items: Vec<_> = entries
             .into_iter()
-            .map(|(id, record)| self.present_in_list(caller, id, record))
+            .map(|(id, record)| self.present_in_list(caller, &mut judge, id, record))
             .collect::<Result<_, _>>()?;
         self.explain_waits(&mut items)?;
         Ok(Page { items, next_cursor })
     }
 
     pub(crate) fn present_run(&self, id: RunId, record: RunRecord) -> Result<Run, StateError> {
-        let record = record.with_later_warnings(self.view)?;
         let beat = self.heartbeat_of(&id, &record);
         let progress = match record.state {
             RunState::Done => Progress { value: 1.0, label: "done".to_owned() },
@@ -197,6 +227,11 @@ impl ClusterSnapshot<'_> {
         }
         Ok(RunNeeds::of(self.view, options)?.too_large_for(&self.statuses()?))
     }
+}
+
+fn for_list(record: RunRecord) -> RunRecord {
+    let reason = record.reason_with_last_error();
+    RunRecord { reason, parameters: without_large_regions(record.parameters), ..record }
 }
 
 /// Removes all that may come from a run's inputs. A run of a batch is named after its input.

@@ -9,6 +9,7 @@ use crate::{
         steps::{NO_SLIDE, OWN_OUTPUT},
     },
     materials::records::{Materials, MaterialsByAge},
+    results::{of_slide::slide_of, outdated::Judge},
     runs::{records::Runs, views::state_only},
     selection::rows::SelectedFile,
     state::{
@@ -43,11 +44,19 @@ pub(super) struct BatchLines {
     stage: Stage,
     by_inputs: BTreeMap<Vec<MaterialId>, Gathered>,
     sorted: Vec<(Vec<MaterialId>, Gathered)>,
+    judge: Judge,
 }
 
 impl BatchLines {
-    pub(super) const fn new(batches: Vec<(BatchId, BatchRecord)>) -> Self {
-        Self { batches, current: 0, stage: Stage::RunsAfter(None), by_inputs: BTreeMap::new(), sorted: Vec::new() }
+    pub(super) fn new(batches: Vec<(BatchId, BatchRecord)>) -> Self {
+        Self {
+            batches,
+            current: 0,
+            stage: Stage::RunsAfter(None),
+            by_inputs: BTreeMap::new(),
+            sorted: Vec::new(),
+            judge: Judge::default(),
+        }
     }
 
     pub(super) fn prefix(&self, batch: usize) -> String {
@@ -127,7 +136,12 @@ impl BatchLines {
         Ok(())
     }
 
-    pub(super) fn line(&self, view: &dyn StateReader, caller: &Subject, position: usize) -> Result<Line, StateError> {
+    pub(super) fn line(
+        &mut self,
+        view: &dyn StateReader,
+        caller: &Subject,
+        position: usize,
+    ) -> Result<Line, StateError> {
         let (inputs, gathered) = &self.sorted[position];
 
         let mut line = Line { inputs: inputs.clone(), ..Line::default() };
@@ -137,15 +151,23 @@ impl BatchLines {
         }
         for (batch, id) in &gathered.runs {
             let Some(mut run) = view.get_record::<Runs>(id)? else { continue };
-            if !caller.may(view, Action::Read, Resource::Run(&run))? {
+            let mut outdated = Vec::new();
+            if caller.may(view, Action::Read, Resource::Run(&run))? {
+                outdated = self.judge.reasons(view, &run)?;
+            } else {
                 run = state_only(run);
             }
-            // The attributes of one file would pass for those of all.
-            if inputs.len() > 1 || run.options.input_folder.is_some() {
+            if run.options.input_folder.is_some() {
                 line.file = None;
+            } else if inputs.len() > 1 {
+                // The attributes of one of several slides would pass for those of all.
+                line.file = match slide_of(view, &run)? {
+                    Some(slide) => SelectedFile::load(view, caller, slide)?,
+                    None => None,
+                };
             }
             line.name.clone_from(&run.name);
-            line.findings.push((self.prefix(*batch), Finding::Run(id.clone(), Box::new(run))));
+            line.findings.push((self.prefix(*batch), Finding::Run(id.clone(), Box::new(run), outdated)));
         }
         for (batch, skipped) in &gathered.without_run {
             let record = &self.batches[*batch].1;

@@ -3,6 +3,7 @@
 use super::Line;
 use crate::{
     listing::pagination::{PresentError, bad_query},
+    results::regions::RegionName,
     runs::records::RunRecord,
     selection::{
         columns::{ATTRIBUTE_PREFIX, Field},
@@ -39,6 +40,8 @@ enum Section {
     Attributes(String),
     Results(String),
     Back,
+    /// What released versions lacked, so that no other column moves.
+    Later,
 }
 
 pub(super) struct Columns {
@@ -47,6 +50,8 @@ pub(super) struct Columns {
     all: IndexMap<String, (Section, Option<ColumnKind>)>,
     /// For each prefix, the number of rows in each state.
     states: IndexMap<String, BTreeMap<String, usize>>,
+    /// For each prefix, the number of results that are outdated.
+    outdated: BTreeMap<String, usize>,
     /// By the key of an attribute.
     decimals: BTreeMap<String, Decimals>,
     rows: usize,
@@ -61,8 +66,14 @@ struct Decimals {
 
 impl Columns {
     pub(super) fn new(layout: Layout) -> Self {
-        let mut columns =
-            Self { layout, all: IndexMap::new(), states: IndexMap::new(), decimals: BTreeMap::new(), rows: 0 };
+        let mut columns = Self {
+            layout,
+            all: IndexMap::new(),
+            states: IndexMap::new(),
+            outdated: BTreeMap::new(),
+            decimals: BTreeMap::new(),
+            rows: 0,
+        };
         // A table without rows has these too.
         for key in ["input", "name", "path", "case"] {
             columns.set_label(&mut TableRow::new(), key, Value::Null);
@@ -104,7 +115,7 @@ impl Columns {
         self.set(row, section, key.to_owned(), value);
     }
 
-    pub(super) fn add_file(&mut self, row: &mut TableRow, line: &Line, region: &str) {
+    pub(super) fn add_file(&mut self, row: &mut TableRow, line: &Line, region: &RegionName) {
         self.rows += 1;
         for (name, value) in line.file.iter().flat_map(SelectedFile::cells) {
             if Field::named(&name).is_some() {
@@ -117,9 +128,12 @@ impl Columns {
         let inputs: Vec<_> = line.inputs.iter().map(MaterialId::as_str).collect();
         self.set_label(row, "input", inputs.join(" ").into());
         self.set_label(row, "name", json!(line.name));
-        if !region.is_empty() {
+        if !region.name.is_empty() {
             self.all["case"].0 = Section::Front(2);
-            self.set_label(row, "region", region.into());
+            self.set_label(row, "region", json!(region.name));
+        }
+        if !region.class.is_empty() {
+            self.set(row, Section::Later, "region_class".to_owned(), json!(region.class));
         }
     }
 
@@ -153,17 +167,13 @@ impl Columns {
         }
     }
 
-    pub(super) fn add_run(
-        &mut self,
-        row: &mut TableRow,
-        prefix: &str,
-        id: &RunId,
-        run: &RunRecord,
-        warnings: &[String],
-    ) {
+    pub(super) fn add_run(&mut self, row: &mut TableRow, prefix: &str, id: &RunId, run: &RunRecord, is_outdated: bool) {
         self.add_state(row, prefix, Some(id), json!(run.state), run.reason_with_last_error().as_deref());
-        let warnings = if warnings.is_empty() { Value::Null } else { warnings.join(" ").into() };
-        for (name, value) in [("warnings", warnings), ("computed_at", json!(run.ended_at))] {
+        if is_outdated && run.result.is_some() {
+            *self.outdated.entry(prefix.to_owned()).or_default() += 1;
+            self.set(row, Section::Later, format!("{prefix}outdated"), true.into());
+        }
+        for (name, value) in [("warnings", warnings_of(run)), ("computed_at", json!(run.ended_at))] {
             self.set(row, Section::Results(prefix.to_owned()), format!("{prefix}{name}"), value);
         }
         let Some(mut result) = run.result.clone() else { return };
@@ -173,6 +183,10 @@ impl Columns {
             fields.retain(|name, value| value.is_number() || !NO_FIGURES.contains(&name.as_str()));
         }
         self.add_figures(row, prefix, format!("{prefix}result"), result);
+    }
+
+    pub(super) fn add_companions(&mut self, row: &mut TableRow, prefix: &str, names: &[String]) {
+        self.set(row, Section::Later, format!("{prefix}other_inputs"), names.join(", ").into());
     }
 
     /// Nested objects get dotted names.
@@ -202,6 +216,10 @@ impl Columns {
         let mut end = TableEnd::default();
         end.notes = notes;
         end.notes.extend(self.states.iter().filter_map(|(prefix, counts)| self.note_on(prefix, counts)));
+        for (prefix, count) in &self.outdated {
+            end.notes
+                .push(format!("outdated results: {count}. {prefix}outdated marks them, and {prefix}warnings says why"));
+        }
         self.all.sort_by(|_, one, _, other| one.0.cmp(&other.0));
         let mut taken: BTreeSet<_> = self.all.keys().cloned().collect();
         // From the right, so that no attribute takes the title of a result.
@@ -222,6 +240,9 @@ impl Columns {
             if key.strip_suffix("state").is_some_and(|prefix| self.states.contains_key(prefix)) {
                 column.otherwise = "missing".into();
             }
+            if key.strip_suffix("outdated").is_some_and(|prefix| self.outdated.contains_key(prefix)) {
+                column.otherwise = false.into();
+            }
             end.columns.push(column);
         }
         end.columns.reverse();
@@ -239,6 +260,15 @@ impl Columns {
         }
         Some(format!("not every row has a result: {prefix}state has {}", parts.join(", ")))
     }
+}
+
+fn warnings_of(run: &RunRecord) -> Value {
+    let Some(stated) = run.result.as_ref().and_then(|result| result.get("warnings")) else { return Value::Null };
+    let mut texts = Vec::new();
+    for one in stated.as_array().map_or(std::slice::from_ref(stated), Vec::as_slice) {
+        texts.push(one.as_str().map_or_else(|| one.to_string(), str::to_owned));
+    }
+    if texts.is_empty() { Value::Null } else { texts.join(" ").into() }
 }
 
 fn kind_of(value: &Value, is_attribute: bool) -> Option<ColumnKind> {

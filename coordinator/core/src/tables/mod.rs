@@ -2,18 +2,17 @@
 
 mod batch_lines;
 mod columns;
-pub(crate) mod newest_results;
 
 use self::{
     batch_lines::BatchLines,
     columns::{Columns, Layout},
-    newest_results::NewestResults,
 };
 use crate::{
     access::Subject,
-    annotations::records::{AnnotationTotals, Annotations},
     batches::records::BatchRecord,
     listing::pagination::PresentError,
+    materials::records::Materials,
+    results::{of_slide::ResultFinder, outdated::Outdated, regions::RegionName},
     runs::records::RunRecord,
     selection::{Selected, rows::SelectedFile},
     state::reader::{SharedState, StateError, StateReader, TableReader as _},
@@ -22,7 +21,7 @@ use microtome_proto::{
     BatchId, MaterialId, RunId,
     table::{TableLine, TableRow},
 };
-use serde_json::{Value, json};
+use serde_json::json;
 use std::collections::BTreeMap;
 
 /// Files per step.
@@ -37,7 +36,7 @@ pub struct ResultTable {
 }
 
 enum Source {
-    Selection(Vec<SelectedFile>, NewestResults),
+    Selection(Vec<SelectedFile>, ResultFinder),
     Batches(BatchLines),
 }
 
@@ -53,35 +52,8 @@ struct Line {
 }
 
 enum Finding {
-    Run(RunId, Box<RunRecord>),
+    Run(RunId, Box<RunRecord>, Vec<Outdated>),
     NoRun { state: &'static str, reason: Option<String> },
-}
-
-/// The default is the whole slide.
-#[derive(Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
-struct Region {
-    name: String,
-    /// That of its annotation, if it is one.
-    id: String,
-}
-
-fn is_region(parameter: &Value) -> bool {
-    matches!(parameter["type"].as_str(), Some("Polygon" | "MultiPolygon"))
-}
-
-fn region_in(run: &RunRecord) -> Option<&Value> {
-    run.parameters.as_object()?.values().find(|value| is_region(value))
-}
-
-impl Region {
-    fn of(run: &RunRecord) -> Self {
-        let Some(region) = region_in(run) else { return Self::default() };
-        let id = region["annotation"].as_str().unwrap_or_default().to_owned();
-        if let Some(name) = region["name"].as_str() {
-            return Self { name: name.to_owned(), id };
-        }
-        Self { name: format!("Region {:.8}", blake3::hash(region.to_string().as_bytes()).to_hex().as_str()), id }
-    }
 }
 
 impl ResultTable {
@@ -89,7 +61,7 @@ impl ResultTable {
         selected.sort_by_path();
         let columns = Columns::new(Layout::Study { expected: pipeline.clone() });
         Self {
-            source: Source::Selection(selected.files, NewestResults::new(pipeline)),
+            source: Source::Selection(selected.files, ResultFinder::new(pipeline)),
             columns,
             done: 0,
             notes: selected.notes,
@@ -121,69 +93,79 @@ impl ResultTable {
         if self.done < total {
             lines.push(TableLine::Progress(self.done as f64 / total as f64));
         } else {
+            if let Source::Selection(_, finder) = &self.source
+                && !finder.of_several_slides.is_empty()
+            {
+                let count = finder.of_several_slides.len();
+                self.notes.push(format!(
+                    "runs that belong to no single slide are left out: {count}. 'batches table' has them"
+                ));
+            }
             lines.push(TableLine::End(self.columns.end(std::mem::take(&mut self.notes))));
         }
         Ok(lines)
     }
 
     fn next_rows(&mut self, view: &dyn StateReader, caller: &Subject) -> Result<Vec<TableRow>, StateError> {
-        let line = match &mut self.source {
-            Source::Selection(files, results) => results.line(view, caller, &files[self.done])?,
+        let mut line = match &mut self.source {
+            Source::Selection(files, finder) => line_of_file(view, caller, finder, &files[self.done])?,
             Source::Batches(lines) => lines.line(view, caller, self.done)?,
         };
         self.done += 1;
-        let mut rows = BTreeMap::<Region, TableRow>::new();
-        for (prefix, finding) in &line.findings {
+        let mut rows = BTreeMap::<String, (RegionName, TableRow)>::new();
+        for (prefix, finding) in std::mem::take(&mut line.findings) {
+            let region = match &finding {
+                Finding::Run(_, run, _) => RegionName::of(run),
+                Finding::NoRun { .. } => RegionName::default(),
+            };
+            let (shown, row) = rows.entry(region.identity()).or_default();
             match finding {
-                Finding::Run(id, run) => {
-                    let row = rows.entry(Region::of(run)).or_default();
-                    let run = run.clone().with_later_warnings(view)?;
-                    self.columns.add_run(row, prefix, id, &run, &warnings(view, &run)?);
+                Finding::Run(id, mut run, outdated) => {
+                    // A current result has the region's present name and class.
+                    if shown.name.is_empty() || (outdated.is_empty() && !region.class.is_empty()) {
+                        *shown = region;
+                    }
+                    run.warn_of(&outdated);
+                    self.columns.add_run(row, &prefix, &id, &run, !outdated.is_empty());
+                    if line.inputs.len() < run.inputs.len() {
+                        self.columns.add_companions(row, &prefix, &names_of_others(view, &run, &line.inputs)?);
+                    }
                 }
                 Finding::NoRun { state, reason } => {
-                    self.columns.add_state(
-                        rows.entry(Region::default()).or_default(),
-                        prefix,
-                        None,
-                        json!(state),
-                        reason.as_deref(),
-                    );
+                    self.columns.add_state(row, &prefix, None, json!(state), reason.as_deref());
                 }
             }
         }
+        let mut rows: Vec<_> = rows.into_values().collect();
         if rows.is_empty() {
-            rows.insert(Region::default(), TableRow::new());
+            rows.push(Default::default());
         }
+        rows.sort_by(|(one, _), (other, _)| one.cmp(other));
         for (region, row) in &mut rows {
-            self.columns.add_file(row, &line, &region.name);
+            self.columns.add_file(row, &line, region);
         }
-        Ok(rows.into_values().collect())
+        Ok(rows.into_iter().map(|(_, row)| row).collect())
     }
 }
 
-fn warnings(view: &dyn StateReader, run: &RunRecord) -> Result<Vec<String>, StateError> {
-    let mut all = Vec::new();
-    if let Some(stated) = run.result.as_ref().and_then(|result| result.get("warnings")) {
-        for one in stated.as_array().map_or(std::slice::from_ref(stated), Vec::as_slice) {
-            all.push(one.as_str().map_or_else(|| one.to_string(), str::to_owned));
-        }
+fn line_of_file(
+    view: &dyn StateReader,
+    caller: &Subject,
+    finder: &mut ResultFinder,
+    file: &SelectedFile,
+) -> Result<Line, StateError> {
+    let mut findings = Vec::new();
+    for result in finder.results_of(view, caller, &file.id)? {
+        findings
+            .push((format!("{}.", result.analysis), Finding::Run(result.id, Box::new(result.run), result.outdated)));
     }
-    if let Some(id) = region_in(run).and_then(|region| region["annotation"].as_str())
-        && let Some(slide) = run.inputs.first()
-        && let Some(annotation) = crate::annotations::views::current(view, slide, id)?
-        && annotation.at > run.created_at
-    {
-        let fate = if annotation.feature.is_some() { "edited" } else { "deleted" };
-        all.push(format!("The region's annotation was {fate} after this run."));
+    Ok(Line { inputs: vec![file.id.clone()], name: file.name.clone(), file: Some(file.clone()), findings })
+}
+
+fn names_of_others(view: &dyn StateReader, run: &RunRecord, own: &[MaterialId]) -> Result<Vec<String>, StateError> {
+    let mut names = Vec::new();
+    for input in run.inputs.iter().filter(|input| !own.contains(input)) {
+        names.extend(view.get_record::<Materials>(input)?.map(|file| file.spec.name));
     }
-    // The region of a class does not record which annotations it has joined.
-    if region_in(run).is_some_and(|region| region["name"].is_string() && region["annotation"].is_null())
-        && let Some(slide) = run.inputs.first()
-        && let Some(totals) = view.get_record::<AnnotationTotals>(slide)?
-        && let Some(last) = view.get_record::<Annotations>(&(slide.clone(), totals.version))?
-        && last.at > run.created_at
-    {
-        all.push("The slide's annotations have changed since this run, perhaps also those of its region.".to_owned());
-    }
-    Ok(all)
+    Ok(names)
 }

@@ -16,7 +16,7 @@ use crate::{
         commands::{NewBatch, PipelineCommand},
         resolve::ResolvedPipeline,
     },
-    runs::records::{RunOptions, Runs, WaitingRuns},
+    runs::records::{RunOptions, WaitingRuns},
     search::{index::SearchIndex, visible::VisibleIndex},
     selection::{Selected, Selector},
     state::reader::TableReader as _,
@@ -157,7 +157,7 @@ fn a_result_of_earlier_detectors_says_so_and_is_made_again() {
         *result = serde_json::json!({ "fraction": 0.5, "warnings": ["its own"] });
     }
     world.accept(report);
-    let shown = world.view.get_record::<Runs>(&run).unwrap().unwrap().with_later_warnings(&world.view).unwrap();
+    let shown = world.snapshot().run(&Subject::administrator(), &run).unwrap().unwrap();
     let warnings = &shown.result.unwrap()["warnings"];
     assert!(warnings[0].as_str().unwrap().contains("earlier version") && warnings[1] == "its own", "{warnings}");
     world.start_backlog(&files, 1);

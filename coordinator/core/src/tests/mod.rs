@@ -41,6 +41,7 @@ mod rebalancing;
 mod recovery;
 mod repair_delay;
 mod replication;
+mod result_histories;
 mod results;
 mod run_placement;
 mod runs;

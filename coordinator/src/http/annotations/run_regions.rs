@@ -11,11 +11,12 @@ use crate::{
         },
         materials::records::MaterialsByAge,
         pipelines::commands::NewBatch,
+        results::regions::{OUTLINES, Outlines},
         state::reader::TableReader as _,
     },
     http::{App, compute, runs::handlers::check_object},
 };
-use microtome_annotation::{is_annotation_of_class, region_of};
+use microtome_annotation::{ClassMember, member_of_class, region_of};
 use microtome_proto::{
     Code, MaterialId, Problem,
     batch::FullCreateBatch,
@@ -101,7 +102,10 @@ impl App {
             self.require_on(subject, Action::ReadAnnotations, slide)?;
             let record = self.read_state(|view| views::current(view, slide, id))?;
             let missing = bad_run(format!("{name}: {slide} has no annotation '{id:.60}' with an area"));
-            *value = compute(move || record.and_then(|record| named_region(&record, None)).ok_or(missing)).await?;
+            *value = compute(move || {
+                record.and_then(|record| named_region(&record.id, &feature_of(&record)?, None)).ok_or(missing)
+            })
+            .await?;
         }
         check_object("parameters", &run.parameters)
     }
@@ -160,22 +164,23 @@ impl App {
         wanted: &ClassRegion,
     ) -> Result<Vec<Value>, Problem> {
         self.require_on(subject, Action::ReadAnnotations, slide)?;
-        let (mut regions, mut len, mut after) = (Vec::new(), 0, None);
+        let mut found = ClassMembers::default();
+        let mut after = None;
         loop {
-            let (page, class) =
-                (self.read_state(|view| views::page_by_id(view, slide, after.take()))?, wanted.class.clone());
+            let page = self.read_state(|view| views::page_by_id(view, slide, after.take()))?;
             let Some(last) = page.last() else { break };
             after = Some(last.id.clone());
-            let found: Vec<_> =
-                compute(move || Ok(page.iter().filter_map(|record| named_region(record, Some(&class))).collect()))
-                    .await?;
-            len += found.iter().map(|region| region.to_string().len()).sum::<usize>();
-            regions.extend(found);
-            if len > BATCH_LEN_MAX {
+            let class = wanted.class.clone();
+            found = compute(move || Ok(found.with(&page, &class))).await?;
+            if found.len > BATCH_LEN_MAX {
                 return Err(wanted.too_many());
             }
         }
-        if wanted.each || regions.is_empty() {
+        let counted = found.outlines.counted();
+        let regions: Vec<_> =
+            found.regions.into_iter().filter(|(member, _)| *member == counted).map(|(_, region)| region).collect();
+        // Nobody wants a run for each tile.
+        if regions.is_empty() || (wanted.each && counted == ClassMember::Drawn) {
             return Ok(regions);
         }
         let plane = |region: &Value| ["z", "t"].map(|axis| region["plane"][axis].as_u64().unwrap_or(0));
@@ -185,7 +190,37 @@ impl App {
             )));
         }
         let union = compute(move || Ok(region_of(&json!({ "geometry": { "geometries": regions } })))).await?;
-        Ok(Vec::from_iter(union.map(|region| with_name(region, &wanted.class))))
+        let Some(mut region) = union else { return Ok(Vec::new()) };
+        region["class"] = json!(wanted.class.trim());
+        region[OUTLINES] = json!(found.outlines.digest());
+        Ok(vec![with_name(region, &wanted.class)])
+    }
+}
+
+#[derive(Default)]
+struct ClassMembers {
+    regions: Vec<(ClassMember, Value)>,
+    outlines: Outlines,
+    /// That of the regions as JSON.
+    len: usize,
+}
+
+impl ClassMembers {
+    fn with(mut self, records: &[AnnotationRecord], class: &str) -> Self {
+        for record in records {
+            let Some(feature) = feature_of(record) else { continue };
+            let Some(member) = member_of_class(&feature, class) else { continue };
+            self.outlines.add(member, &feature);
+            let region = match member {
+                ClassMember::Drawn => named_region(&record.id, &feature, Some(class)),
+                ClassMember::Tile => region_of(&feature),
+            };
+            if let Some(region) = region {
+                self.len += region.to_string().len();
+                self.regions.push((member, region));
+            }
+        }
+        self
     }
 }
 
@@ -194,13 +229,19 @@ fn takes_region(form: &Value, parameter: &str) -> bool {
     schema["format"] == "geojson" && schema["type"] == "object"
 }
 
-fn named_region(record: &AnnotationRecord, class: Option<&str>) -> Option<Value> {
-    let feature: Value = serde_json::from_str(record.feature.as_ref()?).ok()?;
-    let mut region =
-        class.is_none_or(|class| is_annotation_of_class(&feature, class)).then(|| region_of(&feature))??;
-    region["annotation"] = json!(record.id);
+fn feature_of(record: &AnnotationRecord) -> Option<Value> {
+    serde_json::from_str(record.feature.as_ref()?).ok()
+}
+
+fn named_region(id: &str, feature: &Value, class: Option<&str>) -> Option<Value> {
+    let mut region = region_of(feature)?;
+    region["annotation"] = json!(id);
+    region[OUTLINES] = json!(Outlines::of(feature).digest());
+    if let Some(class) = class {
+        region["class"] = json!(class.trim());
+    }
     let name = feature["properties"]["name"].as_str().filter(|name| !name.trim().is_empty());
-    Some(with_name(region, name.unwrap_or(&format!("{} {:.8}", class.unwrap_or("Region"), record.id))))
+    Some(with_name(region, name.unwrap_or(&format!("{} {id:.8}", class.unwrap_or("Region")))))
 }
 
 fn with_name(mut region: Value, name: &str) -> Value {

@@ -38,7 +38,7 @@ use microtome_proto::{
     page::{Page, PageQuery},
     pipeline::Inputs,
     provenance::Provenance,
-    run::{CreateRun, Output, Run},
+    run::{CreateRun, Output, Run, SlideResult},
 };
 use microtome_server::{
     auth::Caller,
@@ -66,6 +66,17 @@ pub(crate) async fn show(
     let run = app.local_run(&subject, &id)?;
     reader.got_runs([&run]);
     Ok(axum::Json(run))
+}
+
+pub(crate) async fn results(
+    State(app): Shared,
+    reader: Reader,
+    Extension(subject): Extension<Subject>,
+    Path(id): Path<MaterialId>,
+) -> Result<axum::Json<Page<SlideResult>>, Problem> {
+    let items = app.read(|snapshot| snapshot.results_of(&subject, &id)).await?;
+    reader.got_runs(items.iter().map(|result| &result.run));
+    Ok(axum::Json(Page { items, next_cursor: None }))
 }
 
 pub(crate) async fn provenance(State(app): Shared, Path(id): Path<RunId>) -> Result<axum::Json<Provenance>, Problem> {
@@ -180,17 +191,28 @@ impl App {
         parameters: &serde_json::Value,
         parts: Option<u32>,
     ) -> Result<(String, RunOptions), Problem> {
-        let bad_run = |detail: String| Problem::new(Code::BadRun, detail);
         let pipeline = self.resolve_pipeline(caller, reference)?;
+        let options = self.options_of(&pipeline, inputs, parameters, parts)?;
+        self.require_fit(&pipeline.title(), &options)?;
+        Ok((pipeline.title(), options))
+    }
+
+    /// Validates the inputs and parameters, and returns the options of such a run.
+    pub(crate) fn options_of(
+        &self,
+        pipeline: &ResolvedPipeline,
+        inputs: &[MaterialId],
+        parameters: &serde_json::Value,
+        parts: Option<u32>,
+    ) -> Result<RunOptions, Problem> {
+        let bad_run = |detail: String| Problem::new(Code::BadRun, detail);
         let (Inputs { min, max }, count) = (pipeline.inputs(), inputs.len());
         if count < min as usize || count > max as usize {
             let expected = if min == max { min.to_string() } else { format!("{min} to {max}") };
             return Err(bad_run(format!("{count} inputs: a run of '{}' takes {expected}", pipeline.title())));
         }
         self.read_state(|view| pipeline.validate_parameters(view, inputs, parameters))?.map_err(bad_run)?;
-        let options = self.read_state(|view| pipeline.options(view, parameters, parts))?.map_err(bad_run)?;
-        self.require_fit(&pipeline.title(), &options)?;
-        Ok((pipeline.title(), options))
+        self.read_state(|view| pipeline.options(view, parameters, parts))?.map_err(bad_run)
     }
 
     /// Refuses a run that is too large for every node.

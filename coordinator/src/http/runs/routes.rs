@@ -9,7 +9,7 @@ use crate::{
         events,
         leader_forwarding::Forwarding,
         openapi::{
-            common::{count, idempotency_key, link, location, next, page, run},
+            common::{count, idempotency_key, link, location, material, next, page, run},
             handler_types::SchemaRef,
             route_declaration::{ApiTag, Operation, Parameter},
         },
@@ -43,6 +43,11 @@ pub(crate) fn api_tag() -> ApiTag {
                 .handler(Requires::Run(Action::Read), Gives::Always(READ_RESULTS), handlers::provenance)
                 .with([run()])
                 .returns(200, "Its package, parameters, inputs and databases, with their hashes.")
+                .errors(&[Code::NotFound]),
+            Operation::get("/v1/materials/{id}/results", "listResults", "Lists a slide's results")
+                .handler(Requires::Material(Action::Read), Gives::Recorded, handlers::results)
+                .with([material()])
+                .returns(200, "For each analysis and region, the current result, or else an outdated one with the reason.")
                 .errors(&[Code::NotFound]),
             logs(),
             change(
