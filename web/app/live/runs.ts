@@ -2,6 +2,7 @@
 
 import type { Api } from "../api/api.ts";
 import type { Page } from "../api/types.ts";
+import type { SlideResult } from "../api/generated.ts";
 import { type NewRun, type Run, isFinal } from "../api/analysis_types.ts";
 import { TimeEstimator } from "./time_estimator.ts";
 import { type Poll, poll } from "./poll.ts";
@@ -25,11 +26,13 @@ export type RunAction = "pause" | "resume" | "cancel";
 export class Runs {
   /** Ids of the runs submitted from this page. */
   readonly submittedHere = new Set<string>();
+  /** Ids of finished runs that were too old for the list. They are no news when they appear. */
+  readonly foundLater = new Set<string>();
   readonly estimator = new TimeEstimator();
   private readonly synced: SyncedList<Run>;
   private readonly list: Poll;
-  /** The corrected pixel sizes with which the runs of slides were last loaded. */
-  private readonly sizes = new Map<string, number | undefined>();
+  /** By slide, the finished runs that the server has not named as its results. */
+  private readonly superseded = new Map<string, Set<string>>();
   /** Cursor of the next page of older runs. */
   private cursor: string | undefined;
 
@@ -55,18 +58,38 @@ export class Runs {
     return this.store.state.runs?.filter((run) => run.inputs.includes(material ?? "")) ?? [];
   }
 
-  /** A corrected size adds a warning to finished runs, without an event for each. */
-  async followPixelSize(material: string, size: number | undefined): Promise<void> {
-    if (this.sizes.get(material) === size) return;
-    await this.reloadOn([material]);
-    this.sizes.set(material, size);
+  /** A slide's results, and its runs that have none. Newest first. */
+  resultsOf(slide: string | undefined): Run[] {
+    const superseded = this.superseded.get(slide ?? "");
+    return this.on(slide).filter((run) => !superseded?.has(run.id));
   }
 
+  /** Asks for a slide's results, however old they are, and whether they still hold. */
+  async loadResultsOf(slide: string): Promise<void> {
+    const done = this.on(slide).filter((run) => run.state === "done" && run.inputs.length === 1);
+    const { items } = await this.api.get<Page<SlideResult>>(`/v1/materials/${slide}/results`);
+    const superseded = new Set(done.map((run) => run.id));
+    const finished = items.map(({ run }) => run as Run).filter((run) => isFinal(run.state));
+    for (const run of finished) {
+      superseded.delete(run.id);
+      if (!this.synced.get(run.id) && !this.submittedHere.has(run.id)) this.foundLater.add(run.id);
+    }
+    this.superseded.set(slide, superseded);
+    this.synced.replace(finished);
+  }
+
+  /** A corrected pixel size adds a warning to finished runs, without an event for each. */
   async reloadOn(materials: string[]): Promise<void> {
     const wanted = new Set(materials);
     for (const run of this.store.state.runs ?? []) {
-      if (run.result && run.inputs.some((input) => wanted.has(input))) this.synced.put(await this.api.get<Run>(`/v1/runs/${run.id}`));
+      if (run.result && run.inputs.some((input) => wanted.has(input))) await this.reload(run.id);
     }
+  }
+
+  async reload(id: string): Promise<Run> {
+    const run = await this.api.get<Run>(`/v1/runs/${id}`);
+    this.synced.put(run);
+    return run;
   }
 
   applyEvent(run: Run): void {
@@ -92,7 +115,7 @@ export class Runs {
 
   /** Fetches a run that is not listed. Throws if it does not exist. */
   async find(id: string): Promise<void> {
-    if (!this.synced.get(id)) this.synced.put(await this.api.get<Run>(`/v1/runs/${id}`));
+    if (!this.synced.get(id)) await this.reload(id);
   }
 
   async loadOlder(): Promise<void> {

@@ -27,6 +27,15 @@ export class SyncedList<T extends ListItem> {
     this.publish();
   }
 
+  /** Like `put` for each, with one notice. */
+  replace(items: readonly T[]): void {
+    for (const item of items) {
+      this.updatedDuringFetch.add(item.id);
+      this.items.set(item.id, item);
+    }
+    this.publish();
+  }
+
   drop(id: string): void {
     this.updatedDuringFetch.add(id);
     if (this.items.delete(id)) this.publish();

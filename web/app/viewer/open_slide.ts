@@ -13,6 +13,7 @@ import { Comparison } from "./compare/comparison.ts";
 import { linkOverlays } from "./overlays/overlays_in_url.ts";
 import type { Pane } from "./pane.tsx";
 import { formatPosition, parsePosition } from "./position_encoding.ts";
+import { followResults } from "./slide_results.ts";
 import type { SlideViewer } from "./slide_viewer.ts";
 import { imageInAddress, writePosition } from "./url_fragment.ts";
 
@@ -40,6 +41,7 @@ export function followAddress(pane: Pane, comparison: Comparison): void {
   });
   linkSelection(pane);
   linkOverlays(pane);
+  followResults(pane);
   prepareNextSlide(viewer);
 }
 

@@ -30,8 +30,8 @@ export function AnalysisPanel({ pane }: { pane: Pane }): Child {
     const action = name === "ihc" ? { "aria-expanded": !!scoring, onClick: () => setScoring(scoring ? undefined : pipeline) } : { onClick: () => send(() => runs.start({ pipeline: name, inputs: [id] })) };
     return <Button data-run={name} title={description} aria-disabled={isSending} {...action}>{pipelineTitle(name)}</Button>;
   };
-  const all = runs.on(id).filter(({ name }) => name !== PREVIEW_NAME);
-  const done = all.filter(({ state }) => state === "done");
+  const all = runs.resultsOf(id).filter(({ name }) => name !== PREVIEW_NAME);
+  const done = runs.on(id).filter(({ state, name }) => state === "done" && name !== PREVIEW_NAME);
   // What was done before the slide was opened is no news. A run from here can be done before the list has loaded.
   const earlier = useMemo(() => new Set(runs.submittedHere), [id]);
   const known = useMemo(() => new Set(done.map((run) => run.id).filter((run) => earlier.has(run) || !runs.submittedHere.has(run))), [id, !store.state.runs]);
@@ -40,7 +40,7 @@ export function AnalysisPanel({ pane }: { pane: Pane }): Child {
     if (isSending) return;
     for (const run of done.filter((run) => !known.has(run.id))) {
       known.add(run.id);
-      if (overlays.sourcesOf(run).length > 0) announceResult(run, overlays);
+      if (!runs.foundLater.has(run.id) && overlays.sourcesOf(run).length > 0) announceResult(run, overlays);
     }
   });
   return (

@@ -1,0 +1,78 @@
+// The viewer asks the server for a slide's results.
+
+import assert from "node:assert/strict";
+import { after, before, test } from "node:test";
+import type { Browser, Page } from "playwright-core";
+import { AuthCluster } from "./auth_cluster.ts";
+import { launchBrowser } from "./browser.ts";
+import { screenshot } from "./canvas_and_tile_checks.ts";
+import { scriptErrors, visit } from "./shared_steps.ts";
+import { isInL, makeTiff } from "./tiled_slide_generator.ts";
+import { until } from "./waiting.ts";
+
+const SLIDE = makeTiff({ isTissue: isInL, mpp: 0.5 });
+
+const cluster = new AuthCluster();
+let browser: Browser;
+let page: Page;
+let slide: string;
+let version: number | undefined;
+
+async function draw(side: number): Promise<void> {
+  const ring = [
+    [0, 0],
+    [side, 0],
+    [side, side],
+    [0, 0],
+  ];
+  const feature = { type: "Feature", geometry: { type: "Polygon", coordinates: [ring] }, properties: { name: "Focus" } };
+  const changes = [{ id: "focus", replaces: version, feature }];
+  await cluster.call("POST", `/v1/materials/${slide}/annotations`, { changes });
+  version = (version ?? 0) + 1;
+}
+
+async function analyse(): Promise<string> {
+  const request = { pipeline: "tissue", inputs: [slide], parameters: { region: "focus" } };
+  const { id } = await cluster.call<{ id: string }>("POST", "/v1/runs", request);
+  await until(async () => (await cluster.call<{ state: string }>("GET", `/v1/runs/${id}`)).state === "done");
+  return id;
+}
+
+before(async () => {
+  browser = await launchBrowser();
+  await cluster.start(SLIDE);
+  slide = await cluster.put("a.tif", SLIDE, "--space", "study");
+  page = await visit(browser, cluster.server, "admin");
+});
+
+after(async () => {
+  await browser?.close();
+  await cluster?.stop();
+});
+
+test("a result that is too old for the list of runs is shown, and follows its outline", async () => {
+  await draw(300);
+  const first = await analyse();
+  // As after a thousand runs on other files.
+  const others = [{ ...(await cluster.call<object>("GET", `/v1/runs/${first}`)), id: "r-9999", inputs: [] }];
+  const listed = others.map((run) => ({ ...run, created_at: new Date().toISOString() }));
+  await page.route(/\/v1\/runs\?/, (route) => route.fulfill({ json: { items: listed, next_cursor: "more" } }));
+  await page.goto(`${cluster.server}/view/${slide}`);
+  await page.locator(".scale-bar").waitFor();
+  if (!(await page.locator("aside.side").isVisible())) await page.keyboard.press("i");
+  const panel = page.locator(".analysis-panel");
+  await panel.locator("[data-overlay]").click();
+
+  await draw(500);
+  await panel.getByText("edited after this run").waitFor();
+  await page.locator(".legend").getByText("edited after this run").waitFor();
+  await screenshot(page, "outdated-result");
+
+  const second = await analyse();
+  await panel.locator(`a[href="/runs/${first}"]`).waitFor({ state: "detached" });
+  await draw(300);
+  await panel.locator(`a[href="/runs/${second}"]`).waitFor({ state: "detached" });
+  await panel.locator(`a[href="/runs/${first}"]`).waitFor();
+  assert.doesNotMatch(await panel.innerText(), /edited/);
+  assert.deepEqual(scriptErrors, []);
+});
