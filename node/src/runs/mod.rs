@@ -48,7 +48,7 @@ use microtome_proto::{
     Generation, MaterialId, RunId,
     calibration::PixelSizes,
     capacity::{CACHED_MAX, RunCapacity},
-    internal::{RunBeat, RunDetails},
+    internal::{RunBeat, RunDetails, quick_lane::QuickLane},
     pipeline::Kind,
     run::LogStream,
 };
@@ -118,6 +118,8 @@ pub(crate) struct RunExecutor {
     folder: PathBuf,
     limit: usize,
     slots: Arc<Semaphore>,
+    /// For short work, which the coordinators may send while all `slots` are taken.
+    quick_slots: Arc<Semaphore>,
     attempts: Mutex<Attempts>,
     packages: PackageCache,
     databases: CacheFolder,
@@ -174,6 +176,7 @@ impl RunExecutor {
             store: Arc::clone(store),
             limit,
             slots: Arc::new(Semaphore::new(limit.max(1))),
+            quick_slots: Arc::new(Semaphore::new(limit + QuickLane::COUNT)),
             attempts: Mutex::default(),
             packages: PackageCache::new(layout.packages().join("unpacked"))?,
             databases: CacheFolder::new(layout.packages().join("databases"))?,
@@ -191,7 +194,9 @@ impl RunExecutor {
 
     /// Starts an attempt unless it is active or has finished. Stops any older attempt of the same run.
     pub(crate) fn start(self: &Arc<Self>, job: RunJob) {
-        let handle = AttemptHandle::new(&self.store.stop, &self.slots, job.details.held);
+        let slots =
+            if QuickLane::of(&job.pipeline, &job.parameters).is_some() { &self.quick_slots } else { &self.slots };
+        let handle = AttemptHandle::new(&self.store.stop, slots, job.details.held);
         if !self.admit(&job, &handle) {
             return;
         }

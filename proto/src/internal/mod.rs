@@ -53,6 +53,8 @@ mod inspection;
 #[doc(hidden)]
 pub mod node_credentials;
 mod orders;
+#[doc(hidden)]
+pub mod quick_lane;
 mod registration_and_inventory;
 #[doc(hidden)]
 pub mod relay;

@@ -16,7 +16,7 @@ use crate::{
     placement::room::Room,
     plan_context::PlanContext,
     runs::{
-        records::{NO_ATTEMPT, RunsOnNode, WaitingRuns},
+        records::{NO_ATTEMPT, RunRecord, Runs, RunsOnNode, WaitingRuns},
         slots::RunSlots,
     },
     state::{
@@ -24,11 +24,16 @@ use crate::{
         reader::{StateError, TableReader as _},
     },
 };
-use microtome_proto::{MaterialId, RunId, run::Tails};
+use microtome_proto::{
+    MaterialId, RunId,
+    run::{RunState, Tails},
+};
 use std::cmp::Reverse;
 
 /// While no slot is free, only one round in this many looks for runs that can never start.
 const ROUNDS_PER_CHECK: u64 = 16;
+/// So many of the newest runs are offered the quick lanes in every round. Older ones get them when their turn comes.
+const NEWEST_RUNS: usize = 16;
 
 pub(crate) fn plan<'a>(ctx: &PlanContext<'a>, room: &mut Room<'a>) -> Result<Vec<Command>, StateError> {
     let mut commands = requeue(ctx)?;
@@ -39,11 +44,14 @@ pub(crate) fn plan<'a>(ctx: &PlanContext<'a>, room: &mut Room<'a>) -> Result<Vec
     let mut needs_cache = NeedsCache::default();
     let slots = RunSlots::count(ctx, &mut needs_cache)?;
     let only_checks = slots.are_exhausted();
-    if only_checks && !ctx.observations.rounds().is_multiple_of(ROUNDS_PER_CHECK) {
-        return Ok(commands);
-    }
-    let mut queue = FairQueue::new(ctx.view, waiting_this_round(ctx)?)?;
     let mut round = RunRound { ctx, room, slots, commands, passed_over: Vec::new() };
+    let started = if only_checks { round.start_newest_quick_runs(&mut needs_cache)? } else { Vec::new() };
+    if only_checks && !ctx.observations.rounds().is_multiple_of(ROUNDS_PER_CHECK) {
+        return Ok(round.commands);
+    }
+    let mut waiting = waiting_this_round(ctx)?;
+    waiting.retain(|run| !started.contains(run));
+    let mut queue = FairQueue::new(ctx.view, waiting)?;
     while let Some(run) = queue.next(&round.slots) {
         if (round.slots.are_exhausted() && !only_checks) || round.commands.len() >= ctx.limits.commands_max {
             break;
@@ -86,9 +94,49 @@ struct RunRound<'r, 'a> {
 }
 
 impl<'a> RunRound<'_, 'a> {
+    /// Returns the runs that it has started.
+    fn start_newest_quick_runs(&mut self, needs_cache: &mut NeedsCache) -> Result<Vec<RunId>, StateError> {
+        let ctx = self.ctx;
+        let mut started = Vec::new();
+        let newest = ctx.view.scan_records::<Runs>(&[], None).take(NEWEST_RUNS).collect::<Result<Vec<_>, _>>()?;
+        for (id, record) in newest.into_iter().rev() {
+            if record.state != RunState::Waiting
+                || record.quick_lane().is_none()
+                || lost_rights::stop(ctx, &id, &record)?.is_some()
+            {
+                continue;
+            }
+            let needs = needs_cache.get(ctx.view, &record.options)?;
+            if let Ok(nodes) = eligible_nodes(ctx, self.room, &id, &record, &needs)?
+                && self.start_in_lane(&id, &record, &nodes)
+            {
+                started.push(id);
+            }
+        }
+        Ok(started)
+    }
+
+    /// Returns whether a node that holds the run's inputs has its lane free.
+    fn start_in_lane(&mut self, id: &RunId, record: &RunRecord, nodes: &[RunNode<'a>]) -> bool {
+        let Some(lane) = record.quick_lane() else { return false };
+        for node in nodes.iter().filter(|node| node.is_preferred) {
+            let has_room = self.room.node(node.id).is_some_and(|it| self.room.on(it) >= node.bytes_missing);
+            if has_room && self.slots.take_lane(node.id, lane) {
+                self.room.take(node.id, node.bytes_missing);
+                self.commands.push(Command::AssignRun { run: id.clone(), node: node.id.clone() });
+                return true;
+            }
+        }
+        false
+    }
+
     fn take_turn(&mut self, ready: ReadyRun<'a>) {
+        let has_slot = self.free_nodes(&ready).any(|node| node.is_preferred);
+        if !has_slot && self.start_in_lane(&ready.run.id, &ready.run.record, &ready.nodes) {
+            return;
+        }
         let (at, patience_ms) = (self.ctx.at, self.ctx.limits.copy_inputs_after_ms);
-        if self.free_nodes(&ready).any(|node| node.is_preferred) {
+        if has_slot {
             self.start_elsewhere(|earlier, slots| earlier.goes_before(&ready.run, slots, at, patience_ms));
         }
         if !self.split(&ready) && !self.start_or_reserve(&ready, |node| node.is_preferred) {

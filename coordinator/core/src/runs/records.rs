@@ -7,7 +7,7 @@ use crate::state::{
 use microtome_proto::{
     BatchId, Generation, MaterialId, NodeId, PipelineId, RunId, Timestamp,
     calibration::PixelSizes,
-    internal::{DatabaseFile, InputFolder},
+    internal::{DatabaseFile, InputFolder, quick_lane::QuickLane},
     material::Owner,
     pipeline::INSTALL,
     provenance::{Provenance, RunFolder},
@@ -222,6 +222,14 @@ impl RunRecord {
             Some(RunSplit::Parent { shards }) => shards,
             _ => &[],
         }
+    }
+
+    /// Returns the slot that it may take beyond a node's usual ones.
+    pub(crate) fn quick_lane(&self) -> Option<QuickLane> {
+        if self.options.batch.is_some() || self.split.is_some() {
+            return None;
+        }
+        QuickLane::of(&self.pipeline, &self.parameters)
     }
 
     /// Returns the priority in the queue. Split runs and shards go first, because they have already waited once.

@@ -12,13 +12,19 @@ use crate::{
         reader::{StateError, TableReader as _},
     },
 };
-use microtome_proto::{BatchId, NodeId, capacity::RunCapacity, material::Owner, run::RunState};
-use std::collections::BTreeMap;
+use microtome_proto::{
+    BatchId, NodeId, capacity::RunCapacity, internal::quick_lane::QuickLane, material::Owner, run::RunState,
+};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// A quick lane is open only while so much of the node's memory is not reserved, in MiB.
+const QUICK_LANE_MEMORY_MB: u64 = 256;
 
 /// A node's free resources.
 struct FreeCapacity<'a> {
     reported: Option<&'a RunCapacity>,
     slots: usize,
+    taken_lanes: BTreeSet<QuickLane>,
     amounts: Amounts,
     /// Resources that will be free when all runs that are not paused have ended.
     when_idle: Amounts,
@@ -51,6 +57,7 @@ impl<'a> RunSlots<'a> {
             let mut free = FreeCapacity {
                 reported,
                 slots: limit.unwrap_or(0),
+                taken_lanes: BTreeSet::new(),
                 amounts,
                 when_idle: amounts,
                 has_reservation: false,
@@ -62,7 +69,7 @@ impl<'a> RunSlots<'a> {
                 if record.state == RunState::Paused {
                     used.cpus = 0;
                     free.when_idle = free.when_idle.minus(used);
-                } else {
+                } else if !record.quick_lane().is_some_and(|lane| free.taken_lanes.insert(lane)) {
                     free.slots = free.slots.saturating_sub(1);
                     slots.count_occupied(&record);
                 }
@@ -95,6 +102,12 @@ impl<'a> RunSlots<'a> {
     /// Returns whether an eligible node has a slot and the resources for a run now.
     pub(crate) fn can_start(&self, node: &NodeId, needs: &RunNeeds) -> bool {
         self.free.get(node).is_some_and(|free| free.slots > 0 && free.amounts.covers(needs.amounts))
+    }
+
+    /// Takes a lane if it is free. Returns whether it was.
+    pub(crate) fn take_lane(&mut self, node: &NodeId, lane: QuickLane) -> bool {
+        let Some(free) = self.free.get_mut(node) else { return false };
+        free.amounts.memory_mb >= QUICK_LANE_MEMORY_MB && free.taken_lanes.insert(lane)
     }
 
     /// Returns whether only the end of a paused run would free enough resources on a node.

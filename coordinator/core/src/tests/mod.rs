@@ -37,6 +37,7 @@ mod placement;
 mod placement_checker;
 mod placement_histories;
 mod planning_and_listing_cost;
+mod quick_lanes;
 mod rebalancing;
 mod recovery;
 mod repair_delay;
