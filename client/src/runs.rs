@@ -167,7 +167,15 @@ impl Client {
     /// # Errors
     /// `conflict` if the batch is running or has nothing to repeat.
     pub async fn retry_batch(&self, id: &BatchId) -> Result<Batch, ClientError> {
-        self.send_json(&generated_requests::retry_batch(id).idempotent()).await
+        self.retry_batch_with_memory(id, None).await
+    }
+
+    /// Like [`Self::retry_batch`], with another limit of memory in MiB for the repeated runs.
+    ///
+    /// # Errors
+    /// Also `bad_run` if no node has that much, or the pipeline's space may not use it.
+    pub async fn retry_batch_with_memory(&self, id: &BatchId, memory_mb: Option<u64>) -> Result<Batch, ClientError> {
+        self.send_json(&generated_requests::retry_batch(id).query("memory_mb", memory_mb).idempotent()).await
     }
 
     /// `POST /v1/batches/{id}/cancel`.

@@ -296,12 +296,23 @@ pub struct CreateBatchAdditions {
     /// Instead of `inputs`, uses the files that meet these conditions, such as `age >= 50`. `space` and `prefix` narrow them.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub filter: Option<String>,
+    /// The memory of each run in MiB, in place of the package's. Files on which it has failed before are tried again.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub memory_mb: Option<u64>,
+}
+
+/// The query of `POST /v1/batches/{id}/retry`.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct RetryQuery {
+    /// The memory of each repeated run in MiB. By default, what it had before.
+    pub memory_mb: Option<u64>,
 }
 
 impl CreateBatch {
     /// Adds a filter, or none.
     pub const fn with_filter(self, filter: Option<String>) -> FullCreateBatch {
-        crate::Extended::new(self, CreateBatchAdditions { filter })
+        crate::Extended::new(self, CreateBatchAdditions { filter, memory_mb: None })
     }
 }
 

@@ -17,7 +17,7 @@ use crate::{
 use microtome_proto::{
     Generation, MaterialId,
     calibration::PIXEL_SIZES_PARAMETER,
-    internal::{Order, ReplicaReport, Reserve, UploadContext},
+    internal::{MEMORY_PARAMETER, Order, ReplicaReport, Reserve, UploadContext},
 };
 use parking_lot::Mutex;
 use std::{
@@ -102,6 +102,7 @@ impl OrderDispatcher {
             Order::Run { run, attempt, pipeline, inputs, mut parameters, particulars } => {
                 let sizes = parameters.as_object_mut().and_then(|all| all.remove(PIXEL_SIZES_PARAMETER));
                 let pixel_sizes = serde_json::from_value(sizes.unwrap_or_default()).unwrap_or_default();
+                let memory = parameters.as_object_mut().and_then(|all| all.remove(MEMORY_PARAMETER));
                 self.node.runs.start(RunJob {
                     run,
                     attempt,
@@ -109,6 +110,7 @@ impl OrderDispatcher {
                     inputs,
                     parameters,
                     pixel_sizes,
+                    memory_mb: memory.and_then(|mb| mb.as_u64()),
                     details: particulars,
                 });
             }

@@ -85,6 +85,8 @@ pub(crate) struct RunJob {
     pub(crate) inputs: Vec<MaterialId>,
     pub(crate) parameters: serde_json::Value,
     pub(crate) pixel_sizes: PixelSizes,
+    /// Replaces the memory that the package asks for.
+    pub(crate) memory_mb: Option<u64>,
     pub(crate) details: RunDetails,
 }
 

@@ -59,6 +59,9 @@ pub(super) async fn execute(
     if let Some(accepted) = &job.details.task {
         package.manifest = tes_task::manifest(&accepted.task, &package.manifest);
     }
+    if let Some(memory_mb) = job.memory_mb {
+        package.manifest.resources.memory_mb = memory_mb;
+    }
     let (manifest, work) = (&package.manifest, folder.join(WORK));
     let sandbox = runs.sandbox(manifest.kind).await;
     let has_loopback = sandbox.has_loopback(manifest.kind);

@@ -65,7 +65,10 @@ impl fmt::Display for ProgramExit {
                 write!(f, "it used more than {} of CPU time and was terminated", period(*seconds))
             }
             Self::Limit(ExceededLimit::Memory(mib)) => {
-                write!(f, "it used more than {mib} MiB of memory and was terminated")
+                write!(
+                    f,
+                    "it used more than {mib} MiB of memory and was terminated. To give it more, run or retry with --memory"
+                )
             }
             Self::Limit(ExceededLimit::Processes(max)) => {
                 write!(f, "it had more than {max} processes and threads and was terminated")
@@ -93,7 +96,7 @@ mod tests {
             (ProgramExit::Code(3), "it ended with code 3"),
             (
                 ProgramExit::Limit(ExceededLimit::Memory(2048)),
-                "it used more than 2048 MiB of memory and was terminated",
+                "it used more than 2048 MiB of memory and was terminated. To give it more, run or retry with --memory",
             ),
             (ProgramExit::from_signal(24, &resources), "it used more than 4 hours of CPU time and was terminated"),
             (ProgramExit::from_signal(11, &resources), "it was terminated by signal 11"),

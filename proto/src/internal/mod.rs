@@ -84,6 +84,8 @@ pub use heartbeat::{
     RevokedTokens, RunBeat,
 };
 pub use inspection::{DicomSeries, Inspection};
+#[doc(hidden)]
+pub use orders::MEMORY_PARAMETER;
 pub use orders::{DatabaseFile, InputFolder, Order, Package, ReplicaReport, RunDetails, RunReport};
 pub use registration_and_inventory::{
     Inventory, InventoryEntry, InventoryResponse, InventoryTicket, NodeIdentity, Register, Registered,

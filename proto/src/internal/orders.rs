@@ -102,6 +102,10 @@ pub enum Order {
     },
 }
 
+/// Carries a run's own limit of memory in MiB among the parameters of an order, whose released type cannot get another field.
+#[doc(hidden)]
+pub const MEMORY_PARAMETER: &str = "microtome memory";
+
 /// Additional data for runs of installed pipelines and for split runs.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]

@@ -30,6 +30,9 @@ pub(crate) enum BatchesCommand {
     Retry {
         /// Batch ID
         batch: BatchId,
+        /// Give the repeated runs this much memory, such as 16G, in place of what the pipeline asks for
+        #[arg(long, value_name = "SIZE", value_parser = super::runs::parse_memory)]
+        memory: Option<u64>,
         /// Wait for completion
         #[arg(long)]
         follow: bool,
@@ -60,9 +63,14 @@ pub(crate) enum BatchesCommand {
 pub(crate) async fn run(context: &Context, command: BatchesCommand) -> anyhow::Result<()> {
     match command {
         BatchesCommand::Ls => list(context).await,
-        BatchesCommand::Show { batch } => show(context, &context.client.batch_extended(&batch).await?),
-        BatchesCommand::Retry { batch, follow } => {
-            let new = context.client.retry_batch(&batch).await?;
+        BatchesCommand::Show { batch } => {
+            let batch = context.client.batch_extended(&batch).await?;
+            show(context, &batch)?;
+            show_first_error_output(context, &batch).await;
+            Ok(())
+        }
+        BatchesCommand::Retry { batch, memory, follow } => {
+            let new = context.client.retry_batch_with_memory(&batch, memory).await?;
             report(context, context.client.batch_extended(&new.id).await?, follow).await
         }
         BatchesCommand::Table { batches, parquet } => {

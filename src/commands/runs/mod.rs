@@ -70,6 +70,12 @@ pub(crate) struct RunArgs {
     /// With --class: start one run per annotation
     #[arg(long, requires = "class", conflicts_with = "parts")]
     each_annotation: bool,
+    /// For a script: the space to install it into; by default that of the slides
+    #[arg(long, value_name = "NAME")]
+    script_space: Option<String>,
+    /// Give each run this much memory, such as 16G, in place of what the pipeline asks for, and try failed files again
+    #[arg(long, value_name = "SIZE", conflicts_with = "parts", value_parser = parse_memory)]
+    memory: Option<u64>,
     /// Wait for completion and print the results
     #[arg(long)]
     follow: bool,
@@ -196,15 +202,34 @@ pub(crate) async fn act(context: &Context, RunIdsArgs { runs }: RunIdsArgs, act:
     Ok(())
 }
 
+/// Reads a size such as `16G` or `1,5 GB` as MiB. As for all memory, a G is 1,024 M.
+pub(super) fn parse_memory(text: &str) -> Result<u64, String> {
+    let lower = text.trim().to_lowercase().replace(',', ".");
+    let size = lower.trim_end_matches('b').trim_end_matches('i');
+    for (unit, mebibytes) in [('m', 1.0), ('g', 1024.0), ('t', 1024.0 * 1024.0)] {
+        if let Some(number) = size.strip_suffix(unit)
+            && let Ok(number) = number.trim_end().parse::<f64>()
+            && number > 0.0
+        {
+            return Ok((number * mebibytes).ceil() as u64);
+        }
+    }
+    Err("give a size with its unit, such as 512M or 16G".to_owned())
+}
+
 /// Starts a run, or a batch of them.
-pub(crate) async fn run(context: &Context, options: RunArgs) -> anyhow::Result<()> {
+pub(crate) async fn run(context: &Context, mut options: RunArgs) -> anyhow::Result<()> {
+    options.pipeline = script::pipeline_of(context, &options).await?;
     let to = options.how.destination(context).await?;
     let CommonRunArgs { name, priority, notify, .. } = options.how.clone();
     let mut parameters = options.how.parameters(context, &options.pipeline).await?;
     if let Some(class) = &options.class {
         parameters["region"] = serde_json::json!({ "class": class, "each": options.each_annotation });
     }
-    if options.each || options.each_annotation || options.space.is_some() || options.filter.is_some() {
+    let is_batch = options.each || options.each_annotation || options.space.is_some() || options.filter.is_some();
+    // Only a batch takes a limit of memory.
+    if is_batch || options.memory.is_some() {
+        let together = options.together || (!is_batch && options.ids.len() != 1);
         let mut request = CreateBatch {
             pipeline: options.pipeline,
             name,
@@ -216,7 +241,7 @@ pub(crate) async fn run(context: &Context, options: RunArgs) -> anyhow::Result<(
             force: options.force,
             notify,
             notify_failures_only: false,
-            together: options.together,
+            together,
             group_size: None,
             to,
         };
@@ -225,7 +250,9 @@ pub(crate) async fn run(context: &Context, options: RunArgs) -> anyhow::Result<(
                 input_pairs::find(context, &space, &std::mem::take(&mut request.prefix), &options.pair).await?;
             request.group_size = Some(options.pair.len());
         }
-        let batch = context.client.create_batch_extended(&request.with_filter(options.filter)).await?;
+        let mut request = request.with_filter(options.filter);
+        request.added.memory_mb = options.memory;
+        let batch = context.client.create_batch_extended(&request).await?;
         return batches::report(context, batch, options.follow).await;
     }
     let request = CreateRun {

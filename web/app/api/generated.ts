@@ -292,6 +292,7 @@ export interface CreateBatch {
   force?: boolean;
   group_size?: number;
   inputs?: MaterialId[];
+  memory_mb?: number;
   name?: string;
   notify?: string[];
   notify_failures_only?: boolean;

@@ -7,6 +7,8 @@ use super::{
 };
 use crate::{
     access::{Action, Resource, Subject},
+    cluster::records::Meta,
+    compat::since,
     runs::records::RunOptions,
     state::reader::{StateError, StateReader, TableReader as _},
 };
@@ -20,6 +22,7 @@ use std::collections::BTreeSet;
 
 /// Schema keyword that restricts a parameter to the existing databases or to the run's inputs.
 const ENUM_FROM: &str = "enumFrom";
+const MEMORY_MB_MIN: u64 = 16;
 
 /// A pipeline that is ready to run.
 #[derive(Debug, Clone, PartialEq)]
@@ -185,6 +188,27 @@ impl ResolvedPipeline {
             }
         }
         Ok(Ok(options))
+    }
+
+    /// Checks that runs may have this memory in place of the package's. The inner error is a message for the user.
+    pub fn check_memory(
+        &self,
+        view: &dyn StateReader,
+        memory_mb: Option<u64>,
+    ) -> Result<Result<(), String>, StateError> {
+        let Some(memory_mb) = memory_mb else { return Ok(Ok(())) };
+        let Self::Installed(_, installed, space) = self else {
+            return Ok(Err("a built-in analysis takes the memory that it needs: leave the option out".to_owned()));
+        };
+        if memory_mb < MEMORY_MB_MIN {
+            return Ok(Err(format!("no program starts with {memory_mb} MiB of memory: give a unit, as in 8G")));
+        }
+        if view.get_record::<Meta>(&())?.unwrap_or_default().protocol() < since::MEMORY_OF_RUNS {
+            return Ok(Err("a run can be given memory once all servers are upgraded".to_owned()));
+        }
+        let mut manifest = installed.manifest.clone();
+        manifest.resources.memory_mb = memory_mb;
+        check_space_limits(view, space.as_deref(), Some(&manifest))
     }
 }
 

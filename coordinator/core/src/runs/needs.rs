@@ -68,7 +68,7 @@ pub(super) struct NeedsCache(BTreeMap<PipelineId, RunNeeds>);
 
 impl NeedsCache {
     pub(super) fn get(&mut self, view: &dyn StateReader, options: &RunOptions) -> Result<RunNeeds, StateError> {
-        let is_plain = options.task.is_none() && options.large_databases.is_empty();
+        let is_plain = options.task.is_none() && options.large_databases.is_empty() && options.memory_mb.is_none();
         let Some(id) = options.package.as_ref().filter(|_| is_plain) else { return RunNeeds::of(view, options) };
         if let Some(needs) = self.0.get(id) {
             return Ok(needs.clone());
@@ -87,6 +87,9 @@ impl RunNeeds {
         let Some(mut manifest) = pipeline.installed.map(|of| of.manifest) else { return Ok(Self::default()) };
         if let Some(accepted) = &options.task {
             manifest = accepted.task.applied_to(manifest);
+        }
+        if let Some(memory_mb) = options.memory_mb {
+            manifest.resources.memory_mb = memory_mb;
         }
         let has_mounts = layer.is_some() || options.task.is_some() || manifest.gpus > 0;
         let is_of_space = pipeline.options.space.is_some();

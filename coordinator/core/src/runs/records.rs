@@ -60,6 +60,9 @@ pub struct RunOptions {
     /// The fields of the task that have no effect, by their JSON pointer.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub unused_task_fields: Vec<(String, serde_json::Value)>,
+    /// Replaces the memory that the package asks for. It changes no result, so it is no part of `dedup_key`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub memory_mb: Option<u64>,
     /// The submitter's credential, with which the run ends.
     #[serde(skip_serializing_if = "is_default")]
     pub parent: Box<Parent>,

@@ -30,10 +30,19 @@ pub(crate) fn split(txn: &mut StateTransaction<'_>, at: Timestamp, run: &RunId, 
         while name.len() > NAME_LEN_MAX {
             name.remove(0);
         }
-        let RunOptions { priority, package, databases, large_databases, parent, .. } = before.options.clone();
+        let RunOptions { priority, package, databases, large_databases, memory_mb, parent, .. } =
+            before.options.clone();
         let record = RunRecord {
             owner: before.owner.clone(),
-            options: RunOptions { priority, package, databases, large_databases, parent, ..RunOptions::default() },
+            options: RunOptions {
+                priority,
+                package,
+                databases,
+                large_databases,
+                memory_mb,
+                parent,
+                ..RunOptions::default()
+            },
             split: Some(RunSplit::Shard { parent: run.clone(), shard: Shard { index, count } }),
             ..RunRecord::new(&before.pipeline, &name, &before.inputs, &before.parameters, at)
         };

@@ -132,10 +132,18 @@ pub fn prepare(
     if let Err(reason) = pipeline.validate_parameters(view, &request.inputs, &request.parameters)? {
         return Ok(Err(reason));
     }
+    let memory_mb = request.added.memory_mb;
+    if let Err(reason) = pipeline.check_memory(view, memory_mb)? {
+        return Ok(Err(reason));
+    }
     let options = match pipeline.options(view, &request.parameters, None)? {
-        Ok(options) => {
-            RunOptions { priority: request.priority, to: request.to.clone(), parent: record.parent.clone(), ..options }
-        }
+        Ok(options) => RunOptions {
+            priority: request.priority,
+            to: request.to.clone(),
+            parent: record.parent.clone(),
+            memory_mb,
+            ..options
+        },
         Err(reason) => return Ok(Err(reason)),
     };
     request.pipeline = pipeline.title();

@@ -26,7 +26,7 @@ use crate::{
 use axum::{Extension, extract::State, http::HeaderMap};
 use microtome_proto::{
     BatchId, Code, Problem,
-    batch::{CreateBatch, FullBatch, FullCreateBatch},
+    batch::{CreateBatch, FullBatch, FullCreateBatch, RetryQuery},
     limits::FILE_KEY_LEN_MAX,
     page::{Page, PageQuery},
     run::Run,
@@ -81,13 +81,15 @@ pub(crate) async fn retry(
     Extension(caller): Extension<Caller>,
     RequestActor(by): RequestActor,
     Path(id): Path<BatchId>,
+    Query(query): Query<RetryQuery>,
     headers: HeaderMap,
 ) -> Result<Created<FullBatch>, Problem> {
     let found = app
         .read_state(|view| view.get_record::<Batches>(&id)?.map(|batch| same_request(view, &id, batch)).transpose())?;
-    let (params, backlog) =
+    let (mut params, backlog) =
         found.ok_or_else(|| no_batch(&id))?.map_err(|reason| Problem::new(Code::Conflict, reason))?;
-    submit(&app, &caller, by, &headers, params.with_filter(None), Attempt::Retry(backlog)).await
+    params.added.memory_mb = query.memory_mb.or(params.added.memory_mb);
+    submit(&app, &caller, by, &headers, params, Attempt::Retry(backlog)).await
 }
 
 pub(crate) async fn cancel(
@@ -164,14 +166,18 @@ impl App {
             }
             (false, one) => one.cloned().or_else(any).into_iter().collect(),
         };
-        let (_, options) = self.pipeline(caller, &params.pipeline, &inputs, &params.parameters, None)?;
+        let options = self.options_of(&pipeline, &inputs, &params.parameters, None)?;
         if has_filter && options.input_folder.is_some() {
             return Err(Problem::new(
                 Code::BadRun,
                 format!("'{}' takes a whole folder: use a prefix instead of a filter", params.pipeline),
             ));
         }
-        let options = RunOptions { priority: params.priority, to: params.to.clone(), ..options };
+        let memory_mb = params.added.memory_mb;
+        self.read_state(|view| pipeline.check_memory(view, memory_mb))?
+            .map_err(|reason| Problem::new(Code::BadRun, reason))?;
+        let options = RunOptions { priority: params.priority, to: params.to.clone(), memory_mb, ..options };
+        self.require_fit(&pipeline.title(), &options)?;
         self.require(caller, Action::Analyse, Resource::Work(&params.inputs, &options))?;
         Ok((pipeline, options))
     }

@@ -7,7 +7,7 @@ use crate::{
         access::Requires,
         audit::clinical_data::Gives,
         openapi::{
-            common::{idempotency_key, link, location, next, page},
+            common::{count, idempotency_key, link, location, next, page},
             handler_types::SchemaRef,
             route_declaration::{ApiTag, Operation, Parameter},
         },
@@ -67,6 +67,11 @@ pub(crate) fn api_tag() -> ApiTag {
                 .handler(Requires::Batch(Action::Change), Gives::Names, handlers::retry)
                 .text("The new batch has the same inputs, except deleted ones, and reuses the results that exist.")
                 .with([batch(), idempotency_key()])
+                .with([Parameter::query(
+                    "memory_mb",
+                    "The memory of each repeated run in MiB. By default, what it had before.",
+                    SchemaRef::Inline(count()),
+                )])
                 .returns(201, "The new batch.")
                 .required_headers([location("The new batch.")])
                 .errors(&[

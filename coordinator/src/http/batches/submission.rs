@@ -49,9 +49,10 @@ pub(super) async fn submit(
     let separate_outputs = if params.together { None } else { params.to.clone() };
     let inputs_per_run = params.group_size.unwrap_or(1).max(1);
     let first_inputs: Vec<_> = params.inputs.iter().step_by(inputs_per_run).cloned().collect();
+    let has_own_memory = params.added.memory_mb.is_some();
     let mut selection = BatchSelection::new(subject.clone(), params, options, &pipeline);
     selection.backlog.class_parameter = class.as_ref().map(|class| class.parameter.clone());
-    let retry_failed = matches!(attempt, Attempt::Retry(_));
+    let is_retry = matches!(attempt, Attempt::Retry(_));
     let mut notes = Vec::new();
     let batch = if app.is_retry(request.as_ref())? {
         selection.into_unchecked_batch(caller.owner())
@@ -75,11 +76,12 @@ pub(super) async fn submit(
         }
         let checked = app.checked_batch(caller, selection, selected, class.as_ref()).await?;
         // After the check of rights, because a refusal tells something about the names.
-        if !retry_failed && let Some(to) = &separate_outputs {
+        if !is_retry && let Some(to) = &separate_outputs {
             app.check_listed_differ(to, &first_inputs)?;
         }
         checked
     };
+    let retry_failed = is_retry || has_own_memory;
     let command = PipelineCommand::Batch { request, batch: Box::new(NewBatch { retry_failed, ..batch }) };
     let Outcome::Batch { batch } = app.group.propose_by(by, Command::Pipeline(command)).await?.into_result()? else {
         return Err(Problem::new(Code::Internal, "a command returned an unexpected outcome"));
