@@ -317,7 +317,7 @@ impl Geometry {
         Some(["z", "t"].map(|axis| plane[axis].as_f64().unwrap_or(0.0) as usize))
     }
 
-    /// The borders of the geometry's area. They are closed and never cross.
+    /// The borders of the geometry's area on a slide. They are closed and never cross.
     ///
     /// # Errors
     /// Fails if it covers nothing of a slide of this size, or if the outlines cross too often.
@@ -327,12 +327,13 @@ impl Geometry {
             return Err(ReadError::invalid("it encloses no area: give a Polygon or MultiPolygon that is not empty"));
         }
         let slide = Extent { min: Point::new(0.0, 0.0), max: Point::new(width as f64, height as f64) };
-        if area.within(&slide).is_empty() {
+        let on_slide = area.within(&slide);
+        if on_slide.is_empty() {
             let Point { x, y, .. } = self.shape.extent().min;
             return Err(ReadError::invalid(format!(
                 "it lies at x {x:.0}, y {y:.0}, outside the slide of {width} × {height} pixels: check that it belongs to this slide"
             )));
         }
-        Ok(area.into_polygons().concat())
+        Ok(on_slide.into_polygons().concat())
     }
 }

@@ -14,6 +14,7 @@ mod geometry;
 mod import_plan;
 mod merge;
 mod properties;
+mod shapes;
 mod slide_frame;
 mod stored_features;
 

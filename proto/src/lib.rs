@@ -59,6 +59,7 @@ pub mod review;
 pub mod run;
 pub mod search;
 pub mod selection;
+pub mod shapes;
 pub mod share;
 pub mod sheet;
 pub mod site;

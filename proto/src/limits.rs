@@ -187,6 +187,13 @@ pub const ANNOTATIONS_LEN_MAX: u64 = 128 << 20;
 /// Bytes of replaced annotations that are kept for a material. The oldest are dropped first.
 pub const ANNOTATION_HISTORY_LEN_MAX: u64 = 16 << 20;
 
+/// Largest GeoJSON file whose shapes a node gives out by place, after unpacking, in bytes.
+pub const SHAPE_FILE_LEN_MAX: u64 = 8 << 30;
+/// Most bytes of a node's memory for the shapes of one such file.
+pub const SHAPE_INDEX_LEN_MAX: u64 = 512 << 20;
+/// Maximum number of classes in such a file.
+pub const SHAPE_CLASSES_MAX: usize = 10_000;
+
 /// Largest imported file of annotations, also after unpacking, in bytes.
 pub const ANNOTATION_FILE_LEN_MAX: u64 = 4 * ANNOTATIONS_LEN_MAX;
 /// Timeout for sending such a file, in seconds.

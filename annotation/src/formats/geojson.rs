@@ -52,7 +52,7 @@ impl GeoJsonReader<'_> {
         let id = self.identify(stored_id, given_id.as_deref(), &mut properties);
 
         if properties.get(OBJECT_TYPE).is_none_or(|kind| kind != "root") {
-            let geometries = if kind.eq_ignore_ascii_case("Feature") || members.0.contains_key("geometry") {
+            let geometries = if kind.eq_ignore_ascii_case("Feature") || members.has("geometry") {
                 read_geometries(members.take("geometry"))?
             } else if members.take("features") == Some("[]") {
                 return Ok(());
@@ -105,14 +105,14 @@ fn id_of_content(text: &str) -> Result<String> {
     })
 }
 
-fn read_geometries(text: Option<&str>) -> Result<Vec<Geometry>> {
+pub(crate) fn read_geometries(text: Option<&str>) -> Result<Vec<Geometry>> {
     let Some(text) = text.filter(|text| *text != "{}") else { return Ok(Vec::new()) };
     let mut members = Members::of(text)?;
     geometries_of(&members.take_text("type").unwrap_or_default(), members)
 }
 
 /// The areas of a collection become one geometry, which comes first.
-fn geometries_of(kind: &str, mut members: Members<'_>) -> Result<Vec<Geometry>> {
+pub(crate) fn geometries_of(kind: &str, mut members: Members<'_>) -> Result<Vec<Geometry>> {
     if kind.is_empty() {
         return Err(ReadError::invalid("it is not GeoJSON: an object has no \"type\""));
     }
@@ -153,18 +153,30 @@ fn geometries_of(kind: &str, mut members: Members<'_>) -> Result<Vec<Geometry>> 
 
 /// The members of an object, still as text: a tree of values takes many times the memory.
 #[derive(Default)]
-struct Members<'a>(BTreeMap<String, &'a RawValue>);
+pub(crate) struct Members<'a>(BTreeMap<String, &'a RawValue>);
 
 impl<'a> Members<'a> {
-    fn of(text: &'a str) -> Result<Self> {
+    pub(crate) fn of(text: &'a str) -> Result<Self> {
         Ok(Deserializer::from_str(text).deserialize_map(Self::default())?)
     }
 
-    fn take(&mut self, key: &str) -> Option<&'a str> {
+    pub(crate) fn has(&self, key: &str) -> bool {
+        self.0.contains_key(key)
+    }
+
+    pub(crate) fn get(&self, key: &str) -> Option<&'a str> {
+        self.0.get(key).map(|value| value.get()).filter(|text| *text != "null")
+    }
+
+    pub(crate) fn to_text(&self) -> Result<String> {
+        Ok(serde_json::to_string(&self.0)?)
+    }
+
+    pub(crate) fn take(&mut self, key: &str) -> Option<&'a str> {
         self.0.remove(key).map(RawValue::get).filter(|text| *text != "null")
     }
 
-    fn take_text(&mut self, key: &str) -> Option<String> {
+    pub(crate) fn take_text(&mut self, key: &str) -> Option<String> {
         serde_json::from_str(self.take(key)?).ok()
     }
 

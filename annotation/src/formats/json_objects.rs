@@ -12,7 +12,7 @@ type Take<'a> = &'a mut dyn FnMut(&str) -> Result<()>;
 
 /// Passes on the objects of lists, of collections, and of a sequence of these. A collection follows its features, with
 /// an empty list in their place.
-pub(super) fn for_each(text: &mut dyn BufRead, take: Take<'_>) -> Result<()> {
+pub(crate) fn for_each(text: &mut dyn BufRead, take: Take<'_>) -> Result<()> {
     while next_sign(text)?.is_some() {
         entry(text, 0, take)?;
     }
@@ -103,7 +103,10 @@ impl ObjectText {
             }
             text.consume(len);
         }
-        Err(ReadError::slide_is_full())
+        Err(ReadError::too_large(format!(
+            "an object has more than {} MiB or {POINTS_MAX} positions: divide it",
+            ANNOTATIONS_LEN_MAX >> 20
+        )))
     }
 
     #[inline(always)]

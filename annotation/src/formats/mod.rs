@@ -36,6 +36,15 @@ pub(crate) fn read(
     own_id: OwnId<'_>,
     collector: &mut Collector,
 ) -> Result<()> {
+    unpack(file, ANNOTATION_FILE_LEN_MAX, &mut |text| read_text(text, slide, own_id, collector))
+}
+
+/// Passes on the file's text as UTF-8, unless it has more than `len_max` bytes.
+pub(crate) fn unpack(
+    file: &mut dyn SeekRead,
+    len_max: u64,
+    take: &mut dyn FnMut(&mut dyn BufRead) -> Result<()>,
+) -> Result<()> {
     let start = first_bytes(file)?;
     file.rewind()?;
     let mut archive;
@@ -55,13 +64,10 @@ pub(crate) fn read(
         }
         _ => Box::new(file),
     };
-    let mut limited = unpacked.take(ANNOTATION_FILE_LEN_MAX + 1);
-    let outcome = read_text(&mut limited, slide, own_id, collector);
+    let mut limited = unpacked.take(len_max + 1);
+    let outcome = decoded(&mut limited).and_then(|mut text| take(&mut text));
     if limited.limit() == 0 {
-        return Err(ReadError::too_large(format!(
-            "it is larger than {} MiB when unpacked",
-            ANNOTATION_FILE_LEN_MAX >> 20
-        )));
+        return Err(ReadError::too_large(format!("it is larger than {} MiB when unpacked", len_max >> 20)));
     }
     outcome
 }
@@ -72,25 +78,31 @@ fn first_bytes(file: &mut dyn Read) -> io::Result<Vec<u8>> {
     Ok(start)
 }
 
-fn read_text(
-    file: &mut dyn Read,
-    slide: Option<&SlideFrame>,
-    own_id: OwnId<'_>,
-    collector: &mut Collector,
-) -> Result<()> {
+fn decoded(file: &mut dyn Read) -> Result<impl BufRead> {
     let start = first_bytes(file)?;
     let unmarked = match start[..] {
         [1..=255, 0] => Some(UTF_16LE),
         [0, 1..=255] => Some(UTF_16BE),
         _ => None,
     };
-    let decoded =
-        DecodeReaderBytesBuilder::new().encoding(unmarked).utf8_passthru(true).strip_bom(true).build(start.chain(file));
-    let mut text = BufReader::with_capacity(BUFFER_LEN, decoded);
-    match next_sign(&mut text)? {
-        Some(b'{' | b'[') => GeoJsonReader { own_id, collector }.read_file(&mut text),
+    let decoded = DecodeReaderBytesBuilder::new()
+        .encoding(unmarked)
+        .utf8_passthru(true)
+        .strip_bom(true)
+        .build(io::Cursor::new(start).chain(file));
+    Ok(BufReader::with_capacity(BUFFER_LEN, decoded))
+}
+
+fn read_text(
+    text: &mut dyn BufRead,
+    slide: Option<&SlideFrame>,
+    own_id: OwnId<'_>,
+    collector: &mut Collector,
+) -> Result<()> {
+    match next_sign(text)? {
+        Some(b'{' | b'[') => GeoJsonReader { own_id, collector }.read_file(text),
         Some(b'<') => {
-            let (root, elements) = XmlElements::open(&mut text)?;
+            let (root, elements) = XmlElements::open(text)?;
             match root.name.as_str() {
                 "ASAP_Annotations" => asap::read(elements, collector),
                 "Annotations" => imagescope::read(&root, elements, slide, collector),
@@ -108,7 +120,7 @@ fn unknown_format() -> ReadError {
 }
 
 /// Skips white space and the separator of JSON sequences. Returns the next byte, which stays unread.
-fn next_sign(text: &mut dyn BufRead) -> io::Result<Option<u8>> {
+pub(crate) fn next_sign(text: &mut dyn BufRead) -> io::Result<Option<u8>> {
     loop {
         let buffer = text.fill_buf()?;
         let blanks = buffer.iter().take_while(|byte| byte.is_ascii_whitespace() || **byte == 0x1e).count();

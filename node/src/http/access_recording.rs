@@ -84,6 +84,7 @@ fn classify(method: &Method, uri: &Uri) -> Option<(MaterialId, AccessKind, Optio
             Some(SlidePart::Thumbnail)
         }
         ["dzi" | "tiles", _, _, _] | ["regions", _] | ["iiif", _, _, _, _, _, _] => None,
+        ["v1", "materials", _, "shapes", _] => None,
         // So a new route is recorded even if it is not listed here.
         _ => Some(SlidePart::Metadata),
     };
@@ -102,6 +103,7 @@ mod tests {
             "/tiles/m%2D1/0/0_0.jpg?check=x",
             "/dzi/m-1_files/9/0_0.jpg",
             "/regions/m-1?w=1&h=1",
+            "/v1/materials/m-1/shapes/window?x=0",
             "/iiif/3/m-1/full/max/0/default.jpg",
         ] {
             assert_eq!(kind(uri), Some((AccessKind::View, None)), "{uri}");

@@ -27,6 +27,7 @@ mod replica_reader;
 pub(crate) mod request_params;
 mod scan_report;
 pub(crate) mod selection;
+mod shape_indexes;
 mod slide_cache;
 pub(crate) mod slide_info;
 mod square;
@@ -39,6 +40,7 @@ pub(crate) use image_cache::{ImageEncoding, ImageSpec};
 pub(crate) use overlay_cache::{hidden, require_tissue};
 pub(crate) use region::{Corners, RegionFormat, RegionSpec, Resolution};
 pub(crate) use replica_reader::{BlockingReader, TileReader};
+pub(crate) use shape_indexes::Indexing;
 pub(crate) use slide_cache::OpenedSlide;
 pub(crate) use square::{SQUARE_SIDE, Square, SquareFormat};
 
@@ -51,6 +53,7 @@ use microtome_server::Metrics;
 use microtome_slide::{JpegColor, Selection, SlideError, icc::ToSrgb};
 use overlay_cache::OverlayCache;
 use prometheus_client::metrics::counter::Counter;
+use shape_indexes::ShapeIndexes;
 use slide_cache::SlideCache;
 use std::{
     io,
@@ -106,6 +109,7 @@ pub(crate) struct PixelEngine {
     image_cache: ImageCache,
     colours: TransformCache,
     overlays: OverlayCache,
+    pub(crate) shapes: Arc<ShapeIndexes>,
     processors: BlockingPool,
     /// One thread, so that the checks of new scans leave the other processors to viewers.
     scan_checker: BlockingPool,
@@ -137,6 +141,7 @@ impl PixelEngine {
             image_cache: ImageCache::new(limits.image_cache_bytes_max, counts.rendered.clone()),
             colours: TransformCache::default(),
             overlays: OverlayCache::default(),
+            shapes: Arc::default(),
             scan_checker: BlockingPool::new("the quality check of scans", 1, WAITING_PER_PROCESSOR_MAX),
             processors: BlockingPool::new("a processor", workers, workers * WAITING_PER_PROCESSOR_MAX),
             disk: BlockingPool::new("the disk", DISK_READS_MAX, DISK_READS_WAITING_MAX),
@@ -265,6 +270,15 @@ impl PixelEngine {
     ) -> Result<T, Problem> {
         let opened = Arc::clone(opened);
         self.disk.run(opened.disk(), move || read(&opened).map_err(|error| opened.problem(&error))).await?
+    }
+
+    /// Runs `work` for `blob` on the pool for processors.
+    pub(crate) async fn compute<T: Send + 'static>(
+        &self,
+        blob: &Blob,
+        work: impl FnOnce() -> T + Send + 'static,
+    ) -> Result<T, Problem> {
+        self.processors.run(Arc::clone(&blob.latency), work).await
     }
 
     /// Renders images that are needed only once, so that they do not displace others from the cache.

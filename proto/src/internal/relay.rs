@@ -22,7 +22,7 @@ pub fn is_node_route(path: &str) -> bool {
         (Some("tiles" | "dzi" | "iiif" | "regions" | "t" | "dicomweb"), Some(_), _, _)
         | (Some("v1"), Some("uploads"), Some(_), None) => true,
         (Some("v1"), Some("materials"), Some(_), Some(part)) => {
-            ["file", "files", "files.zip", "dicom", "slide", "icc", "associated"].contains(&part)
+            ["file", "files", "files.zip", "dicom", "slide", "icc", "associated", "shapes"].contains(&part)
         }
         _ => false,
     }

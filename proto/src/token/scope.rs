@@ -143,7 +143,7 @@ impl<'a> PathKind<'a> {
                 (
                     id,
                     "" | "file" | "files" | "files.zip" | "dicom" | "slide" | "icc" | "associated" | "annotations"
-                    | "previews",
+                    | "previews" | "shapes",
                 ) => Self::material(id),
                 _ => Self::Other,
             },
@@ -177,7 +177,7 @@ mod tests {
         Ok(())
     }
 
-    const PIXELS: [&str; 14] = [
+    const PIXELS: [&str; 15] = [
         "GET /tiles/m-1/0/0_0.jpg",
         "HEAD /tiles/m-1/tiles.json",
         "GET /dzi/m-1.dzi",
@@ -191,6 +191,7 @@ mod tests {
         "HEAD /v1/materials/m-1/file",
         "GET /v1/materials/m-1/slide",
         "GET /v1/materials/m-1/icc",
+        "GET /v1/materials/m-1/shapes/window",
         "GET /v1/materials/m-1/associated/label",
     ];
 

@@ -2,7 +2,7 @@
 
 use super::{
     image_routes::{SLIDE_ERRORS, selection},
-    redirects,
+    redirects, shape_routes,
 };
 use crate::{
     core::access::Action,
@@ -25,8 +25,8 @@ use serde_json::json;
 pub(crate) fn api_tag() -> ApiTag {
     ApiTag {
         name: "Files and slides",
-        text: "The original file as uploaded, and the metadata of the slide in it.",
-        operations: vec![
+        text: "The original file as uploaded, and the metadata of the slide or the shapes in it.",
+        operations: [
             file(),
             head(),
             slide_files(),
@@ -40,7 +40,10 @@ pub(crate) fn api_tag() -> ApiTag {
                 .router_path("/tiles/{id}/{*rest}"),
             icc_profile(),
             associated(),
-        ],
+        ]
+        .into_iter()
+        .chain(shape_routes::operations())
+        .collect(),
     }
 }
 

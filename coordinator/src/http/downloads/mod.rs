@@ -3,3 +3,4 @@
 pub(super) mod file_routes;
 pub(super) mod image_routes;
 pub(super) mod redirects;
+mod shape_routes;

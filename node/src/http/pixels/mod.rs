@@ -9,6 +9,7 @@ mod info;
 pub(super) mod links;
 mod regions;
 mod response;
+mod shapes;
 mod tiles;
 
 pub(crate) use fast_path::fast_path;
@@ -45,6 +46,9 @@ pub(crate) fn routes() -> Router<Arc<Node>> {
         .route("/v1/materials/{id}/dicom/{uid}", get(dicom::downloads::instance))
         .route("/v1/materials/{id}/icc", get(info::icc_profile))
         .route("/v1/materials/{id}/associated/{name}", get(info::associated))
+        .route("/v1/materials/{id}/shapes", get(shapes::counts))
+        .route("/v1/materials/{id}/shapes/window", get(shapes::window))
+        .route("/v1/materials/{id}/shapes/at", get(shapes::at))
 }
 
 /// Query parameters of an image request.
