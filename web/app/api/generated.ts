@@ -99,7 +99,10 @@ export type AnySchema =
   | AttachReport
   | SelectionPage
   | AttachSource
-  | Source;
+  | Source
+  | ShapeAtPlace
+  | ShapeCounts
+  | ShapeProgress;
 export type Timestamp = string;
 export type MaterialId = string;
 export type RunId = string;
@@ -1571,4 +1574,26 @@ export interface SourceTotals {
   only_in_source: number;
   unverified: number;
   unverified_bytes: number;
+}
+export interface ShapeAtPlace {
+  shape?: ShapeDetails;
+}
+export interface ShapeDetails {
+  class: number;
+  has_all_measurements: boolean;
+  measurements: string[][];
+  paths: number[][][];
+}
+export interface ShapeCounts {
+  classes: ShapeClass[];
+  left_out: number;
+  shapes: number;
+}
+export interface ShapeClass {
+  colour?: number[];
+  name: string;
+  shapes: number;
+}
+export interface ShapeProgress {
+  percent: number;
 }

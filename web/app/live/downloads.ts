@@ -38,7 +38,17 @@ export class Downloads {
     return this.blob(material, source, lenMax);
   }
 
-  private async find(id: string, token?: string): Promise<{ material: Material; source: MaterialSource }> {
+  /** Asks a node for a part of the material, so that it gets ready. An archived or smaller file is left alone. */
+  async touch(id: string, part: string, sizeMin: number): Promise<void> {
+    const material = await this.api.get<Material>(`/v1/materials/${id}`);
+    if (material.state === "archived" || material.size < sizeMin) return;
+    const source = new MaterialSource(this.health, this.tokens.of(id));
+    source.update(holdersOf(material));
+    await source.answer(`/v1/materials/${id}/${part}`, new AbortController().signal);
+  }
+
+  /** Starts the restore of an archived file, and then throws. */
+  async find(id: string, token?: string): Promise<{ material: Material; source: MaterialSource }> {
     const material = await this.api.get<Material>(`/v1/materials/${id}`, token);
     if (material.state === "archived") {
       await startRestore(this.api, id);

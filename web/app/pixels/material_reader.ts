@@ -64,6 +64,10 @@ export class MaterialSource {
     return this.read(path, (response) => response.blob(), signal, DEFAULT_TIMEOUTS);
   }
 
+  async answer(path: string, signal: AbortSignal): Promise<{ status: number; bytes: Uint8Array }> {
+    return this.read(path, async (response) => ({ status: response.status, bytes: new Uint8Array(await response.arrayBuffer()) }), signal, DEFAULT_TIMEOUTS);
+  }
+
   /** Reads a whole file, for as long as its bytes keep coming. */
   async file(path: string): Promise<Blob> {
     return this.read(path, readWithProgress, new AbortController().signal, DEFAULT_TIMEOUTS);
@@ -97,8 +101,8 @@ export class MaterialSource {
     signal: AbortSignal,
     timeouts: Timeouts,
   ): Promise<T> {
-    // A row of tiles goes to one node, whose disk reads it at once.
-    const urls = replicaOrder(this.replicas, this.health, path.replace(/\/\d+_(?=\d+\.jpg)/, "/"), Date.now(), true);
+    // A row of tiles goes to one node, whose disk reads it at once. So do all requests for a file's shapes, which it has to index.
+    const urls = replicaOrder(this.replicas, this.health, path.replace(/\/\d+_(?=\d+\.jpg)/, "/").replace(/\/shapes\b.*/, ""), Date.now(), true);
     if (urls.length === 0) {
       throw new Problem(
         503,

@@ -23,6 +23,7 @@ export interface GestureHandler {
 
 export class Gestures {
   private handlers: GestureHandler[] = [];
+  private readonly clickListeners: ((at: Point) => void)[] = [];
   private press: { at: OpenSeadragon.Point; moved: boolean; drag: Drag | undefined } | undefined;
 
   constructor(osd: OpenSeadragon.Viewer, slideWidth: () => number) {
@@ -48,7 +49,7 @@ export class Gestures {
       this.press = undefined;
       drew = press?.drag !== undefined;
       if (press?.moved) press.drag?.end();
-      else if (press) this.handler?.click(onSlide(press.at));
+      else if (press) this.click(onSlide(press.at));
     });
     // Otherwise a finger that stops drawing would flick the view.
     osd.addHandler("canvas-drag-end", (event) => void Object.assign(event, { preventDefaultAction: drew }));
@@ -59,6 +60,16 @@ export class Gestures {
     osd.canvas.addEventListener("pointermove", ({ offsetX, offsetY, buttons }) => {
       if (buttons === 0) this.handler?.hover?.(onSlide(new OpenSeadragon.Point(offsetX, offsetY)));
     });
+  }
+
+  /** Called for each click, before the handler gets it. */
+  onClick(listener: (at: Point) => void): void {
+    this.clickListeners.push(listener);
+  }
+
+  private click(at: Point): void {
+    for (const listener of this.clickListeners) listener(at);
+    this.handler?.click(at);
   }
 
   /** The handler that was added last gets all gestures. */

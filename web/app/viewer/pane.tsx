@@ -62,6 +62,9 @@ export class Pane {
     this.importer = new FileImport(model, this.storage, this.origins, viewer);
     this.overlays = new Overlays(viewer);
     viewer.gestures.add(this.editor);
+    viewer.gestures.onClick((at) => {
+      if (viewer.gestures.handler === this.editor && this.editor.tool === "select") this.overlays.chooseShapes(at);
+    });
     const describe = (): void => void (this.described.value = viewer.slide);
     viewer.onSlide(() => {
       // Stored annotations belong to the first image of a file.

@@ -13,11 +13,10 @@ import { screenshot, TIMEOUT_MS, waitForTissue } from "./canvas_and_tile_checks.
 import { Demo } from "./demo.ts";
 import { loadMask, rightmostPoint, waitForMaskInPlace } from "./mask_alignment.ts";
 import { newPackage, tickerPackage, withoutSandbox } from "./packages.ts";
-import { SHAPES, shapesPackage } from "./shapes_package.ts";
+import { SQUARES, shapesPackage, TRIANGLES } from "./shapes_package.ts";
 import { chooseFiles, showSidebar } from "./shared_steps.ts";
 import { smallSyntheticSlide } from "./synthetic_slide.ts";
 import { ViewerPage } from "./viewer_page.ts";
-import { eventually } from "./waiting.ts";
 
 const CANVAS = ".canvas .openseadragon-canvas canvas";
 const skip = withoutSandbox();
@@ -250,7 +249,7 @@ test("a schedule is created, disabled and deleted", async () => {
   await card.waitFor({ state: "detached" });
 });
 
-test("an output of very many shapes is drawn and counted, but not stored", { skip }, async () => {
+test("an output of very many shapes is fetched by view, counted and measured, but not stored", { skip }, async () => {
   const view = new ViewerPage(page);
   await openAnalyses("Pipelines");
   await chooseFiles(page, "Install a package", shapesPackage(folder));
@@ -258,13 +257,26 @@ test("an output of very many shapes is drawn and counted, but not stored", { ski
   await page.goto(`${demo.server}/view/${demo.material.id}#x=512&y=512&zoom=1`);
   await page.getByText("Other …").click();
   await (await fill("cells@0.1.0")).getByText("Start", { exact: true }).click();
-  // On a busy machine the whole takes longer than one timeout, so each step has its own.
-  const counted = async (): Promise<number> => Number((await page.locator(".legend li").first().innerText()).replace(/\D/g, ""));
-  for (let least = 100_000; least < SHAPES; least += 100_000) await eventually(async () => assert.ok((await counted()) >= least, `fewer than ${least}`));
-  const shown = SHAPES.toLocaleString("en").replaceAll(",", " ");
-  await view.expectTexts(".legend li", [`${shown} shapes`, `Tumor: ${shown}`]);
+  const spaced = (number: number): string => number.toLocaleString("en").replaceAll(",", " ");
+  await view.expectTexts(".legend li", [`${spaced(TRIANGLES + SQUARES)} shapes`, `Tumor: ${spaced(TRIANGLES)}`, `Cell: ${SQUARES}`]);
+  await page.locator(".shape-state[data-state=dots]").waitFor();
   for (const corner of [-180, 180]) await view.expectColour(".shape-overlay canvas:first-child", [200, 0, 0], [corner, corner]);
   await screenshot(page, "17-shapes");
+
+  // A view whose shapes have not come says so, and gets them by itself.
+  await page.route("**/shapes/window*", (route) => route.fulfill({ status: 429, headers: { "Access-Control-Allow-Origin": "*" }, json: {} }));
+  await page.evaluate(() => (location.hash = location.hash.replace(/x=[^&]*&y=[^&]*&zoom=[^&]*/, "x=405&y=905&zoom=4")));
+  await page.locator(".laid[aria-busy] .shape-state[data-state=retrying]").waitFor();
+  const fetched = page.waitForResponse((response) => response.url().includes("/shapes/window") && response.status() === 200);
+  await page.unroute("**/shapes/window*");
+  const { length } = await (await fetched).body();
+  assert.ok(length < 1_000, `${length} bytes for a few squares`);
+  await page.locator(".laid:not([aria-busy]) .shape-state[data-state=outlines]").waitFor();
+  await view.click([[405, 905]]);
+  await view.expectTexts(".chosen-shape :is(strong, dt, dd)", ["Cell", "<b>Score", "0.25"]);
+  await view.expectAccessible("17-clicked-shape");
+  await view.click([[405, 940]]);
+  await page.locator(".chosen-shape").waitFor({ state: "detached" });
   assert.match(view.address("overlay"), /\/outlines,80$/);
   assert.deepEqual((await getJson<{ items: unknown[] }>(`/v1/materials/${demo.material.id}/annotations`)).items, []);
   await page.getByLabel("Hide cells").click();

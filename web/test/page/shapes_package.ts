@@ -1,13 +1,16 @@
-// A test pipeline that takes one or two inputs, and writes many red triangles that cover 600 × 375 pixels.
+// A test pipeline that takes one or two inputs, and writes a packed file: many red triangles that cover 600 × 375
+// pixels, and a row of squares as one MultiPolygon, whose class has no colour.
 
 import { execFileSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { binary } from "./demo.ts";
 
-/** The quick form still has more than the 250,000 shapes that may be named or large. */
-const SCALE = process.env["MICROTOME_TEST_SOAK"] ? 1 : 1.6;
-export const SHAPES = Math.round(1_000_000 / SCALE ** 2);
+/** The quick form still has more shapes than a node gives out as outlines. */
+const SCALE = process.env["MICROTOME_TEST_SOAK"] ? 1 : 3.2;
+export const TRIANGLES = Math.round(1_000_000 / SCALE ** 2);
+/** They have a side of 10 pixels, and begin at x 0, 20, 40, … and y 900. */
+export const SQUARES = 40;
 
 const MANIFEST = `name = "cells"
 version = "0.1.0"
@@ -15,14 +18,17 @@ description = "Outlines cells"
 kind = "process"
 command = ["python3", "main.py"]
 inputs = { min = 1, max = 2 }
-outputs = [{ name = "outlines", file = "outlines.json", media_type = "application/geo+json" }]
+outputs = [{ name = "outlines", file = "outlines.geojson.gz" }]
 `;
 
-const PROGRAM = `FEATURE = """{"type": "Feature", "geometry": {"type": "Polygon", "coordinates": [[[%g, %g], [%g, %g], [%g, %g]]]},
+const PROGRAM = `import gzip, json
+FEATURE = """{"type": "Feature", "geometry": {"type": "Polygon", "coordinates": [[[%g, %g], [%g, %g], [%g, %g]]]},
 "properties": {"classification": {"name": "Tumor", "color": [200, 0, 0]}}}"""
-corners = ((212 + at % ${1600 / SCALE} * ${0.375 * SCALE}, 324 + at // ${1600 / SCALE} * ${0.6 * SCALE}) for at in range(${SHAPES}))
-with open("/outputs/outlines.json", "w") as file:
-    file.write("[%s]" % ",".join(FEATURE % (x, y, x + ${2 * SCALE}, y, x, y + ${2 * SCALE}) for x, y in corners))
+corners = ((212 + at % ${1600 / SCALE} * ${0.375 * SCALE}, 324 + at // ${1600 / SCALE} * ${0.6 * SCALE}) for at in range(${TRIANGLES}))
+squares = [[[[x, 900], [x + 10, 900], [x + 10, 910], [x, 910]]] for x in range(0, ${20 * SQUARES}, 20)]
+row = {"geometry": {"type": "MultiPolygon", "coordinates": squares}, "properties": {"classification": "Cell", "measurements": {"<b>Score": 0.25}}}
+with gzip.open("/outputs/outlines.geojson.gz", "wt", 1) as file:
+    file.write("[%s,%s]" % (",".join(FEATURE % (x, y, x + ${2 * SCALE}, y, x, y + ${2 * SCALE}) for x, y in corners), json.dumps(row)))
 `;
 
 export function shapesPackage(folder: string): string {

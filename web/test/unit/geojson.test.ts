@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ANNOTATIONS_MAX, parse, readFeatures, writeGeoJson } from "../../app/viewer/annotations/geojson.ts";
+import { ANNOTATIONS_MAX, readFeatures, writeGeoJson } from "../../app/viewer/annotations/geojson.ts";
 import { classOf, colourOf } from "../../app/viewer/annotations/annotation.ts";
 
 const POINT = { type: "Point", coordinates: [1.5, 2] };
@@ -25,19 +25,16 @@ test("old types and colours are converted", () => {
   assert.equal(annotations.map(colourOf)[0], "#c80000");
 });
 
-test("children, collections of geometries, open rings and NaN are read", () => {
+test("children, collections of geometries and open rings are read", () => {
   const geometry = { type: "GeometryCollection", geometries: [POINT, { type: "Polygon", coordinates: [RING.slice(0, 3)] }] };
   const root = { geometry: {}, properties: { objectType: "root", childObjects: [{ geometry, properties: null }] } };
   assert.deepEqual(readFeatures(root).map((annotation) => annotation.geometry.coordinates), [POINT.coordinates, [RING]]);
-  const [annotation] = readFeatures(parse(`{"geometry":${JSON.stringify(POINT)},"properties":{"name":"a \\" NaN","measurements":{"b":NaN}}}`));
-  assert.deepEqual([annotation?.properties.name, annotation?.properties["measurements"]], ['a " NaN', { b: "NaN" }]);
 });
 
 test("unusable files are refused with the reason", () => {
   for (const coordinates of [[1], ["1", "2"], [1e30, 0], [[1, 2]], null]) {
     assert.throws(() => readFeatures([POINT, { type: "Point", coordinates }]), /shape 2 is not/);
   }
-  assert.throws(() => readFeatures(parse("")), /not JSON/);
-  assert.throws(() => readFeatures(parse("[".repeat(100) + "]".repeat(100))), /nested/);
+  assert.throws(() => readFeatures(JSON.parse("[".repeat(100) + "]".repeat(100))), /nested/);
   assert.throws(() => readFeatures(Array(ANNOTATIONS_MAX + 1).fill(POINT)), /more than 250.000 shapes/);
 });

@@ -26,6 +26,8 @@ export interface Properties {
   color?: Rgb | undefined;
   classification?: Classification | undefined;
   metadata?: Record<string, unknown> | undefined;
+  /** Set for a shape of an overlay whose corners are not all here, so that it cannot be measured. */
+  isSimplified?: boolean;
   /** Measurements and other imported properties are exported unchanged. */
   [other: string]: unknown;
 }

@@ -12,8 +12,8 @@ export interface ClassCount {
   shapes: number;
 }
 
-/** Adds to `counts`, if they are given. */
-export function countByClass(annotations: readonly Annotation[], counts = new Map<string, ClassCount>()): ClassCount[] {
+export function countByClass(annotations: readonly Annotation[]): ClassCount[] {
+  const counts = new Map<string, ClassCount>();
   for (const annotation of annotations) {
     const name = classOf(annotation);
     let row = counts.get(name);

@@ -22,16 +22,11 @@ export function writeGeoJson(annotations: readonly Annotation[]): string {
   return `{"type":"FeatureCollection","features":[\n${annotations.map((annotation) => JSON.stringify(annotation)).join(",\n")}\n]}\n`;
 }
 
-/** Chooses the encoding by the byte-order mark at the start of a file. */
-export function decoderFor(start: Uint8Array): TextDecoder {
-  return new TextDecoder(start[0] === 0xff ? "utf-16le" : start[0] === 0xfe ? "utf-16be" : "utf-8");
-}
-
 /**
  * Accepts a collection, a feature, a geometry or an array of these. Child objects become annotations of their own.
- * Ids are the numbers after `numberFrom`.
+ * Ids are the numbers from 1.
  */
-export function readFeatures(json: unknown, numberFrom = 0): Annotation[] {
+export function readFeatures(json: unknown): Annotation[] {
   const annotations: Annotation[] = [];
   const visit = (value: unknown, depth: number): void => {
     if (depth > NESTING_MAX) throw new Error(`its objects are nested more than ${NESTING_MAX} deep`);
@@ -46,7 +41,7 @@ export function readFeatures(json: unknown, numberFrom = 0): Annotation[] {
       visit(parts.map((geometry: unknown) => ({ geometry, properties })), depth + 1);
     } else if (objectType !== "root" && feature["geometry"] !== null) {
       if (annotations.length === ANNOTATIONS_MAX) throw new Error(`it has more than ${count(ANNOTATIONS_MAX)} shapes`);
-      const number = numberFrom + annotations.length + 1;
+      const number = annotations.length + 1;
       const annotation = readAnnotation(String(number), objectType, feature, properties);
       if (!annotation) throw new Error(`shape ${number} is not a point, line or polygon with valid coordinates`);
       annotations.push(annotation);
@@ -55,16 +50,6 @@ export function readFeatures(json: unknown, numberFrom = 0): Annotation[] {
   };
   visit(json, 0);
   return annotations;
-}
-
-export function parse(text: string): unknown {
-  // QuPath and Python write missing measurements as a bare NaN, which is not JSON.
-  const quote = (token: string): string => (token.startsWith('"') ? token : `"${token}"`);
-  try {
-    return JSON.parse(/NaN|Infinity/.test(text) ? text.replace(/"[^"\\]*(?:\\.[^"\\]*)*"?|NaN|-?Infinity/g, quote) : text);
-  } catch {
-    throw new Error("it is not JSON, or is cut short");
-  }
 }
 
 function readAnnotation(id: string, objectType: string, feature: Json, given: Json): Annotation | undefined {

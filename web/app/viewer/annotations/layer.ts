@@ -33,12 +33,12 @@ export class AnnotationLayer {
   private frame = 0;
   private opacity = 1;
   private workedAt: unknown;
+  private underlay: PackedShapes["paint"] | undefined;
 
   constructor(
     private readonly editor: Pick<AnnotationEditor, "model" | "visible" | "draft" | "selected" | "isEditing" | "onChange">,
     private readonly index: SpatialIndex,
     private readonly viewer: SlideViewer,
-    private readonly packed?: PackedShapes,
   ) {
     editor.model.onChange(() => (this.revision += 1));
     editor.onChange(() => this.schedule());
@@ -50,6 +50,13 @@ export class AnnotationLayer {
   setOpacity(opacity: number): void {
     this.opacity = opacity;
     this.element.style.opacity = String(opacity);
+  }
+
+  /** Sets what is painted below the annotations. */
+  setUnderlay(underlay: PackedShapes["paint"]): void {
+    this.underlay = underlay;
+    this.revision += 1;
+    this.draw();
   }
 
   remove(): void {
@@ -75,7 +82,7 @@ export class AnnotationLayer {
   draw(): void {
     const { transform, size, slide } = this.viewer;
     const { model, draft, selected, visible } = this.editor;
-    const shown = transform !== undefined && visible && (model.size > 0 || this.packed !== undefined || draft !== undefined);
+    const shown = transform !== undefined && visible && (model.size > 0 || this.underlay !== undefined || draft !== undefined);
     if (!shown && !this.element.hidden) {
       clearContext(this.front, size);
       this.job = undefined;
@@ -130,7 +137,7 @@ export class AnnotationLayer {
     const inverse = new DOMMatrix(transform).inverse();
     const corners = [-MARGIN_PX, size.x + MARGIN_PX].flatMap((x) => [-MARGIN_PX, size.y + MARGIN_PX].map((y) => inverse.transformPoint({ x, y })));
     const box = boundsOf({ type: "MultiPoint", coordinates: corners.map(({ x, y }): Point => [x, y]) });
-    if (this.packed) yield* this.packed.paint(context, transform, box, size);
+    if (this.underlay) yield* this.underlay(context, transform, box, size);
     const entries = this.index.within(box);
     const painter = new Painter(context, transform, pixelSize(slide));
     const editedId = this.editor.draft?.id;

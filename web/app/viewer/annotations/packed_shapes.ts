@@ -1,4 +1,4 @@
-// Keeps millions of small shapes in typed arrays, grouped by place, size and colour, and draws them.
+// Keeps many small shapes in typed arrays, grouped by place, size and colour, and draws them.
 
 import type { BBox } from "rbush";
 import { createContext } from "../canvas_helpers.ts";

@@ -57,7 +57,7 @@ export class Painter {
     const { annotation } = entry;
     const small = !isPoints(annotation.geometry) && extentOf(entry) * this.zoom < CAPTION_MIN_PX;
     if (!always && (small || annotation.properties.objectType !== "annotation")) return;
-    const text = [annotation.properties.name?.slice(0, CAPTION_LENGTH_MAX), measureText(annotation, this.pixel)].filter(Boolean).join(" · ");
+    const text = [annotation.properties.name?.slice(0, CAPTION_LENGTH_MAX), !annotation.properties.isSimplified && measureText(annotation, this.pixel)].filter(Boolean).join(" · ");
     if (text === "") return;
     const corners = pathsOf(annotation.geometry).flat().map((point) => this.onScreen(point));
     const top = corners.reduce((least, [, y]) => Math.min(least, y), Infinity);

@@ -1,47 +1,82 @@
 // Shows the shapes of an analysis over the slide. They cannot be changed, and are not stored as annotations.
 
-import { count } from "../../format.ts";
-import type { OverlayHandle, SlideViewer } from "../slide_viewer.ts";
-import { AnnotationLayer } from "./layer.ts";
+import type { OverlayHandle, SlideViewer, Transform } from "../slide_viewer.ts";
 import type { Annotation } from "./annotation.ts";
-import { type ClassCount, countByClass } from "./classes.ts";
-import { ANNOTATIONS_MAX } from "./geojson.ts";
+import { AnnotationLayer } from "./layer.ts";
 import { AnnotationModel } from "./model.ts";
 import { PackedShapes } from "./packed_shapes.ts";
 import { SpatialIndex } from "./spatial_index.ts";
 
-const SHAPES_MAX = 5_000_000;
 /** Up to this number, all shapes are drawn like annotations, with wide lines and captions. */
 const UNPACKED_MAX = 5_000;
 
-/** The shapes of one output. */
+interface Background {
+  paint(context: CanvasRenderingContext2D, transform: Transform): void;
+}
+
 export class ShapeSet {
-  unpacked: Annotation[] = [];
+  readonly unpacked: Annotation[] = [];
   packed: PackedShapes | undefined;
-  readonly classes = new Map<string, ClassCount>();
-  count = 0;
+
+  /** `total` is the size of a larger set to which these belong, so that all its parts look alike. */
+  constructor(private readonly total = 0) {}
 
   add(shapes: Annotation[]): void {
-    this.count += shapes.length;
-    countByClass(shapes, this.classes);
-    if (!this.packed && this.count > UNPACKED_MAX) {
+    let added = shapes;
+    if (!this.packed && Math.max(this.total, this.unpacked.length + shapes.length) > UNPACKED_MAX) {
       this.packed = new PackedShapes();
-      shapes = [...this.unpacked.splice(0), ...shapes];
+      added = [...this.unpacked.splice(0), ...shapes];
     }
-    for (const shape of shapes) if (!this.packed?.add(shape)) this.unpacked.push(shape);
-    if (this.count > SHAPES_MAX || this.unpacked.length > ANNOTATIONS_MAX) {
-      throw new Error(`it has more than ${count(SHAPES_MAX)} shapes, or more than ${count(ANNOTATIONS_MAX)} large or named ones`);
-    }
+    for (const shape of added) if (!this.packed?.add(shape)) this.unpacked.push(shape);
+  }
+}
+
+export class ShapeLayer implements OverlayHandle {
+  private readonly model = new AnnotationModel();
+  private readonly source = {
+    model: this.model,
+    visible: true,
+    isEditing: false,
+    draft: undefined,
+    selected: undefined as Annotation | undefined,
+    onChange: (listener: () => void) => this.model.onChange(listener),
+  };
+  private readonly layer: AnnotationLayer;
+  private shown: Annotation[] = [];
+
+  constructor(viewer: SlideViewer) {
+    this.layer = new AnnotationLayer(this.source, new SpatialIndex(this.model), viewer);
+    this.layer.element.classList.add("shape-overlay");
+  }
+
+  /** Replaces all shapes. The last ones stay on the screen until these are drawn. */
+  show({ packed, unpacked }: ShapeSet, background?: Background): void {
+    this.model.applyRemote({ delete: this.shown.map(({ id }) => id) });
+    this.model.applyRemote({ put: unpacked });
+    this.shown = unpacked;
+    this.layer.setUnderlay(function* (context, transform, box, size) {
+      background?.paint(context, transform);
+      if (packed) yield* packed.paint(context, transform, box, size);
+    });
+  }
+
+  highlight(shape: Annotation | undefined): void {
+    this.source.selected = shape;
+    this.layer.draw();
+  }
+
+  setOpacity(opacity: number): void {
+    this.layer.setOpacity(opacity);
+  }
+
+  remove(): void {
+    this.layer.remove();
   }
 }
 
 export function addShapeOverlay(viewer: SlideViewer, shapes: ShapeSet, opacity: number): OverlayHandle {
-  const model = new AnnotationModel();
-  const source = { model, visible: true, isEditing: false, draft: undefined, selected: undefined, onChange: (listener: () => void) => model.onChange(listener) };
-  const layer = new AnnotationLayer(source, new SpatialIndex(model), viewer, shapes.packed);
-  layer.element.classList.add("shape-overlay");
+  const layer = new ShapeLayer(viewer);
   layer.setOpacity(opacity);
-  model.applyRemote({ put: shapes.unpacked });
-  layer.draw();
+  layer.show(shapes);
   return layer;
 }

@@ -1,17 +1,12 @@
 // The legends of a slide's overlays: results, colours and opacity.
 
-import { count, plural } from "../../format.ts";
-import { toHex } from "../../pixels/adjustment.ts";
 import { Warnings } from "../../runs/run_parts.tsx";
 import type { LegendClass } from "../../runs/run_result_format.ts";
 import { type Child, Facts, IconButton, Swatch } from "../../ui/controls.tsx";
 import { follow } from "../../ui/hooks.ts";
-import { classColour } from "../annotations/annotation.ts";
-import type { ShapeSet } from "../annotations/shape_overlay.ts";
 import type { Pane } from "../pane.tsx";
 import { MASK_COLOURS, type Overlay, type Overlays } from "./overlays.ts";
-
-const CLASSES_MAX = 12;
+import { chosenShape, shapeRows, shapeState } from "./shape_legend.tsx";
 
 /** On a small screen the legend would hide the slide. */
 const NARROW = "(max-width: 700px)";
@@ -36,18 +31,11 @@ function legendCard(overlay: Overlay, overlays: Overlays): Child {
         <Facts kind="" of={source.findings.map(({ label, value }): [string, string] => [label, value])} />
         {overlay.colour ? <div class="swatches">{Object.entries(MASK_COLOURS).map(swatch)}</div> : <ul>{shapes ? shapeRows(shapes) : source.classes.map(classRow)}</ul>}
       </details>
+      {source.kind === "shapes" && shapeState(shapes)}
       <input type="range" min={5} max={100} value={Math.round(overlay.opacity * 100)} aria-label={`Opacity: ${title} ${name}`} onInput={setOpacity} />
+      {shapes && chosenShape(shapes)}
     </article>
   );
-}
-
-function shapeRows(set: ShapeSet): Child {
-  const named = [...set.classes.values()].filter(({ name }) => name !== "");
-  return [
-    <li>{plural(set.count, "shape")}</li>,
-    named.slice(0, CLASSES_MAX).map(({ name, classification, points, shapes }) => classRow({ colour: toHex(classColour(classification)), label: `${name}: ${count(points + shapes)}` })),
-    named.length > CLASSES_MAX && <li>and {count(named.length - CLASSES_MAX)} more</li>,
-  ];
 }
 
 function classRow({ colour, label }: LegendClass): Child {

@@ -1,17 +1,20 @@
 // The results of analyses that lie over one slide.
 
-import type { Run } from "../../api/analysis_types.ts";
+import type { Output, Run } from "../../api/analysis_types.ts";
 import { asProblem, inputProblem } from "../../api/problem.ts";
 import { downsampleOf, drawOverlay } from "../../pixels/overlay_resampling.ts";
 import { downloads, runs, store } from "../../services.ts";
 import { notices } from "../../ui/notices.tsx";
-import { addShapeOverlay, type ShapeSet } from "../annotations/shape_overlay.ts";
+import type { Point } from "../position_encoding.ts";
 import type { OverlayHandle, SlideViewer } from "../slide_viewer.ts";
+import { FetchedShapes } from "./fetched_shapes.ts";
 import { type OverlaySource, overlaySource } from "./overlay_source.ts";
 import { showOnSlide } from "./overlays_in_url.ts";
-import { firstOverlaysOf, loadShapes, overlaysOf } from "./shape_outputs.ts";
+import { firstOverlaysOf, hasShapes, overlaysOf } from "./shape_outputs.ts";
 
 const IMAGE_BYTES_MAX = 100e6;
+/** A node reads smaller files of shapes in a moment. */
+const PREPARED_BYTES_MIN = 2e6;
 /** They contrast with pink and violet. */
 export const MASK_COLOURS = { Green: "#00a37a", Blue: "#0a84ff", Yellow: "#f2b800", Black: "#101014" };
 
@@ -22,8 +25,7 @@ export interface Overlay {
   /** Of a mask. */
   colour: string | undefined;
   isDrawn?: boolean;
-  /** Those read so far. */
-  shapes?: ShapeSet;
+  shapes?: FetchedShapes;
   image?: ImageBitmap;
   handle?: OverlayHandle;
   url?: string;
@@ -33,13 +35,35 @@ export class Overlays {
   readonly active = new Map<string, Overlay>();
   /** The most recently hidden overlays, which `toggle` restores. */
   private last: OverlaySource[] = [];
+  private prepared: string | undefined;
   private readonly listeners: (() => void)[] = [];
 
   constructor(private readonly viewer: SlideViewer) {
     viewer.onSlide(() => {
       this.hideAll();
       this.last = [];
+      this.prepared = undefined;
     });
+    viewer.onChange(() => {
+      for (const { shapes } of this.active.values()) void shapes?.followView();
+    });
+  }
+
+  /** Has a node read the slide's newest file of shapes, so that they appear at once when they are wanted. */
+  prepare(): void {
+    const { pipelines } = store.state;
+    const ofRun = (run: Run): Output[] => overlaysOf(run, pipelines).filter((output) => hasShapes(run, output, pipelines));
+    const [output] = runs.on(this.viewer.slide?.id).flatMap(ofRun);
+    if (!output || output.material === this.prepared) return;
+    this.prepared = output.material;
+    // Showing the overlay reports what is wrong.
+    downloads.touch(output.material, "shapes", PREPARED_BYTES_MIN).catch(() => undefined);
+  }
+
+  /** Shows the measurements of the shapes at this place. */
+  chooseShapes(at: Point): void {
+    const report = (thrown: unknown): void => void notices.show(`The shape's values cannot be shown: ${asProblem(thrown, "the node").detail}.`, "warn");
+    for (const { shapes } of this.active.values()) shapes?.choose(at).catch(report);
   }
 
   onChange(listener: () => void): void {
@@ -64,7 +88,7 @@ export class Overlays {
   /** Hides all overlays. If none is visible, restores the last ones or shows those of the newest run. */
   toggle(): void {
     if (this.active.size > 0) return this.hideAll();
-    const newest = runs.on(this.viewer.slide?.id).find((run) => this.sourcesOf(run).length > 0);
+    const newest = runs.resultsOf(this.viewer.slide?.id).find((run) => this.sourcesOf(run).length > 0);
     if (this.last.length > 0) for (const source of this.last) void this.add(source);
     else if (newest) this.showOnly(newest);
     else notices.show("No results to show yet. Start an analysis first.");
@@ -80,11 +104,15 @@ export class Overlays {
     try {
       await (kind === "shapes" ? this.drawShapes(overlay) : this.drawImage(overlay));
     } catch (thrown) {
-      if (!this.has(overlay)) return;
-      this.remove(key);
-      const problem = asProblem(thrown, "the node");
-      notices.show(`The overlay cannot be shown: ${problem.detail}. ${problem.retryable ? "Try again." : problem.remedy}`, "warn");
+      this.fail(overlay, thrown);
     }
+  }
+
+  private fail(overlay: Overlay, thrown: unknown): void {
+    if (!this.has(overlay)) return;
+    this.remove(overlay.source.key);
+    const problem = asProblem(thrown, "the node");
+    notices.show(`The overlay cannot be shown: ${problem.detail}. ${problem.retryable ? "Try again." : problem.remedy}`, "warn");
   }
 
   remove(key: string): void {
@@ -113,8 +141,15 @@ export class Overlays {
   }
 
   private async drawShapes(overlay: Overlay): Promise<void> {
-    const shapes = await loadShapes(downloads, overlay.source.material, overlay.source.token, (shapes) => (this.change(overlay, { shapes }), this.has(overlay)));
-    if (this.has(overlay)) this.change(overlay, { handle: addShapeOverlay(this.viewer, shapes, overlay.opacity), isDrawn: true });
+    const { material, token } = overlay.source;
+    const { source } = await downloads.find(material, token);
+    if (!this.has(overlay)) return;
+    const shapes: FetchedShapes = new FetchedShapes(this.viewer, material, source, {
+      changed: () => this.change(overlay, { isDrawn: shapes.state === "outlines" || shapes.state === "dots" }),
+      failed: (thrown) => this.fail(overlay, thrown),
+    });
+    this.change(overlay, { shapes, handle: shapes });
+    await shapes.followView();
   }
 
   private async drawImage(overlay: Overlay): Promise<void> {

@@ -13,6 +13,8 @@ import { firstOverlaysOf } from "./shape_outputs.ts";
 
 /** The share of the window that a linked region fills. Panels take the rest. */
 const REGION_SHARE = 0.55;
+/** The first tiles come first. */
+const PREPARE_AFTER_MS = 1_000;
 
 /** The address of a run's slide, at its region and with its overlays. */
 export function addressOnSlide(run: Run): string {
@@ -61,6 +63,13 @@ export function linkOverlays({ viewer, overlays }: Pane): void {
   });
   store.watch(["runs", "pipelines"], () => linked.length > 0 && show());
   overlays.onChange(write);
+  let preparation = 0;
+  store.watch(["runs", "pipelines", "slide"], () => {
+    preparation ||= window.setTimeout(() => {
+      preparation = 0;
+      overlays.prepare();
+    }, PREPARE_AFTER_MS);
+  });
 }
 
 export function overlayEntries(overlays: Overlays): string[] {
