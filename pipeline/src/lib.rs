@@ -1,6 +1,6 @@
 //! Unpacks pipeline packages and runs their programs in a sandbox.
 //!
-//! This crate validates packages ([`unpack`]), builds environments ([`build_layer`]),
+//! This crate validates packages ([`unpack`]), builds environments ([`build_layer`]), packs scripts ([`Script`]),
 //! limits what a program can do ([`Sandbox`]) and holds the templates for
 //! `microtome pipelines new` ([`new_package`]). It must not know about materials, coordinators or requests: callers pass
 //! in files, folders and a socket.
@@ -11,6 +11,7 @@ mod layer;
 mod package;
 mod proxy;
 mod sandbox;
+mod script;
 mod secret_redaction;
 mod templates;
 mod working_folders;
@@ -30,5 +31,6 @@ pub use sandbox::{
     safe_file_names::{mount_names, mount_paths},
     slurm::{SlurmJob, SlurmRequest},
 };
+pub use script::{Script, ScriptHome};
 pub use templates::{Template, new_package};
 pub use working_folders::{WrittenFile, list_written_files, remove_tree};

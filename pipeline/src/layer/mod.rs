@@ -17,7 +17,7 @@ use std::{
 
 /// Used with `requirements.txt`, unless the package has a [`PYTHON_VERSION_FILE`].
 const PYTHON_DEFAULT: &str = "3.12";
-const PYTHON_VERSION_FILE: &str = ".python-version";
+pub(crate) const PYTHON_VERSION_FILE: &str = ".python-version";
 
 /// Returns the file to upload as a package's layer. Unless it is an image, it is packed from
 /// [`Package::build_environment`], which gets `work` and `report`. Blocks.

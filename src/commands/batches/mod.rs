@@ -130,10 +130,25 @@ pub(super) async fn report(context: &Context, mut batch: FullBatch, follow: bool
         return context.terminal.line(batch.id.as_str());
     }
     show(context, &batch)?;
+    show_first_error_output(context, &batch).await;
     match batch.runs {
         Tally { failed, total, .. } if follow && failed > 0 => bail!("{failed} of {total} failed"),
         Tally { canceled, total, .. } if follow && canceled > 0 => bail!("{canceled} of {total} were cancelled"),
         _ => Ok(()),
+    }
+}
+
+/// The list of failures has only the last line of a traceback.
+async fn show_first_error_output(context: &Context, batch: &FullBatch) {
+    let Some(failure) = batch.failures.first() else { return };
+    // The batch has been shown, also to somebody who may no longer read this run.
+    let Ok(run) = context.client.run(&failure.run).await else { return };
+    if !context.terminal.json && !run.logs.stderr.is_empty() {
+        note(&format!(
+            "end of the error output of {} (see 'microtome runs logs {0}' for more):\n{}",
+            run.id,
+            run.logs.stderr.trim_end()
+        ));
     }
 }
 

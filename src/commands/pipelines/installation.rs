@@ -53,6 +53,28 @@ pub(crate) async fn install(context: &Context, options: InstallArgs) -> anyhow::
     if bump {
         bump_version(&file)?;
     }
+    let upload = PutOptions { space, ..PutOptions::default() };
+    let installation = Installation { upload, rebuild, checks_model: is_embed };
+    let pipeline = install_package(context, &file, temporary.path(), &installation).await?;
+    if context.terminal.json { context.terminal.document(&pipeline) } else { context.terminal.line(&pipeline.name) }
+}
+
+pub(super) struct Installation {
+    /// How the package and the layer are stored. Its space is also that of the pipeline.
+    pub(super) upload: PutOptions,
+    pub(super) rebuild: bool,
+    pub(super) checks_model: bool,
+}
+
+/// Installs a package or a folder. What has to be built is built in `work`.
+pub(super) async fn install_package(
+    context: &Context,
+    source: &Path,
+    work: &Path,
+    installation: &Installation,
+) -> anyhow::Result<Pipeline> {
+    let space = installation.upload.space.clone();
+    let mut file = source.to_owned();
     let folder = file.is_dir().then(|| Package::open(&file)).transpose()?;
     let with_environment = folder.as_ref().filter(|package| package.manifest.environment.is_some());
     if with_environment.is_none() && file.join("requirements.txt").is_file() {
@@ -62,19 +84,21 @@ pub(crate) async fn install(context: &Context, options: InstallArgs) -> anyhow::
     let manifest = folder.as_ref().map(|package| package.manifest.clone());
     let known =
         check(context, &CheckPipeline { manifest, space: space.clone(), source_hash: source_hash.clone() }).await?;
+    let mut layer = known.filter(|_| !installation.rebuild);
 
     if let Some(package) = &folder {
-        if is_embed {
-            check_model(package, temporary.path(), known.is_some() && !rebuild)?;
+        if installation.checks_model {
+            check_model(package, work, layer.is_some())?;
         }
-        file = temporary.path().join("pipeline.zip");
+        file = work.join("pipeline.zip");
         pack(&package.folder, &file)?;
     }
-    let (transfers, options) = (context.transfers(), PutOptions { space: space.clone(), ..PutOptions::default() });
-    let upload = async |file: &Path| anyhow::Ok(put::store_file(&transfers, &options, file, None).await?.id);
-    let (mut layer, mut uploads) = (known.filter(|_| !rebuild), Vec::new());
+    let transfers = context.transfers();
+    let upload =
+        async |file: &Path| anyhow::Ok(put::store_file(&transfers, &installation.upload, file, None).await?.id);
+    let mut uploads = Vec::new();
     if let (None, Some(package), Some(source_hash)) = (&layer, with_environment, source_hash) {
-        let material = upload(&build_layer(package, temporary.path(), note)?).await?;
+        let material = upload(&build_layer(package, work, note)?).await?;
         uploads.push(material.clone());
         layer = Some(Layer { material, source_hash });
     }
@@ -85,7 +109,7 @@ pub(crate) async fn install(context: &Context, options: InstallArgs) -> anyhow::
         Err(error) => return Err(discard(context, &uploads, error).await),
     };
     name_schedules(context, &pipeline).await;
-    if context.terminal.json { context.terminal.document(&pipeline) } else { context.terminal.line(&pipeline.name) }
+    Ok(pipeline)
 }
 
 /// To a new version, every file is unprocessed.

@@ -10,6 +10,11 @@ mod local_folders;
 mod model_check;
 #[cfg(servers)]
 mod model_files;
+#[cfg(servers)]
+mod script;
+
+#[cfg(servers)]
+pub(super) use script::install as install_script;
 
 use super::Context;
 use crate::terminal::{name_of, state};
@@ -57,6 +62,18 @@ pub(crate) async fn run(context: &Context, command: PipelinesCommand) -> anyhow:
             context.terminal.done(&format!("removed the pipeline {pipeline}"))
         }
     }
+}
+
+#[cfg(not(servers))]
+pub(super) fn install_script(
+    _: &Context,
+    path: &std::path::Path,
+    _: Option<String>,
+) -> std::future::Ready<anyhow::Result<String>> {
+    std::future::ready(Err(anyhow::anyhow!(
+        "{} cannot be installed, because this build of Microtome makes no packages: use the full program, on Linux",
+        path.display()
+    )))
 }
 
 fn show(context: &Context, pipeline: &Pipeline) -> anyhow::Result<()> {

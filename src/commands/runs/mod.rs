@@ -4,6 +4,7 @@ mod input_pairs;
 mod logs;
 pub(super) mod result_download;
 mod ro_crate;
+mod script;
 
 use super::{Context, arguments::names::Names, batches};
 use crate::{
@@ -33,7 +34,8 @@ const POLL_INTERVAL: Duration = Duration::from_millis(250);
 #[derive(Debug, Args)]
 #[command(group(clap::ArgGroup::new("many").multiple(true)), group(clap::ArgGroup::new("selected").args(["space", "filter"]).multiple(true)))]
 pub(crate) struct RunArgs {
-    /// Pipeline to run: tissue, stain, focus, nuclei, ihc, or an installed one (see 'microtome pipelines ls')
+    /// Pipeline to run: tissue, stain, focus, nuclei, ihc, an installed one (see 'microtome pipelines ls'), or a Python
+    /// script that takes a slide's path and prints a JSON object, such as score.py
     pipeline: String,
     /// IDs of the input materials
     ids: Vec<MaterialId>,
