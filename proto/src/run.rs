@@ -255,7 +255,7 @@ pub struct ResultCounts {
     pub kept: usize,
 }
 
-/// A slide's result of one analysis in one region. `GET /v1/materials/{id}/results` lists them.
+/// A slide's result of one analysis in one region. `GET /v1/materials/{id}/analyses` lists them.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[non_exhaustive]
 pub struct SlideResult {

@@ -46,13 +46,13 @@ def test_an_outline_that_is_put_back_has_its_first_result_again(site, how):
         annotate(site, slide, square(320, 320, side, id=annotation))
         if side == 720:
             assert table(site, space)[0]["nuclei.outdated"] == "true"
-            assert site.get(f"materials/{slide}/results")["items"][0]["outdated"]
+            assert site.get(f"materials/{slide}/analyses")["items"][0]["outdated"]
         batch = site.json("run", "nuclei", "--space", space, "--class", "Tumour", *how, "--follow")
         rows += table(site, space)
     assert [(row["nuclei.nuclei"], row["nuclei.warnings"]) for row in rows] == [("100", ""), ("400", ""), ("100", "")]
     assert (rows[2]["nuclei.run"], rows[2]["region_class"]) == (rows[0]["nuclei.run"], "Tumour")
     assert batch["runs"]["earlier"] == 1
-    [result] = site.get(f"materials/{slide}/results")["items"]
+    [result] = site.get(f"materials/{slide}/analyses")["items"]
     assert (result["run"]["id"], result["outdated"]) == (rows[0]["nuclei.run"], [])
 
 

@@ -67,7 +67,7 @@ export class Runs {
   /** Asks for a slide's results, however old they are, and whether they still hold. */
   async loadResultsOf(slide: string): Promise<void> {
     const done = this.on(slide).filter((run) => run.state === "done" && run.inputs.length === 1);
-    const { items } = await this.api.get<Page<SlideResult>>(`/v1/materials/${slide}/results`);
+    const { items } = await this.api.get<Page<SlideResult>>(`/v1/materials/${slide}/analyses`);
     const superseded = new Set(done.map((run) => run.id));
     const finished = items.map(({ run }) => run as Run).filter((run) => isFinal(run.state));
     for (const run of finished) {

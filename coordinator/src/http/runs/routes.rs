@@ -44,7 +44,7 @@ pub(crate) fn api_tag() -> ApiTag {
                 .with([run()])
                 .returns(200, "Its package, parameters, inputs and databases, with their hashes.")
                 .errors(&[Code::NotFound]),
-            Operation::get("/v1/materials/{id}/results", "listResults", "Lists a slide's results")
+            Operation::get("/v1/materials/{id}/analyses", "listAnalyses", "Lists a slide's results")
                 .handler(Requires::Material(Action::Read), Gives::Recorded, handlers::results)
                 .with([material()])
                 .returns(200, "For each analysis and region, the current result, or else an outdated one with the reason.")
