@@ -272,7 +272,7 @@ fn add_runs(
     Ok(None)
 }
 
-pub(crate) fn has_all_inputs(view: &dyn StateReader, inputs: &[MaterialId]) -> Result<bool, StateError> {
+pub(super) fn has_all_inputs(view: &dyn StateReader, inputs: &[MaterialId]) -> Result<bool, StateError> {
     for input in inputs {
         if view.get_record::<Materials>(input)?.is_none_or(|input| input.is_deleted() || input.trashed_until.is_some())
         {

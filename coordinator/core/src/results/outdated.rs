@@ -3,11 +3,14 @@
 //! The bytes of a file, the version of a pipeline and the parameters never change: with others, it is another file or another
 //! analysis. All else that a result depends on is compared with the present state.
 
-use super::regions::{self, ClassDigests, RegionChange};
+use super::{
+    of_slide::slide_of,
+    regions::{self, ClassDigests, RegionChange},
+};
 use crate::{
-    batches::steps::has_all_inputs,
     cluster::records::Meta,
     compat::since,
+    materials::records::Materials,
     pipelines::databases,
     runs::{
         pixel_sizes::name_of_size,
@@ -116,6 +119,18 @@ fn detector_version<V: StateReader + ?Sized>(view: &V) -> Result<u64, StateError
     Ok(if protocol >= since::TISSUE_AT_FIXED_SCALE { DETECTOR_VERSION } else { 2 })
 }
 
+/// An overwritten file stays for a while, for those who are reading it.
+fn has_lost_a_companion(view: &dyn StateReader, run: &RunRecord) -> Result<bool, StateError> {
+    let slide = slide_of(view, run)?;
+    for input in run.inputs.iter().filter(|input| Some(*input) != slide) {
+        let Some(file) = view.get_record::<Materials>(input)? else { return Ok(true) };
+        if file.is_deleted() || file.trashed_until.is_some() || file.is_overwritten() {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
 /// Judges many runs, and reads each database and each class once.
 #[derive(Debug, Default)]
 pub(crate) struct Judge {
@@ -131,7 +146,7 @@ impl Judge {
         if let Some(slide) = run.inputs.first() {
             reasons.extend(regions::change_of(view, slide, run, &mut self.classes)?.map(Outdated::Region));
         }
-        if run.inputs.len() > 1 && !has_all_inputs(view, &run.inputs)? {
+        if run.inputs.len() > 1 && has_lost_a_companion(view, run)? {
             reasons.push(Outdated::Companion);
         }
         let listed = run.options.databases.iter().filter_map(|file| file.key.split('/').next());
