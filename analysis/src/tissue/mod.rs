@@ -16,7 +16,7 @@ use serde_json::json;
 use std::{fmt::Write as _, ops::ControlFlow};
 
 /// The most pixels along a side of the picture of the mask. The figures do not depend on it.
-const PICTURE_SIDE_MAX: usize = 4096;
+const PICTURE_SIDE_MAX: f64 = 4096.0;
 
 /// See [`Analysis::measure`]. The calibration is all the work, so the result has no blocks.
 pub(crate) fn measure(
@@ -35,14 +35,13 @@ pub(crate) fn merge(request: &Request<'_>, parts: Vec<PartialResult>) -> Result<
     PartialResults::new(Analysis::Tissue, slide, 0, parts)?;
     let calibration = request.calibration()?;
     let mask = &calibration.mask;
-    let factor = mask.sides[0].max(mask.sides[1]).div_ceil(PICTURE_SIDE_MAX);
-    let sides = mask.sides.map(|side| side.div_ceil(factor));
-    let shape =
-        OverlayShape { width: sides[0] as u32, height: sides[1] as u32, downsample: mask.scale * factor as f64 };
+    let (width, height) = size(slide);
+    let downsample = mask.scale * (width.max(height) as f64 / mask.scale / PICTURE_SIDE_MAX).ceil();
+    let sides = [width, height].map(|side| (side as f64 / downsample).ceil() as usize);
+    let shape = OverlayShape { width: sides[0] as u32, height: sides[1] as u32, downsample };
     let shares = mask.shares([shape.downsample; 2], sides, request.region, Surface::is_tissue);
     let picture = shares.map(|share| if share >= 0.5 { u8::MAX } else { 0 });
     let mm2 = |surface: Surface| slide.mpp().map(|_| calibration.mm2(surface));
-    let (width, height) = size(slide);
     let result = json!({
         "fraction": (calibration.area_of(Surface::Tissue) / calibration.area).min(1.0),
         "tissue_mm2": mm2(Surface::Tissue),

@@ -31,6 +31,8 @@ const SHARES: [(Analysis, &str, f64); 3] = [
     (Analysis::Focus, "/sharp", 1.0),
     (Analysis::Ihc, "/positive_percent", 100.0),
 ];
+/// How the squares of the mask fall on a few dozen loose cells changes their area by less than this.
+const RIM_MM2: f64 = 0.001;
 
 struct Figures {
     results: BTreeMap<&'static str, Value>,
@@ -84,15 +86,16 @@ impl Figures {
         let mm2 = pieces.iter().map(|piece| piece.in_patches).sum::<f64>();
         for (analysis, pointer) in AMOUNTS {
             let expected: f64 = pieces.iter().map(|piece| piece.number(analysis, pointer)).sum();
-            let least = if pointer.ends_with("mm2") { 0.01 * mm2 } else { 3.0 };
+            let least = if pointer.ends_with("mm2") { RIM_MM2.max(0.01 * mm2) } else { 3.0 };
             let what = format!("{}{pointer}", analysis.name());
             compare(&what, self.number(analysis, pointer), expected, (0.02 * expected).max(least));
         }
-        compare("the tissue in patches", self.in_patches, mm2, 0.02 * mm2);
+        compare("the tissue in patches", self.in_patches, mm2, RIM_MM2.max(0.02 * mm2));
         if let [alone] = pieces {
             for (analysis, pointer, all) in SHARES {
                 let what = format!("{}{pointer}", analysis.name());
-                compare(&what, self.number(analysis, pointer), alone.number(analysis, pointer), all / 100.0);
+                let allowed = if analysis == Analysis::Stain { (RIM_MM2 / mm2).max(0.01) } else { 0.01 };
+                compare(&what, self.number(analysis, pointer), alone.number(analysis, pointer), all * allowed);
             }
             if self.verdict != alone.verdict {
                 differences.push(format!("the verdict is {:?} for {:?}", self.verdict, alone.verdict));
