@@ -65,6 +65,8 @@ fn documented() -> Vec<Limit> {
         "a slide's annotations": ANNOTATIONS_MAX "", ANNOTATIONS_LEN_MAX "MiB";
         "their history": ANNOTATION_HISTORY_LEN_MAX "MiB";
         "a request for changes": ANNOTATION_CHANGES_MAX "changes";
+        "a file of shapes": SHAPE_FILE_LEN_MAX "GiB", SHAPE_CLASSES_MAX "classes";
+        "a node's memory for a file": SHAPE_INDEX_LEN_MAX "MiB";
         "an imported file": ANNOTATION_FILE_LEN_MAX "MiB", ANNOTATION_FILE_WITHIN_S "minutes";
         "a run's inputs": RUN_INPUTS_MAX "without", INPUT_FOLDER_FILES_MAX "files";
         "a run's parameters": RUN_PARAMETERS_DEPTH_MAX "levels";
@@ -111,6 +113,7 @@ fn written(value: impl TryInto<u64>, unit: &str) -> String {
     let scale = match unit {
         "KiB" => 1 << 10,
         "MiB" | "Mi" => 1 << 20,
+        "GiB" => 1 << 30,
         "TiB" => 1 << 40,
         "minutes" => 60,
         "hours" => 3_600,

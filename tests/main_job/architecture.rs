@@ -21,7 +21,7 @@ const MAY_USE: &[(&str, &[&str])] = &[
     ("microtome-calls", &["microtome-proto"]),
     ("microtome-client", &["microtome-calls", "microtome-proto", "microtome-slide"]),
     ("microtome-server", &["microtome-proto"]),
-    ("microtome-core", &["microtome-proto"]),
+    ("microtome-core", &["microtome-annotation", "microtome-proto"]),
     (
         "microtome-coordinator",
         &[
@@ -42,6 +42,7 @@ const MAY_USE: &[(&str, &[&str])] = &[
             "microtome-server",
             "microtome-slide",
             "microtome-analysis",
+            "microtome-annotation",
             "microtome-pipeline",
         ],
     ),

@@ -76,6 +76,7 @@ const PAGES: &[(&str, &str)] = pages![
     "erasing.md",
     "s3.md",
     "scaling.md",
+    "scripts.md",
     "selections.md",
     "settings.md",
     "shares.md",

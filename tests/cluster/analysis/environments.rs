@@ -97,13 +97,8 @@ async fn a_study_can_be_repeated_from_its_record() {
     let parameters =
         provenance["parameters"].as_object().unwrap().iter().map(|(name, value)| format!("--param={name}={value}"));
     let parameters: Vec<_> = parameters.collect();
-    let again = cluster.command_json(&[
-        "run",
-        provenance["pipeline"].as_str().unwrap(),
-        input,
-        &parameters[0],
-        "--follow",
-    ]);
+    let again =
+        cluster.command_json(&["run", provenance["pipeline"].as_str().unwrap(), input, &parameters[0], "--follow"]);
     let material = async |output: &Value| {
         cluster.client.material(&output["material"].as_str().unwrap().parse().unwrap()).await.unwrap()
     };
