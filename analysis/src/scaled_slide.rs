@@ -15,11 +15,9 @@ const TILE_FALLBACK: u32 = 2048;
 const TILE_DECODED_MAX: u64 = 8192;
 /// The most pixels of level 0 along one of the view. A coarser view shows nothing useful.
 const SCALE_MAX: f64 = 256.0;
-/// A large slide is read at a power of two if that is within this share of the wanted scale, as 0.499 µm is. That spares it
+/// A slide is read at a power of two if that is within this share of the wanted scale, as 0.499 µm is. That spares it
 /// the resampling, and changes a count by less than this share.
 const TOLERANCE: f64 = 0.012;
-/// In pixels of the view. A smaller slide has so few nuclei that it would matter from which corner its pixels are counted.
-const LARGE_PIXELS_MIN: f64 = 4e6;
 /// Tiles that do not follow those of the file are larger, because the ones at their borders are decoded twice.
 const RESAMPLED_TILE: u32 = 384;
 /// Approximate width of a block in pixels. With 256-pixel tiles, a block's buffers take a few megabytes.
@@ -62,9 +60,8 @@ impl ScaledSlide {
         let wanted = PixelSize::of(slide).um.map(|own| (um / own).clamp(1.0, SCALE_MAX));
         let power = 1_u64 << ((wanted[0].min(wanted[1]) * (1.0 + TOLERANCE)) as u64).ilog2();
         let is_near = wanted.iter().all(|scale| scale / power as f64 <= 1.0 + TOLERANCE);
-        let is_large = sides[0] * sides[1] >= LARGE_PIXELS_MIN * wanted[0] * wanted[1];
         let mut scale = [power as f64; 2];
-        if !is_near || (!is_large && power > 1) {
+        if !is_near {
             scale = [0, 1].map(|axis| sides[axis] / (sides[axis] / wanted[axis]).round().max(1.0));
         }
         let mut tile = if scale == [power as f64; 2] { aligned_tile(slide) } else { RESAMPLED_TILE };
@@ -218,6 +215,14 @@ mod tests {
         for (um, width, height) in [(0.4, 1001, 700), (0.7, 715, 500), (1.0, 501, 350), (4.0, 125, 88), (1e9, 4, 3)] {
             let view = ScaledSlide::new(&slide, um);
             assert_eq!((view.width, view.height), (width, height), "{um} µm");
+        }
+    }
+
+    #[test]
+    fn the_glass_around_the_tissue_does_not_decide_whether_it_is_resampled() {
+        for side in [300, 4100] {
+            let slide = test_slides::slide(&[(side, side)], |_, _| [9; 3]);
+            assert!(ScaledSlide::new(&slide, 1.002).is_read_exactly(), "{side}");
         }
     }
 
