@@ -56,6 +56,34 @@ def test_an_outline_that_is_put_back_has_its_first_result_again(site, how):
     assert (result["run"]["id"], result["outdated"]) == (rows[0]["nuclei.run"], [])
 
 
+def test_swapped_names_do_not_keep_each_others_figures(site):
+    slide = store(site, "swapped", svs(0.5))
+    cores = [square(320, 320, 360, id=str(uuid.uuid4())), square(680, 680, 180, id=str(uuid.uuid4()))]
+
+    def named(*names):
+        for core, name in zip(cores, names, strict=True):
+            core["properties"]["name"] = name
+        annotate(site, slide, *cores)
+
+    def analysed():
+        site.run("run", "nuclei", "--space", "swapped", "--class", "Tumour", "--each-annotation", "--follow")
+        return {row["region"]: (row["nuclei.nuclei"], row["nuclei.warnings"]) for row in table(site, "swapped")}
+
+    named("A1", "A2")
+    assert analysed() == {"A1": ("100", ""), "A2": ("25", "")}
+    named("A2", "A1")
+    assert ["no longer has this name" in row["nuclei.warnings"] for row in table(site, "swapped")] == [True, True]
+    assert analysed() == {"A2": ("100", ""), "A1": ("25", "")}
+
+
+def test_a_table_takes_an_analysis_as_its_columns_name_it(site):
+    store(site, "tried", svs(0.5))
+    for flags in [], ["--param=mpp=1"]:
+        site.run("run", "tissue", "--space", "tried", *flags, "--follow")
+    header = site.run("materials", "table", "--space", "tried", "--pipeline", "tissue(mpp=1)").splitlines()[0]
+    assert "tissue(mpp=1).fraction" in header and "tissue.fraction" not in header
+
+
 def test_tiles_are_a_region_unless_the_class_is_drawn(site):
     slide = store(site, "tiled", svs(0.5))
     tiles = [square(x, y, 180, "tile") for x in (320, 500) for y in (320, 500)]

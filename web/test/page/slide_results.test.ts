@@ -3,10 +3,11 @@
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import type { Browser, Page } from "playwright-core";
+import type { SlideResult } from "../../app/api/generated.ts";
 import { AuthCluster } from "./auth_cluster.ts";
 import { launchBrowser } from "./browser.ts";
 import { screenshot } from "./canvas_and_tile_checks.ts";
-import { scriptErrors, visit } from "./shared_steps.ts";
+import { press, scriptErrors, submit, visit } from "./shared_steps.ts";
 import { isInL, makeTiff } from "./tiled_slide_generator.ts";
 import { until } from "./waiting.ts";
 
@@ -18,13 +19,17 @@ let page: Page;
 let slide: string;
 let version: number | undefined;
 
-async function draw(side: number): Promise<void> {
-  const ring = [
+function triangle(side: number): number[][] {
+  return [
     [0, 0],
     [side, 0],
     [side, side],
     [0, 0],
   ];
+}
+
+async function draw(side: number): Promise<void> {
+  const ring = triangle(side);
   const feature = { type: "Feature", geometry: { type: "Polygon", coordinates: [ring] }, properties: { name: "Focus" } };
   const changes = [{ id: "focus", replaces: version, feature }];
   await cluster.call("POST", `/v1/materials/${slide}/annotations`, { changes });
@@ -75,4 +80,28 @@ test("a result that is too old for the list of runs is shown, and follows its ou
   await panel.locator(`a[href="/runs/${first}"]`).waitFor();
   assert.doesNotMatch(await panel.innerText(), /edited/);
   assert.deepEqual(scriptErrors, []);
+});
+
+test("the result of an outline without a name follows that outline too", async () => {
+  const other = await cluster.put("b.tif", SLIDE, "--space", "study");
+  const save = async (side: number, replaces?: number): Promise<void> => {
+    const geometry = { type: "Polygon", coordinates: [triangle(side)] };
+    const feature = { type: "Feature", geometry, properties: { classification: { name: "Tumour" } } };
+    await cluster.call("POST", `/v1/materials/${other}/annotations`, { changes: [{ id: "bare", replaces, feature }] });
+  };
+  const results = async (): Promise<SlideResult[]> =>
+    (await cluster.call<{ items: SlideResult[] }>("GET", `/v1/materials/${other}/analyses`)).items;
+  await save(300);
+  await page.goto(`${cluster.server}/view/${other}`);
+  await page.locator(".scale-bar").waitFor();
+  await page.keyboard.press("k");
+  await page.locator(".annotation-rows button").click();
+  await press(page, "Analyse this region");
+  await submit(page, { Pipeline: "Tissue" });
+  await until(async () => (await results())[0]?.run.state === "done");
+  assert.deepEqual((await results())[0]?.outdated, []);
+  await save(500, 1);
+  assert.match(String((await results())[0]?.outdated), /edited/);
+  await save(300, 2);
+  assert.deepEqual((await results())[0]?.outdated, []);
 });

@@ -54,6 +54,9 @@ impl fmt::Display for Outdated {
             Self::Region(RegionChange::Edited) => f.write_str("The region's annotation was edited after this run."),
             Self::Region(RegionChange::Deleted) => f.write_str("The region's annotation was deleted after this run."),
             Self::Region(RegionChange::OtherClass) => f.write_str("The region's annotation no longer has this class."),
+            Self::Region(RegionChange::Renamed) => {
+                f.write_str("The region's annotation no longer has this name. Run the analysis again.")
+            }
             Self::Region(RegionChange::ClassEdited) => {
                 f.write_str("The annotations of the region's class have changed since this run.")
             }

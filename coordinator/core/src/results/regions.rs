@@ -18,6 +18,8 @@ use std::collections::BTreeMap;
 
 /// The member of a region that has the [`Outlines::digest`] of its annotations.
 pub const OUTLINES: &str = "outlines";
+/// In characters. The name becomes a part of file names.
+pub const NAME_LEN_MAX: usize = 80;
 /// Writes wait while annotations are read. Beyond this, any later change makes the region of a class doubtful.
 const COMPARED_BYTES_MAX: u64 = 16 << 20;
 /// A region is made from the annotations at most this long before its run is recorded.
@@ -98,6 +100,7 @@ pub(crate) enum RegionChange {
     Edited,
     Deleted,
     OtherClass,
+    Renamed,
     /// One of the class was added, edited or deleted.
     ClassEdited,
     /// The run does not record its annotations, or they are too many to compare.
@@ -121,13 +124,17 @@ pub(super) fn change_of(
         let Some(feature) = parsed(record.feature.as_deref()) else { return Ok(Some(RegionChange::Deleted)) };
         let is_edited = match digest {
             Some(digest) => Outlines::of(&feature).digest() != digest,
-            None => record.at > run.created_at,
+            None => {
+                record.at > run.created_at && !are_alike(&region["coordinates"], &feature["geometry"]["coordinates"])
+            }
         };
         if is_edited {
             return Ok(Some(RegionChange::Edited));
         }
-        let has_other_class = class.is_some_and(|class| member_of_class(&feature, class).is_none());
-        return Ok(if has_other_class { Some(RegionChange::OtherClass) } else { None });
+        if class.is_some_and(|class| member_of_class(&feature, class).is_none()) {
+            return Ok(Some(RegionChange::OtherClass));
+        }
+        return Ok(if is_renamed(region, id, &feature) { Some(RegionChange::Renamed) } else { None });
     }
     let Some(totals) = view.get_record::<AnnotationTotals>(slide)? else { return Ok(None) };
     let Some(last) = view.get_record::<Annotations>(&(slide.clone(), totals.version))? else { return Ok(None) };
@@ -145,6 +152,26 @@ pub(super) fn change_of(
     }
     let may_differ = region["name"].is_string() && last.at > run.created_at;
     Ok(if may_differ { Some(RegionChange::Unknown) } else { None })
+}
+
+/// Compares nested lists of numbers. A browser writes `1.0` as `1`.
+fn are_alike(one: &Value, other: &Value) -> bool {
+    match (one, other) {
+        (Value::Array(one), Value::Array(other)) => {
+            one.len() == other.len() && one.iter().zip(other).all(|(one, other)| are_alike(one, other))
+        }
+        _ => one.as_f64() == other.as_f64(),
+    }
+}
+
+/// The region of an annotation without a name is named after the start of its id.
+fn is_renamed(region: &Value, id: &str, feature: &Value) -> bool {
+    let Some(then) = region["name"].as_str() else { return false };
+    let now = feature["properties"]["name"].as_str().unwrap_or_default().trim();
+    if now.is_empty() {
+        return then.chars().count() < NAME_LEN_MAX && !then.ends_with(&format!(" {id:.8}"));
+    }
+    format!("{now:.NAME_LEN_MAX$}").trim() != format!("{:.NAME_LEN_MAX$}", then.trim()).trim()
 }
 
 fn outlines_of_class(view: &dyn StateReader, slide: &MaterialId, class: &str) -> Result<Outlines, StateError> {

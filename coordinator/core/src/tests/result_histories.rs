@@ -82,7 +82,7 @@ impl Study {
         let side = 10 + size;
         self.feature = json!({
             "geometry": { "type": "Polygon", "coordinates": [[[0, 0], [side, 0], [0, side], [0, 0]]] },
-            "properties": { "classification": { "name": CLASSES[usize::from(class)] } },
+            "properties": { "name": "Focus", "classification": { "name": CLASSES[usize::from(class)] } },
         });
         let replaces = views::current(&self.world.view, &self.slide, ANNOTATION).unwrap().map(|record| record.version);
         let edits =

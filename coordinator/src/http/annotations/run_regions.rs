@@ -11,7 +11,7 @@ use crate::{
         },
         materials::records::MaterialsByAge,
         pipelines::commands::NewBatch,
-        results::regions::{OUTLINES, Outlines},
+        results::regions::{NAME_LEN_MAX, OUTLINES, Outlines},
         state::reader::TableReader as _,
     },
     http::{App, compute, runs::handlers::check_object},
@@ -25,9 +25,6 @@ use microtome_proto::{
 };
 use serde::Deserialize;
 use serde_json::{Value, json};
-
-/// In characters. The name becomes a part of file names.
-const REGION_NAME_LEN_MAX: usize = 80;
 
 /// A parameter's value that stands for the annotations of a class.
 #[derive(Debug, Deserialize)]
@@ -245,7 +242,7 @@ fn named_region(id: &str, feature: &Value, class: Option<&str>) -> Option<Value>
 }
 
 fn with_name(mut region: Value, name: &str) -> Value {
-    region["name"] = json!(format!("{:.REGION_NAME_LEN_MAX$}", name.trim()));
+    region["name"] = json!(format!("{:.NAME_LEN_MAX$}", name.trim()));
     region
 }
 

@@ -101,7 +101,11 @@ function useTyping(model: AnnotationModel, shown: Annotation): (property: Proper
 }
 
 /** An outline without a plane is shown in all, and is analysed in the one that the user sees. */
-function analyseRegion({ id, viewer: { slide, colours: { selection: { z, t } } } }: Pane, { id: annotation, geometry, properties: { name } }: Annotation): void {
-  const { type, coordinates, plane = (slide?.z ?? slide?.t) && { z, t } } = geometry;
-  startAnalysis({ inputs: [id], parameters: { region: { type, coordinates, ...(name && { name, annotation }), ...(plane && { plane }) } } });
+function analyseRegion({ id, viewer: { slide, colours: { selection: { z, t } } } }: Pane, outline: Annotation): void {
+  const { type, coordinates, plane = (slide?.z ?? slide?.t) && { z, t } } = outline.geometry;
+  const className = classOf(outline).trim();
+  // The server names the region of an annotation in the same way.
+  const name = outline.properties.name?.trim() || `${className || "Region"} ${outline.id.slice(0, 8)}`;
+  const origin = { name, annotation: outline.id, ...(className && { class: className }) };
+  startAnalysis({ inputs: [id], parameters: { region: { type, coordinates, ...origin, ...(plane && { plane }) } } });
 }
