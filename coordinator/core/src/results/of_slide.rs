@@ -45,7 +45,7 @@ impl SlideResult {
 /// Remembers what many slides share.
 #[derive(Default)]
 pub(crate) struct ResultFinder {
-    /// Leaves out other pipelines.
+    /// Leaves out other pipelines, or other analyses if it has parameters.
     pipeline: Option<String>,
     /// The schema of each pipeline's parameters.
     forms: BTreeMap<String, Value>,
@@ -82,6 +82,9 @@ impl ResultFinder {
                 continue;
             }
             let key = (self.analysis(view, caller, &run)?, RegionName::of(&run).identity());
+            if self.pipeline.as_ref().is_some_and(|wanted| wanted.contains('(') && *wanted != key.0) {
+                continue;
+            }
             let newer = chosen.get(&key).map(SlideResult::rank);
             if newer == Some([false; 3]) {
                 continue;
@@ -100,7 +103,7 @@ impl ResultFinder {
             && run.shard_of().is_none()
             && run.options.input_folder.is_none()
             && run.options.task.is_none()
-            && self.pipeline.as_deref().is_none_or(|wanted| names.contains(&wanted))
+            && self.pipeline.as_deref().is_none_or(|wanted| names.contains(&wanted.split('(').next().unwrap_or(wanted)))
     }
 
     /// A parameter with its default is as good as none.
