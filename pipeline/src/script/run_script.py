@@ -16,6 +16,7 @@ ROOT = os.environ.get("MICROTOME_ROOT", "")
 RESULT_LEN_MAX = 64 << 10
 # Enough for the largest result with any indentation.
 TAIL_LEN = 1 << 20
+PIXEL_SIZE = "MICROTOME_CORRECTED_MPP"
 REMEDY = "End it with print(json.dumps(result)), where result is a dict."
 # For errors that the script does not have on its author's computer, or that have one usual cause.
 HINTS = {
@@ -32,9 +33,12 @@ def main() -> None:
     script = Path(sys.argv[1]).resolve()
     inputs = Path(ROOT + os.environ["MICROTOME_INPUTS"])
     outputs = Path(ROOT + os.environ["MICROTOME_OUTPUTS"])
-    slide = ROOT + json.loads((inputs / "run.json").read_bytes())["inputs"][0]["path"]
+    slide = json.loads((inputs / "run.json").read_bytes())["inputs"][0]
+    corrected = slide.get("corrected_mpp")
+    if corrected:
+        os.environ[PIXEL_SIZE] = str(corrected)
     # Unbuffered, so that the log is current, and complete if the script is killed.
-    command = [sys.executable, "-u", "-B", str(script), slide]
+    command = [sys.executable, "-u", "-B", str(script), ROOT + slide["path"]]
     child = subprocess.Popen(command, cwd=outputs, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
     printed, errors = pass_on(child)
     code = child.wait()
@@ -43,7 +47,10 @@ def main() -> None:
     if code != 0:
         explain(errors)
         sys.exit(code)
-    result = json.dumps(final_object(printed), ensure_ascii=False, separators=(",", ":")).encode(errors="replace")
+    figures = final_object(printed)
+    if corrected and PIXEL_SIZE.encode() not in script.read_bytes():
+        warn_of_pixel_size(figures, corrected)
+    result = json.dumps(figures, ensure_ascii=False, separators=(",", ":")).encode(errors="replace")
     if len(result) > RESULT_LEN_MAX:
         sys.exit(
             f"Error: The script's result has {len(result)} bytes, but at most {RESULT_LEN_MAX} are allowed. "
@@ -98,7 +105,16 @@ def explain(errors: str) -> None:
             print(hint, file=sys.stderr)
 
 
-def final_object(printed: str) -> object:
+def warn_of_pixel_size(figures: dict[str, object], corrected: float) -> None:
+    own = figures.get("warnings") or []
+    warning = (
+        f"The slide's pixel size was corrected to {corrected} µm, but the script gets the file as it is. "
+        f"If its figures depend on that size, let it read the environment variable {PIXEL_SIZE}."
+    )
+    figures["warnings"] = [warning, *own] if isinstance(own, list) else [warning, own]
+
+
+def final_object(printed: str) -> dict[str, object]:
     """Returns the JSON object that begins a line and reaches to the end of the output. It may have NaN."""
     text = printed.rstrip()
     if not text:
@@ -112,7 +128,7 @@ def final_object(printed: str) -> object:
             except (ValueError, RecursionError):
                 continue
             if end == len(text):
-                return value
+                return dict(value)
         if starts and re.match(r"\{\s*['\d]", text[starts[-1] :]):
             sys.exit(f"Error: The script has printed a Python dict, which is not JSON. {REMEDY}")
     last_line = text.splitlines()[-1].strip()

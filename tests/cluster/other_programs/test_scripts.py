@@ -162,9 +162,9 @@ def test_slips_are_refused_before_anything_is_installed(lab):
     assert lab.json("pipelines", "ls") == before
 
 
-def run_alone(folder, script):
+def run_alone(folder, script, **slide):
     """Runs the package's program without a cluster."""
-    (folder / "run.json").write_text('{"inputs": [{"path": "a.svs"}]}')
+    (folder / "run.json").write_text(json.dumps({"inputs": [{"path": "a.svs", **slide}]}))
     (folder / "score.py").write_text(script)
     environment = {"MICROTOME_INPUTS": str(folder), "MICROTOME_OUTPUTS": str(folder)}
     command = [sys.executable, RUNNER, folder / "score.py"]
@@ -216,3 +216,13 @@ def test_a_signal_is_passed_on(tmp_path):
 def test_a_scripts_own_result_file_is_kept(tmp_path):
     run_alone(tmp_path, "open('result.json', 'w').write('[1]')\nprint('{}')")
     assert (tmp_path / "script-result.json").read_text() == "[1]"
+
+
+def test_a_corrected_pixel_size_is_used_or_warned_of(tmp_path):
+    def result(script):
+        run_alone(tmp_path, f"import json, os\nprint(json.dumps({script}))", corrected_mpp=0.25)
+        return json.loads((tmp_path / "result.json").read_text())
+
+    assert result("{'mpp': os.environ['MICROTOME_CORRECTED_MPP']}") == {"mpp": "0.25"}
+    ours, own = result("{'warnings': 'Pale.'}")["warnings"]
+    assert "corrected to 0.25 µm" in ours and own == "Pale."
