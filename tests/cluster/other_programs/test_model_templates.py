@@ -211,23 +211,30 @@ def test_one_score_that_the_model_describes(lab, slide):
     assert "no probabilities" in failure(lab, "described", slide, "--param=score=probability")
 
 
-@pytest.mark.parametrize(
-    "name, shape, outputs, reason",
-    [("last", "224, 224, 3", "", "channels last"), ("two", "3, 224, 224", ", float[1, 3] more", "several outputs")],
-)
-def test_a_model_of_another_shape_is_refused(lab, slide, name, shape, outputs, reason):
+def install_means(lab, name, shape, axes, outputs=""):
+    """Its scores are the mean of each channel."""
     model = onnx.parser.parse_model(f"""
         <ir_version: 8, opset_import: ["": 17]>
-        colour (float[1, {shape}] tiles) => (float[1, n] scores{outputs})
+        colour (float[1, {shape}] tiles) => (float[1, 3] scores{outputs})
         {{
-            scores = ReduceMean <axes = [2, 3], keepdims = 0> (tiles)
+            scores = ReduceMean <axes = {axes}, keepdims = 0> (tiles)
             more = Neg (scores)
         }}
     """)
     lab.run("pipelines", "new", name, "--template=onnx")
     onnx.save(model, lab.folder / name / "model.onnx")
     lab.run("pipelines", "install", name)
-    assert reason in failure(lab, name, slide)
+
+
+def test_a_model_may_take_its_channels_last(lab, slide):
+    install_means(lab, "last", "224, 224, 3", [1, 2])
+    classes = lab.json("run", "last", slide, "--follow")["result"]["classes"]
+    assert [classes.get(f"class {channel}", 0) for channel in range(3)] == [6, 0, 3]
+
+
+def test_a_model_with_several_outputs_is_refused(lab, slide):
+    install_means(lab, "two", "3, 224, 224", [2, 3], ", float[1, 3] more")
+    assert "several outputs" in failure(lab, "two", slide)
 
 
 WSINFER_CONFIG = {

@@ -20,7 +20,7 @@ def main() -> None:
     folder = Path(run["databases"][0]["path"] if run["databases"] else ".")
     model = load_model(folder / "model.onnx")
     metadata = model.get_modelmeta().custom_metadata_map
-    preparation = Preparation(parameters, folder / "config.json", metadata, model.get_inputs()[0].shape[3])
+    preparation = Preparation(parameters, folder / "config.json", metadata, model.get_inputs()[0].shape[2])
     tiles = Tiles(run["inputs"][0]["id"], preparation, parameters)
     scores = Scores(preparation.classes, parameters.get("score") or metadata.get("score"))
     classify(model, tiles, scores)
@@ -52,8 +52,6 @@ def load_model(path: Path) -> onnxruntime.InferenceSession:
     shape = model.get_inputs()[0].shape
     if len(shape) != 4:
         sys.exit(f"The model's input has the shape {shape}. Export it with the input (batch, 3, height, width).")
-    if shape[-1] == 3:
-        sys.exit("The model takes its channels last. Export it with the input (batch, 3, height, width).")
     names = [output.name for output in model.get_outputs()]
     if len(names) > 1:
         sys.exit(f"The model has several outputs: {', '.join(names)}. Export it with its scores alone.")
@@ -66,7 +64,9 @@ def classify(model: onnxruntime.InferenceSession, tiles: Tiles, scores: Scores) 
     fixed_batch = model_input.shape[0] if isinstance(model_input.shape[0], int) else None
     # One request reads several small batches.
     count = fixed_batch * max(1, BATCH // fixed_batch) if fixed_batch else BATCH
-    for pixels in tiles.batches(count):
+    for normalised in tiles.batches(count):
+        # Models from Keras take their channels last.
+        pixels = normalised.transpose(0, 2, 3, 1) if model_input.shape[3] == 3 else normalised
         batch = fixed_batch or len(pixels)
         for first in range(0, len(pixels), batch):
             part = pixels[first : first + batch]
