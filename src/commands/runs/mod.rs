@@ -119,17 +119,27 @@ impl CommonRunArgs {
         let schema =
             if self.parameters.is_empty() { Value::Null } else { context.client.pipeline(pipeline).await?.form };
         let value = |key: &str, text: &String| {
-            if schema["properties"][key]["type"] == "string" {
-                Value::String(text.clone())
-            } else {
-                // A lone 0 before the comma rules out a separator of thousands.
-                let with_point =
-                    || serde_json::from_str::<f64>(&format!("0.{}", text.strip_prefix("0,")?)).ok().map(Value::from);
-                serde_json::from_str(text).ok().or_else(with_point).unwrap_or_else(|| Value::String(text.clone()))
-            }
+            if schema["properties"][key]["type"] == "string" { Value::String(text.clone()) } else { parse_value(text) }
         };
         Ok(Value::Object(self.parameters.iter().map(|(key, text)| (key.clone(), value(key, text))).collect()))
     }
+}
+
+/// JSON, or a number or truth value as people and Python write it, or else text.
+fn parse_value(text: &str) -> Value {
+    if let Ok(value) = serde_json::from_str(text) {
+        return value;
+    }
+    if let Ok(truth) = text.to_lowercase().parse::<bool>() {
+        return truth.into();
+    }
+    // A lone 0 before the comma rules out a separator of thousands.
+    if let Some(decimals) = text.strip_prefix("0,").or(text.strip_prefix('.'))
+        && let Ok(number) = serde_json::from_str::<f64>(&format!("0.{decimals}"))
+    {
+        return number.into();
+    }
+    text.into()
 }
 
 #[derive(Debug, Subcommand)]
@@ -433,8 +443,14 @@ async fn list(context: &Context) -> anyhow::Result<()> {
 
 #[cfg(test)]
 mod tests {
-    use super::rounded;
+    use super::{parse_value, rounded};
     use serde_json::json;
+
+    #[test]
+    fn values_are_read_as_people_write_them() {
+        let read = ["0.3", "0,3", ".3", "False", "TRUE", "1,300", ".x"].map(parse_value);
+        assert_eq!(json!(read), json!([0.3, 0.3, 0.3, false, true, "1,300", ".x"]));
+    }
 
     #[test]
     fn figures_are_rounded_but_never_to_zero() {
