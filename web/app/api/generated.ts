@@ -102,7 +102,8 @@ export type AnySchema =
   | Source
   | ShapeAtPlace
   | ShapeCounts
-  | ShapeProgress;
+  | ShapeProgress
+  | SlideResult;
 export type Timestamp = string;
 export type MaterialId = string;
 export type RunId = string;
@@ -1596,4 +1597,9 @@ export interface ShapeClass {
 }
 export interface ShapeProgress {
   percent: number;
+}
+export interface SlideResult {
+  analysis: string;
+  outdated: string[];
+  run: Run;
 }
