@@ -1,7 +1,9 @@
-"""Compares the CPU time of two builds for the built-in analyses: analysis_cost.py MICROTOME OTHER_MICROTOME SLIDE [ROUNDS]
+"""Compares the CPU time of two builds for the built-in analyses.
 
-A pixel size of its own for each round makes the node calibrate the slide anew. The slide's own size shows a run after the
-check of the scan, which has calibrated it.
+    analysis_cost.py MICROTOME OTHER_MICROTOME SLIDE [ROUNDS]
+
+A pixel size of its own for each round makes the node calibrate the slide anew. The slide's own size shows a run after
+the check of the scan, which has calibrated it.
 """
 
 import json
@@ -65,7 +67,9 @@ def main(program: str, other_program: str, slide: str, rounds: int) -> None:
                 theirs = other.cost(analysis, 0)
                 calibrated.append(ours.cost(analysis, 0) / theirs)
                 anew.append(ours.cost(analysis, 1 + position * rounds + nth) / theirs)
-            ratios = f"{statistics.median(calibrated):.2f} ×, and {statistics.median(anew):.2f} × with the calibration"
+            ratios = (
+                f"{statistics.median(calibrated):.2f} times, and {statistics.median(anew):.2f} with the calibration"
+            )
             print(f"{analysis}: {ratios}; the other build took {theirs:.2f} s", flush=True)
 
 

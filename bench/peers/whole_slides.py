@@ -2,8 +2,9 @@
 
     whole_slides.py nuclei|ihc MICRONS_PER_PIXEL PICTURE ...
 
-Each picture is analysed as it is, on 2 mm of glass, and with all others on 25 mm of glass. If NAME.png lies beside NAME.tif, it
-is a mask of the nuclei that people have marked, and gives an F1 by centres. Touching nuclei count as one there.
+Each picture is analysed as it is, on 2 mm of glass, and with all others on 25 mm of glass. If NAME.png lies beside
+NAME.tif, it is a mask of the nuclei that people have marked, and gives an F1 by centres. Touching nuclei count as one
+there. NAME.json beside NAME.png has BCData's marked points instead, each of which takes a cell within 20 pixels.
 
 Needs `microtome` in PATH, a cluster at MICROTOME_SERVER, and numpy, scipy, Pillow, tifffile and imagecodecs.
 """
@@ -30,6 +31,7 @@ GLASS = (243, 243, 243)
 # Off the borders of the tiles, but on JPEG's blocks, so that compression changes no pixel between the slides.
 STEP = 16
 MARGIN_UM = 100
+POINT_RADIUS = 20
 
 Corner = tuple[int, int]
 
@@ -88,6 +90,12 @@ def store(pieces: list[tuple[Image.Image, Corner]], side: int, microns: float) -
 
 
 def labels_of(path: Path) -> Any:
+    if path.with_suffix(".json").exists():
+        points = np.zeros(Image.open(path).size[::-1], int)
+        for number, point in enumerate(json.loads(path.with_suffix(".json").read_text()), 1):
+            points[point["y"], point["x"]] = number
+        distances, nearest = ndimage.distance_transform_edt(points == 0, return_indices=True)
+        return points[tuple(nearest)] * (distances <= POINT_RADIUS)
     mask = path.with_suffix(".png")
     if mask == path or not mask.exists():
         return None

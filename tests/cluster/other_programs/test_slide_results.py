@@ -94,7 +94,8 @@ def test_tiles_are_a_region_unless_the_class_is_drawn(site):
 
 def test_a_slide_that_ran_out_of_memory_is_retried_with_more(site):
     store(site, "hungry", svs(0.5))
-    program = "import time\nheld = b'x' * (150 << 20)\ntime.sleep(3)\nopen('/outputs/result.json', 'w').write('{\"n\": 1}')"
+    program = "import time\nheld = b'x' * (150 << 20)\ntime.sleep(3)\n"
+    program += "open('/outputs/result.json', 'w').write('{\"n\": 1}')"
     install(site, "hungry", program, "[resources]\nmemory_mb = 64")
     batch = site.json("run", "hungry", "--space", "hungry")["id"]
     eventually(lambda: "--memory" in table(site, "hungry")[0].get("hungry@1.0.0.reason", ""))

@@ -30,7 +30,11 @@ function triangle(side: number): number[][] {
 
 async function draw(side: number): Promise<void> {
   const ring = triangle(side);
-  const feature = { type: "Feature", geometry: { type: "Polygon", coordinates: [ring] }, properties: { name: "Focus" } };
+  const feature = {
+    type: "Feature",
+    geometry: { type: "Polygon", coordinates: [ring] },
+    properties: { name: "Focus" },
+  };
   const changes = [{ id: "focus", replaces: version, feature }];
   await cluster.call("POST", `/v1/materials/${slide}/annotations`, { changes });
   version = (version ?? 0) + 1;
