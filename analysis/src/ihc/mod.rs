@@ -5,6 +5,7 @@ mod hot_spot;
 
 use crate::{
     Analysis, AnalysisError, Parameters, PartialResult, Request,
+    calibration::Surface,
     counter_grid::{CellCounts, CellGrid, table_regions},
     nuclei::{CellClass, FoundNuclei, Nucleus, square_feature, write_cells},
     output::{ClassOpacity, LegendClass, RenderedOutputs, overlay, rounded, table},
@@ -54,6 +55,8 @@ pub(crate) fn merge(request: &Request<'_>, parts: Vec<PartialResult>) -> Result<
         let [all, positive] = counts.region(line);
         [Some(all as f64), Some(positive as f64), percent(positive, all)]
     });
+    // In a region, nuclei are also sought where the mask has glass. That is still no tissue.
+    let tissue_mm2 = request.calibration()?.mm2(Surface::Tissue);
     let spot = hot_spot::find(request, &nuclei, &counts)?;
     let outline = spot.as_ref().map(|spot| square_feature(request, "Hot spot", [spot.x, spot.y], spot.side));
     let ([all, positive], [negative, weak, moderate, strong], (width, height)) =
@@ -67,7 +70,7 @@ pub(crate) fn merge(request: &Request<'_>, parts: Vec<PartialResult>) -> Result<
         "strong": strong,
         "positive_percent": percent(positive, all),
         "h_score": percent(weak + 2 * moderate + 3 * strong, all),
-        "tissue_mm2": nuclei.tissue_mm2(slide).map(|mm2| rounded(mm2, 4)),
+        "tissue_mm2": slide.mpp().map(|_| rounded(tissue_mm2, 4)),
         "hot_spot": spot,
         "width": width,
         "height": height,
