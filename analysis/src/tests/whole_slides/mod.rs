@@ -170,6 +170,20 @@ fn real_tissue_has_the_same_figures_on_any_glass() {
 }
 
 #[test]
+fn the_hot_spot_and_the_area_of_a_region_do_not_depend_on_the_glass() {
+    let piece = pieces::strong();
+    let mut shares = Vec::new();
+    for (side, corner) in [(1_408, 4), (4_000, 1_030)] {
+        let ring = json!([[[0, 0], [side, 0], [side, side], [0, side]]]);
+        let result = analyse_in(Analysis::Ihc, &scan(side, &[(&piece, [corner; 2])]), &ring);
+        let area = result["tissue_mm2"].as_f64().unwrap() / pieces::MM2;
+        assert!((0.9..1.03).contains(&area), "{area} of the piece");
+        shares.push(result["hot_spot"]["positive_percent"].as_f64().unwrap());
+    }
+    assert!((shares[0] - shares[1]).abs() <= 1.0, "{shares:?}");
+}
+
+#[test]
 fn a_region_reads_only_its_part_of_the_slide_and_only_once() {
     let piece = pieces::strong();
     let slide = scan(20 * PIXELS_PER_MM, &[(&piece, [1_000; 2]), (&piece, [30_000; 2])]);
