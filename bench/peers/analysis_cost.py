@@ -67,9 +67,7 @@ def main(program: str, other_program: str, slide: str, rounds: int) -> None:
                 theirs = other.cost(analysis, 0)
                 calibrated.append(ours.cost(analysis, 0) / theirs)
                 anew.append(ours.cost(analysis, 1 + position * rounds + nth) / theirs)
-            ratios = (
-                f"{statistics.median(calibrated):.2f} times, and {statistics.median(anew):.2f} with the calibration"
-            )
+            ratios = f"{statistics.median(calibrated):.2f} times, or {statistics.median(anew):.2f} with the calibration"
             print(f"{analysis}: {ratios}; the other build took {theirs:.2f} s", flush=True)
 
 
