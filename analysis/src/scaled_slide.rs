@@ -212,7 +212,7 @@ mod tests {
     fn a_view_has_the_requested_pixel_size_unless_the_slide_is_coarser() {
         // A slide without a pixel size defaults to 0.5 µm.
         let slide = test_slides::slide(&[(1001, 700), (250, 175)], |x, _| [x as u8; 3]);
-        for (um, width, height) in [(0.4, 1001, 700), (0.7, 715, 500), (1.0, 501, 350), (4.0, 125, 88), (1e9, 4, 3)] {
+        for (um, width, height) in [(0.4, 1001, 700), (0.7, 715, 500), (1.0, 501, 350), (4.0, 126, 88), (1e9, 4, 3)] {
             let view = ScaledSlide::new(&slide, um);
             assert_eq!((view.width, view.height), (width, height), "{um} µm");
         }

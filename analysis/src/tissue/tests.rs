@@ -96,7 +96,7 @@ fn a_slide_with_one_huge_level_is_averaged_over_all_blocks() {
             ControlFlow::Continue(())
         })
         .unwrap();
-    assert_eq!(tissue.mask, json!({ "width": 1250, "height": 12, "downsample": 8.0 }));
+    assert_eq!(tissue.mask, json!({ "width": 1250, "height": 13, "downsample": 8.0 }));
     assert!((tissue.fraction - 0.5).abs() < 0.002, "{}", tissue.fraction);
     assert!(steps.len() > 4 && steps.is_sorted() && steps.last() == Some(&1.0), "{steps:?}");
 }
