@@ -64,6 +64,11 @@ impl Region {
         self.area
     }
 
+    /// The least and the greatest coordinates.
+    pub(crate) const fn corners(&self) -> [Point; 2] {
+        [self.min, self.max]
+    }
+
     pub(crate) fn mm2(&self, slide: &Slide) -> Option<f64> {
         slide.mpp().map(|(x, y)| self.area * x * y / 1e6)
     }

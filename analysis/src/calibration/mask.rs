@@ -7,6 +7,10 @@ use std::sync::Arc;
 
 /// The side of a block.
 pub(super) const BLOCK_CELLS: u32 = 1024;
+/// In a region up to this many cells across, whole cells along its border would distort its areas.
+const SMALL_REGION_CELLS: f64 = 256.0;
+/// Such a region is measured at this many points across.
+const SMALL_REGION_POINTS: u32 = 512;
 
 /// The part of a block that is not surely glass.
 #[derive(Debug)]
@@ -113,6 +117,9 @@ impl Mask {
 
     /// The area of each surface, by its number. Glass is not measured.
     pub(super) fn areas(&self, region: Option<&Region>) -> [f64; Surface::COUNT] {
+        if let Some(areas) = region.and_then(|region| self.areas_in_small(region)) {
+            return areas;
+        }
         let side = |axis: usize, at: usize| {
             if at + 1 < self.sides[axis] { self.scale } else { self.slide_sides[axis] - at as f64 * self.scale }
         };
@@ -123,6 +130,30 @@ impl Mask {
             |[x, y], surface| areas[surface as usize] += side(0, x) * side(1, y),
         );
         areas
+    }
+
+    /// Divides a small region's own area among the surfaces. Returns `None` for any other.
+    fn areas_in_small(&self, region: &Region) -> Option<[f64; Surface::COUNT]> {
+        let [min, max] = region.corners();
+        if (0..2).any(|axis| max[axis] - min[axis] > SMALL_REGION_CELLS * self.scale) {
+            return None;
+        }
+        let place = |axis: usize, step: u32| {
+            min[axis] + (max[axis] - min[axis]) * (f64::from(step) + 0.5) / f64::from(SMALL_REGION_POINTS)
+        };
+        let mut counts = [0_u32; Surface::COUNT];
+        for row in 0..SMALL_REGION_POINTS {
+            let points = (0..SMALL_REGION_POINTS).map(|column| [place(0, column), place(1, row)]);
+            for point in points.filter(|point| region.contains_point(*point)) {
+                counts[self.at(point) as usize] += 1;
+            }
+        }
+        let inside: u32 = counts.iter().sum();
+        if inside == 0 {
+            return None;
+        }
+        counts[Surface::Glass as usize] = 0;
+        Some(counts.map(|count| f64::from(count) / f64::from(inside) * region.area()))
     }
 
     /// The share of some surfaces in each square of a grid that begins at the slide's corner.

@@ -34,10 +34,10 @@ def slide(cluster):
 
 
 class Slide:
-    def __init__(self, cluster, path=None):
+    def __init__(self, cluster, path=None, mpp=0.5):
         if not path:
             path = cluster.folder / f"{uuid.uuid4()}.svs"
-            tifffile.imwrite(path, np.full((SIDE, SIDE, 3), EOSIN, np.uint8), tile=(128, 128), description=f"Aperio {path.name}|MPP = 0.5", metadata=None)
+            tifffile.imwrite(path, np.full((SIDE, SIDE, 3), EOSIN, np.uint8), tile=(128, 128), description=f"Aperio {path.name}|MPP = {mpp}", metadata=None)
         self.cluster, self.id = cluster, cluster.put(path)
         self.path = f"/v1/materials/{self.id}/annotations"
 

@@ -54,12 +54,19 @@ def test_random_areas_equal_those_of_shapely(cluster, slide):
     assert imported.counts(shown) == {"unchanged": len(cases)}
 
 
+@pytest.fixture
+def coarse_slide(cluster):
+    """Tissue is found in squares of 4 µm, so its mask has the slide's own pixels."""
+    return Slide(cluster, mpp=4)
+
+
 def mask_of(cluster, run):
     files = [cluster.request(f"/v1/materials/{output['material']}/file").content for output in run["outputs"]]
     return next(imagecodecs.png_decode(file) for file in files if file.startswith(b"\x89PNG")) > 0
 
 
-def test_random_masks_equal_those_of_shapely(cluster, slide):
+def test_random_masks_equal_those_of_shapely(cluster, coarse_slide):
+    slide = coarse_slide
     rng, (y, x) = np.random.default_rng(2), np.mgrid[:SIDE, :SIDE] + 0.5
     for _ in range(20):
         given, expected = random_shape(rng)
@@ -67,13 +74,14 @@ def test_random_masks_equal_those_of_shapely(cluster, slide):
         assert shapely.dwithin(expected.boundary, shapely.points(x[differs], y[differs]), 1e-4).all(), given
 
 
-def test_a_traced_outline_is_analysed_by_value_and_by_id(cluster, slide):
+def test_a_traced_outline_is_analysed_by_value_and_by_id(cluster, coarse_slide):
+    slide = coarse_slide
     traced = feature(shapely.Point(128, 128).buffer(100, 6000), 1)
     slide.load(traced)
     for region in traced["geometry"], traced["id"]:
         run = slide.analyse(region)
         assert mask_of(cluster, run).sum() == pytest.approx(np.pi * 1e4, rel=1e-3)
-        assert {key: value for key, value in run["parameters"]["region"].items() if key not in ("name", "annotation")} == traced["geometry"]
+        assert {key: value for key, value in run["parameters"]["region"].items() if key not in ("name", "annotation", "outlines")} == traced["geometry"]
     assert len(cluster.request("/v1/runs").content) < 200_000
     cluster.run("run", "tissue", slide.id, "--param", f"region={traced['id']}")
 
