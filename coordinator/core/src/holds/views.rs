@@ -7,6 +7,7 @@ use crate::{
     listing::pagination::{PresentError, filtered_page, page_within},
     materials::records::Materials,
     spaces::records::CaseOrSpace,
+    standby::records::is_standby,
     state::reader::{StateError, StateReader, TableReader as _},
     view_context::ClusterSnapshot,
 };
@@ -22,7 +23,8 @@ pub fn of_place(view: &dyn StateReader, place: &CaseOrSpace) -> Result<PlaceHold
     let mut hold = PlaceHold::default();
     hold.legal_holds = legal;
     hold.keep_until = keep_until;
-    hold.is_spreading = view.get_record::<SpreadingHolds>(place)?.is_some();
+    // The files of a standby arrive with their holds, and it goes through them only after a take-over.
+    hold.is_spreading = view.get_record::<SpreadingHolds>(place)?.is_some() && !is_standby(view)?;
     match place {
         CaseOrSpace::Case(id) => {
             hold.name = view.get_record::<Cases>(id)?.map_or_else(|| id.to_string(), |case| case.name);
