@@ -21,6 +21,8 @@ const CONTROL_WORDS: &str = "neg negative negativ pos positive positiv control c
 /// Without a rule, a higher number after a letter is more likely something else.
 const GUESSED_BLOCK_MAX: u8 = 50;
 
+const UUID_GROUPS: [usize; 5] = [8, 4, 4, 4, 12];
+
 static STAINS_BY_LETTERS: LazyLock<BTreeMap<String, &str>> =
     LazyLock::new(|| STAINS.split(", ").map(|stain| (plain(stain), stain)).collect());
 
@@ -28,12 +30,43 @@ static STAINS_BY_LETTERS: LazyLock<BTreeMap<String, &str>> =
 pub(super) fn name_words(name: &str, number: &str) -> Vec<String> {
     let mut words: Vec<_> = stem(name).split(|it: char| !it.is_alphanumeric()).map(str::to_lowercase).collect();
     words.retain(|word| !word.is_empty());
+    remove_uuids(&mut words);
     let number = plain(number);
-    match (1..=words.len()).find(|len| words[..*len].concat() == number) {
-        Some(len) => words.split_off(len),
-        // An unknown number can begin like a block or a stain: S26, S100, PR-1202.
-        None if words.len() > 1 && (words[0].len() > 2 || words[1].parse::<u64>().is_ok()) => words.split_off(1),
-        None => words,
+    if let Some(len) = (1..=words.len()).find(|len| words[..*len].concat() == number) {
+        return words.split_off(len);
+    }
+    // TCGA names the site of a patient by two letters, among them HE and ER.
+    if words.len() >= 3 && words[0] == "tcga" {
+        return words.split_off(3);
+    }
+    if number.is_empty() {
+        blank_patient_number(&mut words);
+    }
+    // An unknown number can begin like a block or a stain: S26, S100, PR-1202.
+    if words.len() > 1 && (words[0].len() > 2 || words[1].parse::<u64>().is_ok()) {
+        return words.split_off(1);
+    }
+    words
+}
+
+/// A group of a UUID can be `CD39`.
+fn remove_uuids(words: &mut Vec<String>) {
+    let is_group = |(word, len): (&String, usize)| word.len() == len && word.bytes().all(|it| it.is_ascii_hexdigit());
+    while let Some(start) = words.windows(UUID_GROUPS.len()).position(|all| all.iter().zip(UUID_GROUPS).all(is_group)) {
+        words.drain(start..start + UUID_GROUPS.len());
+    }
+}
+
+/// Outside a case, `P16` or `S100` is a stain only after the patient's own number, and if the name has no other stain.
+fn blank_patient_number(words: &mut [String]) {
+    let is_letter_and_number = |word: &str| word.get(1..).is_some_and(|rest| rest.parse::<u16>().is_ok());
+    let Some(at) = words.iter().position(|word| is_letter_and_number(word) && common_stain(word).is_some()) else {
+        return;
+    };
+    let follows_number = words[..at].iter().any(|word| word.contains(char::is_numeric));
+    if !follows_number || stains_in(words).len() > 1 {
+        // As long as the word, so that it still counts as the number of the name.
+        words[at] = "-".repeat(words[at].len());
     }
 }
 
@@ -150,6 +183,27 @@ mod tests {
             ("flower_q85.jpg", "|"),
         ] {
             assert_eq!(label(name, &[]), expected, "{name}");
+        }
+    }
+
+    #[test]
+    fn no_stain_is_read_out_of_an_id() {
+        for (name, expected) in [
+            ("DEMO-AA-0001-01Z-00-DX1.11111111-CD34-4A00-9A00-0123456789AB.svs", ""),
+            ("0123abcd-cd39-cd20-9a00-0123456789ab_HE.svs", "H&E"),
+            ("TCGA-HE-7128-01Z-00-DX1.svs", ""),
+            ("TCGA-ER-A19T-01Z-00-DX1_Ki67.svs", "Ki-67"),
+            ("P16.svs", ""),
+            ("S100.svs", ""),
+            ("patient P63.svs", ""),
+            ("P16_HE.svs", "H&E"),
+            ("2024_P16_HE.svs", "H&E"),
+            ("P16_p63.svs", "p63"),
+            ("mouse_1_p16.svs", "p16"),
+            ("mouse_1_HE.svs", "H&E"),
+            ("liver_CD3.svs", "CD3"),
+        ] {
+            assert_eq!(stain(None, &[], &name_words(name, "")).unwrap_or_default(), expected, "{name}");
         }
     }
 
