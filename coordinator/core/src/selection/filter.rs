@@ -2,10 +2,10 @@
 
 use super::{
     columns::{ATTRIBUTE_PREFIX, Column, FIELD_PREFIX, Field, KnownColumns},
-    comparison::{Comparison, Test},
+    comparison::{Comparison, Literal, Test},
     rows::SelectedFile,
 };
-use microtome_proto::attributes::ATTACHED_MARK;
+use microtome_proto::attributes::{ATTACHED_MARK, comparable};
 use std::collections::BTreeSet;
 
 #[derive(Debug)]
@@ -23,6 +23,8 @@ pub struct Filter {
     pub(super) logic: Logic,
     /// Each with the name of its column.
     pub(super) conditions: Vec<(String, Test)>,
+    /// The values that have letters and no quotes, each after the position of its condition.
+    pub(super) bare_words: Vec<(usize, String)>,
 }
 
 impl Default for Filter {
@@ -37,6 +39,7 @@ impl Filter {
         Self {
             logic: Logic::All((0..entries.len()).map(Logic::Condition).collect()),
             conditions: entries.into_iter().map(|(name, value)| (name, Test::Exactly(value))).collect(),
+            bare_words: Vec::new(),
         }
     }
 
@@ -46,6 +49,37 @@ impl Filter {
             name.trim_start_matches(FIELD_PREFIX).eq_ignore_ascii_case("kind")
                 && values.iter().any(|value| value.text.eq_ignore_ascii_case("output"))
         })
+    }
+
+    /// Says so if a value seems to mean another column, as in `er != pr`. In `stain = ER` it does not, if a file has that stain.
+    pub(super) fn mistaken_column(&self, known: &KnownColumns, files: &[SelectedFile]) -> Option<String> {
+        if self.bare_words.is_empty() {
+            return None;
+        }
+        let names: BTreeSet<_> = known.names().iter().map(|name| comparable(name)).collect();
+        let mut tried = BTreeSet::new();
+        for (position, word) in &self.bare_words {
+            if !names.contains(&comparable(word)) || !tried.insert((position, comparable(word))) {
+                continue;
+            }
+            let (name, test) = &self.conditions[*position];
+            let Ok(column) = known.find(name) else { continue };
+            let literal = Literal { text: word.clone(), is_quoted: true };
+            let as_text = match test {
+                Test::OneOf(_) | Test::Range(..) => Test::OneOf(vec![literal]),
+                other => other.clone(),
+            };
+            let Ok(comparison) = Comparison::new(&as_text, column.field) else { continue };
+            if column.field != Some(Field::Kind)
+                && !files.iter().any(|it| comparison.holds(&column.of(it)) == Some(true))
+            {
+                return Some(format!(
+                    "'{word:.100}' is taken as text, although a column has that name: a filter cannot compare two columns. \
+                     If the text is meant, put it in quotes"
+                ));
+            }
+        }
+        None
     }
 
     pub(super) fn bind(&self, known: &KnownColumns, allows_unknown: bool) -> Result<BoundFilter<'_>, String> {

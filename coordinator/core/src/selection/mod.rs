@@ -39,6 +39,7 @@ pub enum Among {
 pub struct Selector {
     space: Option<String>,
     prefix: String,
+    to_change: bool,
     pub filter: Filter,
     pub among: Among,
     /// For a schedule, whose space may lack a column for a while.
@@ -62,6 +63,7 @@ impl Selector {
         Ok(Self {
             space: selection.space.clone(),
             prefix: selection.prefix.as_deref().unwrap_or_default().nfc().collect(),
+            to_change,
             filter: filter.unwrap_or_default(),
             among: Among::Current,
             allows_unknown_columns: false,
@@ -78,6 +80,12 @@ impl Selector {
         selected.files = index.files(self.space.as_deref(), &is_wanted, state)?;
         selected.columns = KnownColumns::of(&selected.files);
         let mut filter = self.filter.bind(&selected.columns, self.allows_unknown_columns).map_err(bad_filter)?;
+        let mistaken_column = self.filter.mistaken_column(&selected.columns, &selected.files);
+        if self.to_change
+            && let Some(reason) = mistaken_column
+        {
+            return Err(bad_filter(reason));
+        }
         selected.files.retain(|file| {
             let key: &str = if file.has_key { &file.path } else { "" };
             if !key.starts_with(&self.prefix) {
@@ -90,6 +98,7 @@ impl Selector {
             filter.matches(file)
         });
         selected.notes = filter.notes();
+        selected.notes.extend(mistaken_column);
         if selected.uploading > 0 {
             selected
                 .notes
@@ -106,6 +115,12 @@ impl Selector {
 }
 
 impl Selected {
+    /// Returns an attribute's value for each file. It is empty where a file lacks it.
+    pub fn values_of(&self, attribute: &str) -> Vec<&str> {
+        let spellings = self.columns.spellings(attribute);
+        self.files.iter().map(|file| file.attribute(&spellings).unwrap_or_default()).collect()
+    }
+
     pub fn sort_by_path(&mut self) {
         self.files.sort_unstable_by(|one, other| {
             values::natural_order(&one.path, &other.path).then(one.sequence.cmp(&other.sequence))

@@ -20,12 +20,12 @@ pub(super) fn parse(text: &str, to_change: bool) -> Result<Filter, String> {
             "there are more than {FILTER_LEN_MAX} bytes: attach a long list as a column, and filter by that"
         ));
     }
-    let mut parser = Parser { rest: text, to_change, terms: 0, conditions: Vec::new() };
+    let mut parser = Parser { rest: text, to_change, terms: 0, conditions: Vec::new(), bare_words: Vec::new() };
     let logic = parser.any()?;
     if split_first(parser.rest)?.0 != Token::End {
         return Err(parser.expected("'and' or 'or'"));
     }
-    Ok(Filter { logic, conditions: parser.conditions })
+    Ok(Filter { logic, conditions: parser.conditions, bare_words: parser.bare_words })
 }
 
 struct Parser<'a> {
@@ -33,6 +33,7 @@ struct Parser<'a> {
     rest: &'a str,
     terms: usize,
     conditions: Vec<(String, Test)>,
+    bare_words: Vec<(usize, String)>,
 }
 
 impl Parser<'_> {
@@ -185,6 +186,9 @@ impl Parser<'_> {
                     "{} looks like a date: write it like 2026-01-31, or in quotes if it is text",
                     value.text
                 ));
+            }
+            if value.text.contains(char::is_alphabetic) {
+                self.bare_words.push((self.conditions.len(), value.text.clone()));
             }
         }
         Ok(value)

@@ -19,6 +19,7 @@ mod expiry;
 mod failed_calls;
 mod failure_detection;
 mod fair_queue;
+mod filters;
 mod inspections;
 mod intake_accuracy;
 mod intake_laboratory;
