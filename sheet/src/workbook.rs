@@ -16,7 +16,11 @@ use std::{
 const OTHER_PART_LEN_MAX: u64 = 64 << 20;
 const SHEETS_MAX: usize = 100;
 
-pub(crate) struct Workbook<R>(Xlsx<R>);
+pub(crate) struct Workbook<R> {
+    file: Xlsx<R>,
+    /// A program that computes no formulas asks the next spreadsheet program to do so.
+    asks_to_compute: bool,
+}
 
 fn damaged(error: impl Display) -> String {
     format!("it cannot be read as a workbook ({error}): save it as XLSX or CSV")
@@ -25,7 +29,8 @@ fn damaged(error: impl Display) -> String {
 impl<R: Read + Seek> Workbook<R> {
     pub(crate) fn open(mut file: R) -> Result<Self, String> {
         check_unpacked_size(&mut file)?;
-        Xlsx::new(file).map(Self).map_err(damaged)
+        let asks_to_compute = asks_to_compute(&mut file);
+        Ok(Self { file: Xlsx::new(file).map_err(damaged)?, asks_to_compute })
     }
 
     /// Returns the wanted sheet's name, or those of all visible ones.
@@ -34,9 +39,10 @@ impl<R: Read + Seek> Workbook<R> {
             Some(name) => comparable(name) == comparable(&sheet.name),
             None => sheet.visible == SheetVisible::Visible && sheet.typ == SheetType::WorkSheet,
         };
-        let names: Vec<_> = self.0.sheets_metadata().iter().filter(is_taken).map(|sheet| sheet.name.clone()).collect();
+        let names: Vec<_> =
+            self.file.sheets_metadata().iter().filter(is_taken).map(|sheet| sheet.name.clone()).collect();
         if names.is_empty() || names.len() > SHEETS_MAX {
-            return Err(format!("give --sheet with one of its sheets: {:.500}", self.0.sheet_names().join(", ")));
+            return Err(format!("give --sheet with one of its sheets: {:.500}", self.file.sheet_names().join(", ")));
         }
         Ok(names)
     }
@@ -45,7 +51,7 @@ impl<R: Read + Seek> Workbook<R> {
         let mut grid = Grid::default();
         let mut row = Row::default();
         let mut has_blank_cells = false;
-        let mut cells = self.0.worksheet_cells_reader(name).map_err(damaged)?;
+        let mut cells = self.file.worksheet_cells_reader(name).map_err(damaged)?;
         while let Some((cell, style)) = cells.next_cell_with_style_id().map_err(damaged)? {
             let (line, column) = cell.get_position();
             if line.saturating_add(1) != row.number {
@@ -59,10 +65,10 @@ impl<R: Read + Seek> Workbook<R> {
         }
         drop(cells);
         grid.push(row)?;
-        if has_blank_cells {
+        if has_blank_cells || self.asks_to_compute {
             self.check_formulas(name)?;
         }
-        let merged = self.0.merge_cells_by_sheet_name(name).map_err(damaged)?;
+        let merged = self.file.merge_cells_by_sheet_name(name).map_err(damaged)?;
         if !merged.is_empty() {
             grid = fill_merged(grid.rows, merged)?;
         }
@@ -70,19 +76,44 @@ impl<R: Read + Seek> Workbook<R> {
         Ok(grid)
     }
 
-    /// A workbook that a program has written may have formulas that nobody has computed.
+    /// A workbook that a program has written may have formulas that nobody has computed. XlsxWriter gives them all the value 0.
     fn check_formulas(&mut self, name: &str) -> Result<(), String> {
-        let mut cells = self.0.worksheet_cells_reader(name).map_err(damaged)?;
+        let mut cells = self.file.worksheet_cells_reader(name).map_err(damaged)?;
+        let mut first_zero = None;
+        let mut has_results = !self.asks_to_compute;
         while let Some(cell) = cells.next_cell_with_formula().map_err(damaged)? {
-            if cell.formula.is_some() && cell.value == DataRef::Empty {
-                let address = Row::new(cell.pos.0.saturating_add(1)).address(cell.pos.1 as usize);
-                return Err(format!(
-                    "cell {address} has a formula without a value: open the workbook in a spreadsheet program, and save it"
-                ));
+            if cell.formula.is_none() {
+                continue;
+            }
+            if cell.value == DataRef::Empty {
+                return Err(not_computed(cell.pos));
+            }
+            if text_of(&cell.value, "") == "0" {
+                first_zero.get_or_insert(cell.pos);
+            } else {
+                has_results = true;
             }
         }
-        Ok(())
+        match first_zero {
+            Some(position) if !has_results => Err(not_computed(position)),
+            _ => Ok(()),
+        }
     }
+}
+
+fn not_computed((line, column): (u32, u32)) -> String {
+    format!(
+        "cell {} has a formula without a value: open the workbook in a spreadsheet program, let it compute all formulas \
+         (Ctrl+Shift+F9 in LibreOffice), and save it",
+        Row::new(line.saturating_add(1)).address(column as usize)
+    )
+}
+
+fn asks_to_compute(file: impl Read + Seek) -> bool {
+    let Ok(mut archive) = zip::ZipArchive::new(file) else { return false };
+    let Ok(part) = archive.by_name("xl/workbook.xml") else { return false };
+    let text = io::read_to_string(part).unwrap_or_default();
+    text.contains(r#"fullCalcOnLoad="1""#) || text.contains(r#"fullCalcOnLoad="true""#)
 }
 
 /// Unpacks all parts once, because their stated sizes may be false.
