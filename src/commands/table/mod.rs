@@ -1,7 +1,8 @@
-//! `table` and `batches table`: files, attributes and results as CSV, Parquet or JSON.
+//! `table` and `batches table`: files, attributes and results as CSV, XLSX, Parquet or JSON.
 
 mod parquet_file;
 mod spooled;
+mod workbook;
 
 use self::spooled::SpooledTable;
 use crate::{
@@ -28,17 +29,17 @@ pub(crate) struct TableArgs {
     /// Only the results of this pipeline
     #[arg(long, value_name = "NAME")]
     pipeline: Option<String>,
-    /// Write a .csv or .parquet file instead of printing CSV
+    /// Write a .csv, .xlsx or .parquet file instead of printing CSV
     #[arg(short, long, value_name = "FILE", value_parser = parse_output)]
     output: Option<PathBuf>,
 }
 
 fn parse_output(text: &str) -> Result<PathBuf, &'static str> {
     let path = PathBuf::from(text);
-    if has_ending(&path, "csv") || has_ending(&path, "parquet") {
+    if ["csv", "xlsx", "parquet"].iter().any(|ending| has_ending(&path, ending)) {
         Ok(path)
     } else {
-        Err("it must end in .csv or .parquet")
+        Err("it must end in .csv, .xlsx or .parquet")
     }
 }
 
@@ -54,7 +55,13 @@ pub(super) async fn run(context: &Context, options: TableArgs) -> anyhow::Result
         note(NO_MATCH);
     }
     let Some(path) = options.output else { return print(context, &table) };
-    let written = if has_ending(&path, "csv") { save_csv(&path, &table) } else { parquet_file::write(&path, &table) };
+    let written = if has_ending(&path, "csv") {
+        save_csv(&path, &table)
+    } else if has_ending(&path, "xlsx") {
+        workbook::write(&path, &table)
+    } else {
+        parquet_file::write(&path, &table)
+    };
     written.with_context(|| format!("cannot write {}", path.display()))?;
     let summary = serde_json::json!({ "path": path, "rows": table.len });
     context.terminal.record_or_line(&summary, &format!("{} in {}", pluralise(table.len, "row", "rows"), path.display()))
