@@ -221,7 +221,9 @@ pub const TABLE_BATCHES_MAX: usize = 1_000;
 /// Maximum rows of an attached sheet, below its header.
 pub const SHEET_ROWS_MAX: usize = 100_000;
 /// Maximum columns of an attached sheet.
-pub const SHEET_COLUMNS_MAX: usize = 200;
+pub const SHEET_COLUMNS_MAX: usize = 2_000;
+/// Maximum cells of an attached sheet, counted in each row up to its last value.
+pub const SHEET_CELLS_MAX: usize = 30_000_000;
 /// Largest sheet, and most text in the cells of a workbook, in bytes.
 pub const SHEET_LEN_MAX: u64 = ANNOTATION_FILE_LEN_MAX;
 /// Largest workbook after unpacking, in bytes.

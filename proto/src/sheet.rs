@@ -13,6 +13,10 @@ pub struct AttachOptions {
     /// What that column has.
     #[serde(rename = "match")]
     pub match_kind: Option<MatchKind>,
+    /// The slides' attribute that has the values of that column.
+    pub attribute: Option<String>,
+    /// Also looks for a column that matches as `start` or `attribute`. Version 0.8.0 cannot read such a report.
+    pub any_key: Option<bool>,
     /// The sheet of a workbook.
     pub sheet: Option<String>,
     /// The row with the names of the columns, counted from 1.
@@ -25,6 +29,8 @@ pub struct AttachOptions {
     pub text: Option<String>,
     /// Columns that are not attached, one on each line.
     pub omit: Option<String>,
+    /// The columns that are attached, one on each line. By default all.
+    pub only: Option<String>,
     /// The encoding of a text file that is not Unicode, such as `windows-1251`.
     pub encoding: Option<String>,
     /// Only reports.
@@ -49,6 +55,10 @@ pub enum MatchKind {
     Case,
     /// A folder, for all slides below it.
     Folder,
+    /// The start of names up to a separator, for all such slides.
+    Start,
+    /// The value of an attribute, for all slides that have it.
+    Attribute,
 }
 
 /// The order in a date that ends with its year.
@@ -88,6 +98,9 @@ pub struct AttachReport {
     /// What that column has.
     #[serde(rename = "match")]
     pub match_kind: MatchKind,
+    /// The slides' attribute that has the values of that column.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub attribute: Option<String>,
     /// The attributes.
     pub columns: Vec<String>,
     /// Rows that have their slides.
@@ -100,6 +113,23 @@ pub struct AttachReport {
     pub slides_without_row: Findings,
     /// What becomes of the matched files.
     pub changes: AttributeChanges,
+    /// The columns in which earlier values give way.
+    #[serde(default)]
+    pub overwritten: Vec<OverwrittenColumn>,
     /// How the sheet was read, and what of it is left out.
     pub notes: Vec<String>,
+}
+
+/// What a sheet does to the earlier values of one attribute.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[non_exhaustive]
+pub struct OverwrittenColumn {
+    /// The attribute.
+    pub name: String,
+    /// Values that give way to another.
+    pub replaced: u64,
+    /// Values that an empty cell removes.
+    pub removed: u64,
+    /// A few different changes, each with a file, its old value and its new one.
+    pub examples: Vec<String>,
 }

@@ -45,7 +45,7 @@ fn documented() -> Vec<Limit> {
         "media type": MEDIA_TYPE_LEN_MAX "ASCII";
         "a material's metadata": METADATA_ENTRIES_MAX "entries", METADATA_LEN_MAX "KiB";
         "a filter": FILTER_LEN_MAX "KiB", FILTER_TERMS_MAX "conditions";
-        "an attached sheet": SHEET_ROWS_MAX "rows", SHEET_COLUMNS_MAX "columns", SHEET_LEN_MAX "MiB", WORKBOOK_LEN_MAX "MiB";
+        "an attached sheet": SHEET_ROWS_MAX "rows", SHEET_COLUMNS_MAX "columns", SHEET_CELLS_MAX "cells", SHEET_LEN_MAX "MiB", WORKBOOK_LEN_MAX "MiB";
         "a table of results": TABLE_COLUMNS_MAX "columns", TABLE_BATCHES_MAX "batches";
         "time until expiry": LIFE_S_MAX "years";
         "time in the trash": TRASH_KEPT_S "hours";

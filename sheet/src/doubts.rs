@@ -5,21 +5,38 @@ use crate::{
     slides::Slides,
     table::{Table, is_same_name},
 };
+use microtome_proto::sheet::MatchKind;
 use std::collections::HashSet;
 
 /// So many cells tell a header from a row of values.
 const HEADER_CELLS_TRIED: usize = 8;
 const FORMULA_ERRORS: [&str; 7] = ["#N/A", "#REF!", "#VALUE!", "#DIV/0!", "#NAME?", "#NUM!", "#NULL!"];
-/// Every table of results has the first four.
-const OWN_COLUMNS: [&str; 10] =
-    ["input", "path", "name", "case", "region", "space", "kind", "verdict", "barcode", "created"];
+
+/// A list without a header would lose its first row.
+pub(crate) fn check_header(table: &Table, key: KeyColumn, slides: &Slides<'_>) -> Result<(), String> {
+    for row in table.titles.iter().chain([&table.header]).filter(|row| key.hit(slides, row).is_some()) {
+        let may_be_title = match key.way.kind {
+            MatchKind::Folder => true,
+            // `Mouse` is also the start of `mouse_1.svs`.
+            MatchKind::Start => !row.cell(key.column).contains(char::is_numeric),
+            _ => false,
+        };
+        if !may_be_title {
+            return Err(format!(
+                "cell {} names a slide, but no full header was found above it: name each column, or give --header-row",
+                row.address(key.column)
+            ));
+        }
+    }
+    Ok(())
+}
 
 /// Two stray quotes make one cell of all that lies between them.
 pub(crate) fn check_quotes(table: &Table, key: KeyColumn, slides: &Slides<'_>) -> Result<(), String> {
     let Some(separator) = table.grid.separator else { return Ok(()) };
     for (number, text) in &table.grid.rows_of_several_lines {
         let names = text.lines().filter_map(|line| line.split(char::from(separator)).nth(key.column));
-        if let Some(name) = names.skip(1).find(|name| slides.find(key.kind, name.trim()).is_some()) {
+        if let Some(name) = names.skip(1).find(|name| slides.find(key.way, name.trim()).is_some()) {
             return Err(format!(
                 "a quote in row {number} is not closed before the row of '{name:.60}': remove it, or save the sheet as XLSX"
             ));
@@ -70,20 +87,4 @@ pub(crate) fn note_formula_errors(table: &Table, columns: &[usize], notes: &mut 
             errors.count() + 1
         ));
     }
-}
-
-/// In a table of results that comes back, returns the columns that are no attributes.
-pub(crate) fn own_columns(names: &[String]) -> Vec<String> {
-    let has = |wanted: &str| names.iter().any(|name| name == wanted);
-    if !OWN_COLUMNS[..4].iter().all(|name| has(name)) {
-        return Vec::new();
-    }
-    let analyses: Vec<_> = names
-        .iter()
-        .filter_map(|name| name.strip_suffix("state"))
-        .filter(|prefix| prefix.ends_with('.') && has(&format!("{prefix}run")))
-        .collect();
-    let is_own =
-        |name: &&String| OWN_COLUMNS.contains(&name.as_str()) || analyses.iter().any(|prefix| name.starts_with(prefix));
-    names.iter().filter(is_own).cloned().collect()
 }

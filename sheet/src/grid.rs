@@ -1,6 +1,6 @@
 //! A sheet's cells as they stand in the file, in little more memory than their text.
 
-use microtome_proto::limits::{METADATA_LEN_MAX, SHEET_COLUMNS_MAX, SHEET_LEN_MAX, SHEET_ROWS_MAX};
+use microtome_proto::limits::{METADATA_LEN_MAX, SHEET_CELLS_MAX, SHEET_COLUMNS_MAX, SHEET_LEN_MAX, SHEET_ROWS_MAX};
 
 /// Rows above the header, and columns before the first, that do not count towards the limits.
 pub(crate) const MARGIN: usize = 50;
@@ -92,6 +92,7 @@ pub(crate) struct Grid {
     pub(crate) spans: Vec<(u32, std::ops::RangeInclusive<usize>)>,
     pub(crate) notes: Vec<String>,
     len: u64,
+    cells: usize,
 }
 
 impl Grid {
@@ -102,6 +103,10 @@ impl Grid {
         self.len += row.text.len() as u64;
         if self.len > SHEET_LEN_MAX {
             return Err(too_large());
+        }
+        self.cells += row.width();
+        if self.cells > SHEET_CELLS_MAX {
+            return Err(format!("the sheet has more than {SHEET_CELLS_MAX} cells: attach it in parts"));
         }
         if self.rows.len() == SHEET_ROWS_MAX + MARGIN {
             return Err(too_long());

@@ -4,20 +4,26 @@
 
 #![cfg_attr(test, allow(clippy::unwrap_used, clippy::expect_used, clippy::panic))]
 
+mod claims;
+mod columns;
 mod dates;
 mod doubts;
 mod grid;
 mod key_column;
 mod notation;
 mod numbers;
+mod overwritten;
 mod plan;
+mod returned_table;
 mod search;
 mod slides;
+mod subject_column;
 mod table;
 #[cfg(test)]
 mod tests;
 mod text_file;
+mod titles;
 mod workbook;
 
-pub use plan::{Plan, plan};
-pub use slides::Target;
+pub use plan::{Assignment, Plan, plan};
+pub use slides::{Attributes, Target};

@@ -1,53 +1,65 @@
 //! Decides which file gets which row. All of a sheet is read and checked before anything is stored.
 
 use crate::{
-    doubts,
+    claims::{self, Claim},
+    columns, doubts,
     grid::Row,
     key_column::KeyColumn,
     notation::{self, Notation},
+    returned_table,
     search::Search,
-    slides::{Slides, Target},
+    slides::{Attributes, Slides, Target},
     table::Table,
+    titles,
 };
 use microtome_proto::{
     attributes::comparable,
     sheet::{AttachOptions, AttachReport, MatchKind},
 };
 use std::{
-    collections::BTreeMap,
+    borrow::Cow,
+    collections::{BTreeMap, HashMap},
     io::{BufRead, Seek},
 };
 
 pub struct Plan {
     /// Without the changes, which depend on the stored attributes.
     pub report: AttachReport,
-    /// The positions of each target and of its row.
-    pub assignments: Vec<(usize, usize)>,
-    rows: Vec<Row>,
+    pub assignments: Vec<Assignment>,
+    /// Those of the sheet, and then those that stand for several.
+    pub(crate) rows: Vec<Row>,
     /// The position of each of the report's columns.
-    columns: Vec<(usize, Option<Notation>)>,
+    pub(crate) columns: Vec<(usize, Option<Notation>)>,
+    /// Stored values that stay in place of a cell, by target and by the position among the report's columns.
+    pub(crate) kept: HashMap<(usize, usize), String>,
+}
+
+/// The positions of a target and of its row.
+#[derive(Clone, Copy)]
+pub struct Assignment {
+    pub target: usize,
+    pub(crate) row: usize,
 }
 
 /// Reads a CSV, TSV or XLSX file, whatever its name.
 ///
 /// # Errors
 /// Returns a message for the user.
-pub fn plan(file: impl BufRead + Seek, targets: &[Target<'_>], options: &AttachOptions) -> Result<Plan, String> {
+pub fn plan(
+    file: impl BufRead + Seek,
+    targets: &[Target<'_>],
+    attributes: &dyn Attributes,
+    options: &AttachOptions,
+) -> Result<Plan, String> {
     let example = targets
         .iter()
         .find(|target| target.is_slide)
         .or(targets.first())
         .ok_or("no file is selected: upload the slides first")?;
-    let slides = Slides::new(targets);
+    let slides = Slides::new(targets, attributes);
     let (mut table, key) = Search { slides: &slides, options, example: example.path }.in_file(file)?;
-    if key.kind != MatchKind::Folder
-        && options.header_row.is_none()
-        && let Some(row) = table.titles.iter().chain([&table.header]).find(|row| key.hit(&slides, row).is_some())
-    {
-        return Err(format!(
-            "cell {} names a slide, but no full header was found above it: name each column, or give --header-row",
-            row.address(key.column)
-        ));
+    if options.header_row.is_none() {
+        doubts::check_header(&table, key, &slides)?;
     }
     doubts::check_quotes(&table, key, &slides)?;
     doubts::check_later_headers(&table, key, &slides)?;
@@ -56,122 +68,153 @@ pub fn plan(file: impl BufRead + Seek, targets: &[Target<'_>], options: &AttachO
     report.notes = std::mem::take(&mut table.grid.notes);
     report.header_row = table.header.number;
     report.by.clone_from(&table.names[key.column]);
-    report.match_kind = key.kind;
-    let columns = attached_columns(&table, key, options, &mut report.notes)?;
+    report.match_kind = key.way.kind;
+    report.attribute = key.way.attribute.map(|position| slides.attribute_names[position].clone());
+    let columns = columns::attached(&table, &slides, key, options, &mut report.notes)?;
     // A table of results has this prefix where a title is taken.
     report.columns =
         columns.iter().map(|column| table.names[*column].trim_start_matches("attribute.").to_owned()).collect();
     doubts::note_formula_errors(&table, &columns, &mut report.notes);
-    let texts = table.columns(options.text.as_deref())?;
+    let has_returned = returned_table::is_one(&table.names);
+    let mut texts = table.columns(options.text.as_deref())?;
+    // Its text cells were written as text on purpose.
+    if has_returned && table.grid.separator.is_none() {
+        texts.extend(
+            columns.iter().zip(&report.columns).filter(|(_, name)| slides.have_attribute(name)).map(|it| *it.0),
+        );
+    }
     let figures: Vec<_> =
         columns.iter().copied().filter(|column| *column != key.column && !texts.contains(column)).collect();
     let mut notations = notation::find(&table, &figures, options, &mut report.notes)?;
     let columns = columns.into_iter().map(|column| (column, notations.remove(&column))).collect();
-    let mut plan = Plan { report, assignments: Vec::new(), rows: table.grid.rows, columns };
-    plan.assign(key, &slides, targets);
+    let claims = claims::of(&table.grid.rows, key, &slides, has_rows_of_subjects(&table, key, options));
+    let mut plan = Plan { report, assignments: Vec::new(), rows: table.grid.rows, columns, kept: HashMap::new() };
+    plan.assign(&claims, key, targets)?;
+    if has_returned {
+        plan.kept = returned_table::kept_values(&plan, &slides);
+    }
     Ok(plan)
 }
 
-fn attached_columns(
-    table: &Table,
-    key: KeyColumn,
-    options: &AttachOptions,
-    notes: &mut Vec<String>,
-) -> Result<Vec<usize>, String> {
-    let omitted: Vec<_> =
-        table.columns(options.omit.as_deref())?.into_iter().map(|column| comparable(&table.names[column])).collect();
-    let own = doubts::own_columns(&table.names);
-    if !own.is_empty() {
-        notes.push(format!("Microtome's own columns and results are left out: {:.500}", own.join(", ")));
+/// Whether several rows with one key are about one patient, rather than a mistake or a sign of the wrong key.
+fn has_rows_of_subjects(table: &Table, key: KeyColumn, options: &AttachOptions) -> bool {
+    let title = &table.names[key.column];
+    if !key.names_groups() || titles::is_of_slides(title) {
+        return false;
     }
-    let mut seen = BTreeMap::new();
-    let mut columns = Vec::new();
-    for (column, name) in table.names.iter().enumerate() {
-        let form = comparable(name);
-        // Every file has such a column already.
-        let is_redundant =
-            column == key.column && form != "folder" && ["", "path", &key.kind_name()].contains(&form.as_str());
-        if is_redundant || omitted.contains(&form) || own.contains(name) {
-            continue;
-        }
-        let address = table.header.address(column);
-        if name.is_empty() {
-            if table.grid.rows.iter().any(|row| !row.cell(column).is_empty()) {
-                notes.push(format!("the column below {address} has no name, and is left out"));
-            }
-        } else if let Some(other) = seen.insert(form.trim_start_matches("attribute.").to_owned(), address.clone()) {
-            return Err(format!("the cells {other} and {address} both name a column '{name:.60}': rename one"));
-        } else {
-            columns.push(column);
-        }
+    if options.by.is_some() {
+        return true;
     }
-    if columns.is_empty() {
-        return Err("the sheet has only the names of the slides: add a column with values".to_owned());
-    }
-    Ok(columns)
+    let is_named_so = key.way.kind != MatchKind::Folder || titles::is_of_subjects(title);
+    is_named_so && !table.names.iter().any(|other| titles::is_of_slides(other))
 }
 
 impl Plan {
-    /// Returns a row's value for each of the report's columns.
-    pub fn values(&self, row: usize) -> Vec<String> {
-        let row = &self.rows[row];
-        let value = |&(column, notation): &(usize, Option<Notation>)| match notation {
-            Some(notation)
-                if !row.is_typed(column)
-                    && let Some(converted) = notation.convert(row.cell(column)) =>
-            {
-                converted
-            }
-            _ => row.cell(column).to_owned(),
-        };
-        self.columns.iter().map(value).collect()
+    /// Returns a value for each of the report's columns.
+    pub fn values(&self, assignment: Assignment) -> Vec<String> {
+        (0..self.columns.len()).map(|position| self.value(assignment, position).into_owned()).collect()
     }
 
-    fn assign(&mut self, key: KeyColumn, slides: &Slides<'_>, targets: &[Target<'_>]) {
-        let rivals = self.rivals(key, slides, targets.len());
+    pub(crate) fn value(&self, assignment: Assignment, position: usize) -> Cow<'_, str> {
+        match self.kept.get(&(assignment.target, position)) {
+            Some(stored) => Cow::Borrowed(stored),
+            None => self.cell(assignment.row, position),
+        }
+    }
+
+    fn cell(&self, row: usize, position: usize) -> Cow<'_, str> {
+        let row = &self.rows[row];
+        let (column, notation) = self.columns[position];
+        if let Some(notation) = notation
+            && !row.is_typed(column)
+            && let Some(converted) = notation.convert(row.cell(column))
+        {
+            return Cow::Owned(converted);
+        }
+        Cow::Borrowed(row.cell(column))
+    }
+
+    fn assign(&mut self, claims: &[Claim<'_>], key: KeyColumn, targets: &[Target<'_>]) -> Result<(), String> {
+        let joined = self.join_rows(claims, key)?;
+        let rivals = self.rivals(claims, &joined, targets.len());
         let mut rows = vec![None; targets.len()];
-        for (position, row) in self.rows.iter().enumerate() {
-            let title = format!("row {}: '{:.200}'", row.number, row.cell(key.column));
-            let Some(hit) = key.hit(slides, row) else {
-                self.report.unmatched.add(title);
-                continue;
-            };
-            let paths = describe(&hit.targets, targets);
-            if hit.is_ambiguous {
-                self.report.ambiguous.add(format!("{title} matches {paths}"));
-            } else if let Some(pair) = hit.targets.iter().find_map(|target| rivals[*target]) {
+        for (claim, &position) in claims.iter().zip(&joined) {
+            let paths = describe(&claim.targets, targets);
+            let (findings, text) = if claim.targets.is_empty() {
+                (&mut self.report.unmatched, String::new())
+            } else if claim.is_ambiguous {
+                (&mut self.report.ambiguous, format!(" matches {paths}"))
+            } else if let Some(pair) = claim.targets.iter().find_map(|target| rivals[*target]) {
                 let other = self.rows[if pair[0] == position { pair[1] } else { pair[0] }].number;
-                self.report
-                    .ambiguous
-                    .add(format!("{title} names the same as row {other}, and the rows for it have different values"));
+                let text = format!(" names the same as row {other}, and the rows for it have different values");
+                (&mut self.report.ambiguous, text)
             } else {
-                self.report.matched.add(format!("{title} is {paths}"));
-                hit.targets.iter().for_each(|target| rows[*target] = Some(position));
+                claim.targets.iter().for_each(|target| rows[*target] = Some(position));
+                (&mut self.report.matched, format!(" is {paths}"))
+            };
+            for row in claim.rows.iter().map(|row| &self.rows[*row]) {
+                findings.add(format!("row {}: '{:.200}'{text}", row.number, row.cell(key.column)));
             }
         }
         for (position, target) in targets.iter().enumerate() {
             if let Some(row) = rows[position] {
-                self.assignments.push((position, row));
+                self.assignments.push(Assignment { target: position, row });
             } else if target.is_slide {
                 self.report.slides_without_row.add(target.path.to_owned());
             }
         }
+        Ok(())
+    }
+
+    /// Returns the position of one row for each claim. For several rows, that is a new one with the values on which they agree.
+    fn join_rows(&mut self, claims: &[Claim<'_>], key: KeyColumn) -> Result<Vec<usize>, String> {
+        let mut joined = Vec::new();
+        // For a column, the number of claims whose rows differ in it.
+        let mut differing = BTreeMap::<usize, usize>::new();
+        for claim in claims {
+            if claim.rows.len() == 1 || claim.is_ambiguous || claim.targets.is_empty() {
+                joined.push(claim.rows[0]);
+                continue;
+            }
+            let mut row = Row::new(self.rows[claim.rows[0]].number);
+            for (position, &(column, _)) in self.columns.iter().enumerate() {
+                let mut filled = claim.rows.iter().copied().filter(|row| !self.rows[*row].cell(column).is_empty());
+                let Some(first) = filled.next() else { continue };
+                let value = comparable(&self.cell(first, position));
+                if column == key.column || filled.all(|other| comparable(&self.cell(other, position)) == value) {
+                    row.set(column, self.rows[first].cell(column), self.rows[first].is_typed(column))?;
+                } else {
+                    *differing.entry(position).or_default() += 1;
+                }
+            }
+            joined.push(self.rows.len());
+            self.rows.push(row);
+        }
+        if !differing.is_empty() {
+            let names = &self.report.columns;
+            let counts: Vec<_> = differing.iter().map(|(at, count)| format!("{} for {count}", names[*at])).collect();
+            self.report.notes.push(format!(
+                "where rows with the same '{}' differ, their slides get no value: {}",
+                self.report.by,
+                counts.join(", ")
+            ));
+        }
+        Ok(joined)
     }
 
     /// Returns for each target two rows that would give it different values, if there are such.
-    fn rivals(&self, key: KeyColumn, slides: &Slides<'_>, count: usize) -> Vec<Option<[usize; 2]>> {
+    fn rivals(&self, claims: &[Claim<'_>], joined: &[usize], count: usize) -> Vec<Option<[usize; 2]>> {
         let mut firsts = vec![None; count];
         let mut rivals = vec![None; count];
         // All slides of a case compare the same two rows.
         let mut agreeing = [0; 2];
-        for (position, row) in self.rows.iter().enumerate() {
-            let Some(hit) = key.hit(slides, row).filter(|hit| !hit.is_ambiguous) else { continue };
-            for &target in &hit.targets {
-                let pair = [*firsts[target].get_or_insert(position), position];
-                if pair[0] == position || pair == agreeing || rivals[target].is_some() {
+        for (claim, &row) in claims.iter().zip(joined).filter(|(claim, _)| !claim.is_ambiguous) {
+            for &target in claim.targets.iter() {
+                let pair = [*firsts[target].get_or_insert(row), row];
+                if pair[0] == row || pair == agreeing || rivals[target].is_some() {
                     continue;
                 }
-                if self.values(pair[0]) == self.values(position) {
+                if (0..self.columns.len()).all(|position| self.cell(pair[0], position) == self.cell(row, position)) {
                     agreeing = pair;
                 } else {
                     rivals[target] = Some(pair);

@@ -1,6 +1,6 @@
 //! Finds the one sheet of a file that is about the slides.
 
-use crate::{grid::Grid, key_column::KeyColumn, slides::Slides, table::Table, text_file, workbook::Workbook};
+use crate::{grid::Grid, key_column::KeyColumn, slides::Slides, table::Table, text_file, titles, workbook::Workbook};
 use microtome_proto::sheet::AttachOptions;
 use std::io::{BufRead, Seek};
 
@@ -33,17 +33,39 @@ impl Search<'_> {
     fn in_workbook(&self, mut workbook: Workbook<impl BufRead + Seek>) -> Result<(Table, KeyColumn), String> {
         let mut found = None::<(Table, KeyColumn)>;
         let mut others = Vec::new();
+        let mut question = None;
         for name in workbook.names(self.options.sheet.as_deref())? {
-            match (workbook.read(&name).and_then(|grid| self.in_grid(grid)), &found) {
-                (Err(reason), _) => others.push(format!("in the sheet '{name}', {reason}")),
-                (Ok(_), Some((first, _))) => {
-                    return Err(format!(
-                        "the sheets '{}' and '{name}' both name slides: attach one at a time, with --sheet",
-                        first.grid.name
-                    ));
+            let (table, key) = match workbook.read(&name).and_then(|grid| self.in_grid(grid)) {
+                Ok(sheet) => sheet,
+                Err(reason) => {
+                    others.push(format!("in the sheet '{name}', {reason}"));
+                    continue;
                 }
-                (Ok(sheet), None) => found = Some(sheet),
+            };
+            let Some((first, first_key)) = &found else {
+                found = Some((table, key));
+                continue;
+            };
+            let first_name = &first.grid.name;
+            let both =
+                format!("the sheets '{first_name}' and '{name}' both name slides: attach one at a time, with --sheet");
+            // A sheet of slides goes before those of their patients.
+            match (first_key.is_indirect(), key.is_indirect()) {
+                (false, false) => return Err(both),
+                (false, true) => others.push(about_subjects(&name)),
+                (true, true) => {
+                    others.push(about_subjects(&name));
+                    question = Some(both);
+                }
+                (true, false) => {
+                    others.push(about_subjects(first_name));
+                    question = None;
+                    found = Some((table, key));
+                }
             }
+        }
+        if let Some(question) = question {
+            return Err(question);
         }
         let Some((mut table, key)) = found else { return Err(others.join("; ")) };
         table
@@ -60,7 +82,9 @@ impl Search<'_> {
             return Ok((table, key));
         }
         let first = table.grid.rows.first().ok_or("there are no rows below the header")?;
-        let column = named.first().copied().unwrap_or(0);
+        let titled = |is_so: fn(&str) -> bool| table.names.iter().position(|title| is_so(title));
+        let likely = titled(titles::is_of_slides).or(titled(titles::is_of_subjects));
+        let column = named.first().copied().or(likely).unwrap_or(0);
         Err(format!(
             "no row names a slide: cell {} has '{:.60}', and a slide is '{}'. Check the spelling and leading zeros",
             first.address(column),
@@ -68,4 +92,8 @@ impl Search<'_> {
             self.example
         ))
     }
+}
+
+fn about_subjects(sheet: &str) -> String {
+    format!("the sheet '{sheet}', which --sheet attaches")
 }

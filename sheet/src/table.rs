@@ -23,6 +23,7 @@ impl Table {
         check_fields(&mut grid, position)?;
         let header = grid.rows.remove(position);
         let titles: Vec<_> = grid.rows.drain(..position).collect();
+        skip_descriptions(&mut grid);
         if grid.rows.len() > SHEET_ROWS_MAX {
             return Err(too_long());
         }
@@ -53,6 +54,23 @@ impl Table {
     pub(crate) fn columns(&self, names: Option<&str>) -> Result<Vec<usize>, String> {
         names.unwrap_or_default().lines().map(|name| self.column(name)).collect()
     }
+}
+
+/// TCGA's clinical tables have other names and the ids of their definitions in two rows below the header.
+fn skip_descriptions(grid: &mut Grid) {
+    let has_definitions = |row: &Row| row.filled().all(|cell| cell.starts_with("CDE_ID:"));
+    if let Some(last) = grid.rows.iter().take(2).position(has_definitions) {
+        grid.notes
+            .push(format!("the rows up to row {} describe the columns, and are left out", grid.rows[last].number));
+        grid.rows.drain(..=last);
+    }
+}
+
+/// cBioPortal's files describe their columns in rows that begin with `#`, one of which has the types.
+fn header_after_comments(rows: &[Row]) -> Option<usize> {
+    let position = rows.iter().position(|row| !row.cell(0).starts_with('#'))?;
+    let is_type = |cell: &str| matches!(cell.trim_start_matches('#'), "STRING" | "NUMBER" | "BOOLEAN");
+    if rows[..position].iter().any(|row| row.filled().all(is_type)) { Some(position) } else { None }
 }
 
 /// `ER`, merged above `percent` and `score`, belongs to both names. A cell that covers the first column is a title.
@@ -87,6 +105,9 @@ fn header_position(rows: &[Row], options: &AttachOptions) -> Result<usize, Strin
             .ok_or_else(|| format!("row {number} is empty: correct --header-row"));
     }
     let first = &rows[..rows.len().min(MARGIN)];
+    if let Some(position) = header_after_comments(first) {
+        return Ok(position);
+    }
     let widest = first.iter().map(|row| row.filled().count()).max().ok_or("the sheet is empty")?;
     let is_header = |row: &Row| {
         // OMERO's files state the types of their columns first.

@@ -1,10 +1,26 @@
 //! Text files as people save them. The cluster's tests have workbooks from other programs.
 
-use crate::{Plan, Target, plan};
+mod subjects;
+
+use crate::{Attributes, Plan, Target, plan};
 use microtome_proto::sheet::{AttachOptions, DateOrder, DecimalSign, MatchKind};
 use std::io::Cursor;
 
 const PATHS: [&str; 6] = ["s/a/001.svs", "s/b/001.svs", "s/a/x.ome.tif", "s/a/x.xml", "s/b/y.mrxs.zip", "s/b/7.svs"];
+
+/// The number of targets, and each attribute with its values.
+struct Stored<'a>(usize, &'a [(&'a str, &'a [&'a str])]);
+
+impl Attributes for Stored<'_> {
+    fn names(&self) -> Vec<String> {
+        self.1.iter().map(|(name, _)| (*name).to_owned()).collect()
+    }
+
+    fn values(&self, name: &str) -> Vec<&str> {
+        let found = self.1.iter().find(|(own, _)| own.eq_ignore_ascii_case(name));
+        found.map_or(vec![""; self.0], |(_, values)| values.to_vec())
+    }
+}
 
 fn attach(bytes: impl AsRef<[u8]>, choose: impl FnOnce(&mut AttachOptions)) -> Result<Plan, String> {
     let codes = ["LAB-77".to_owned()];
@@ -14,14 +30,15 @@ fn attach(bytes: impl AsRef<[u8]>, choose: impl FnOnce(&mut AttachOptions)) -> R
     targets[4].case = "S26-12";
     targets[5].case = "S26-12";
     let mut options = AttachOptions::default();
+    options.any_key = Some(true);
     choose(&mut options);
-    plan(Cursor::new(bytes.as_ref()), &targets, &options)
+    plan(Cursor::new(bytes.as_ref()), &targets, &Stored(targets.len(), &[]), &options)
 }
 
 fn shown(plan: Result<Plan, String>) -> String {
     match plan {
         Ok(plan) => {
-            plan.assignments.iter().map(|(target, row)| format!("{target}:{} ", plan.values(*row).join("|"))).collect()
+            plan.assignments.iter().map(|it| format!("{}:{} ", it.target, plan.values(*it).join("|"))).collect()
         }
         Err(reason) => reason,
     }
@@ -84,7 +101,7 @@ fn a_broken_file_is_refused() {
     check("name,a,A\nx,1,2", "the cells B1 and C1");
     check("slide,a\n1,z", "no row names a slide");
     check(&format!("name,a\n{}", "x,1\n".repeat(100_001)), "the sheet has more than 100000 rows");
-    check(&format!("name{}\nx,1\n", ",a".repeat(200)), "the sheet has more than 200 columns");
+    check(&format!("name{}\nx,1\n", ",a".repeat(2_000)), "the sheet has more than 2000 columns");
     let russian = encoding_rs::WINDOWS_1251.encode("name;a\nx;карцинома").0;
     assert!(shown(attach(&russian, |_| {})).starts_with("its encoding is unknown"));
     assert_eq!(shown(attach(&russian, |options| options.encoding = Some("cp1251".into()))), "2:карцинома ");
@@ -98,6 +115,7 @@ fn rows_find_their_slides_in_each_way() {
     check("case,v\ns26/12,p", "4:p 5:p ");
     check("site,v\na,p", "0:a|p 2:a|p ");
     check(",v\nx,p", "2:p ");
+    check("slide_id,v\n7.0,p\nx.h5,q", "2:x.h5|q 5:7.0|p ");
 }
 
 #[test]

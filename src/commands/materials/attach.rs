@@ -20,16 +20,19 @@ const LISTED_MAX: usize = 10;
 #[derive(Debug, Args)]
 #[command(group(ArgGroup::new("slides").args(["space", "filter"]).required(true).multiple(true)))]
 pub(crate) struct AttachArgs {
-    /// A CSV, TSV or XLSX file with a row for each slide, case or folder
+    /// A CSV, TSV or XLSX file with a row for each slide, patient, case or folder
     file: PathBuf,
     #[command(flatten)]
     selection: SelectionArgs,
     /// The column that names the slides; by default the one that matches
     #[arg(long, value_name = "COLUMN")]
     by: Option<String>,
-    /// What the column that names the slides contains: name, path, barcode, case or folder
+    /// What the column that names the slides contains: name, path, barcode, case, folder, start (of the names) or attribute
     #[arg(long = "match", value_name = "KIND", value_parser = parse_variant::<MatchKind>)]
     match_kind: Option<MatchKind>,
+    /// The slides' attribute that has the values of that column
+    #[arg(long, value_name = "NAME")]
+    attribute: Option<String>,
     /// The sheet of a workbook
     #[arg(long, value_name = "NAME")]
     sheet: Option<String>,
@@ -48,6 +51,9 @@ pub(crate) struct AttachArgs {
     /// Do not attach this column; can be repeated
     #[arg(long, value_name = "COLUMN")]
     omit: Vec<String>,
+    /// Attach only this column; can be repeated
+    #[arg(long, value_name = "COLUMN")]
+    only: Vec<String>,
     /// The encoding of a text file that is not Unicode, such as windows-1250
     #[arg(long, value_name = "NAME")]
     encoding: Option<String>,
@@ -96,12 +102,15 @@ impl AttachArgs {
         let mut options = AttachOptions::default();
         options.by.clone_from(&self.by);
         options.match_kind = self.match_kind;
+        options.attribute.clone_from(&self.attribute);
+        options.any_key = Some(true);
         options.sheet.clone_from(&self.sheet);
         options.header_row = self.header_row;
         options.dates = self.dates;
         options.decimal = self.decimal;
         options.text = Some(self.text.join("\n"));
         options.omit = Some(self.omit.join("\n"));
+        options.only = Some(self.only.join("\n"));
         options.encoding.clone_from(&self.encoding);
         options.dry_run = Some(is_dry_run);
         options.partial = Some(self.partial);
@@ -119,10 +128,15 @@ fn print(context: &Context, report: &AttachReport, listed_max: usize) -> anyhow:
     }
     let AttributeChanges { changed, unchanged, replaced_values, removed_values, refused, .. } = &report.changes;
     let sheet = if report.sheet.is_empty() { String::new() } else { format!(" of the sheet '{}'", report.sheet) };
+    let way = match &report.attribute {
+        Some(name) => format!("the slides' attribute '{name}'"),
+        None if report.match_kind == MatchKind::Start => "the start of names".to_owned(),
+        None => name_of(&report.match_kind),
+    };
     let mut pairs = vec![
         ("header", format!("row {}{sheet}", report.header_row)),
         ("columns", report.columns.join(", ")),
-        ("matched by", format!("'{}', as {}", report.by, name_of(&report.match_kind))),
+        ("matched by", format!("'{}', as {way}", report.by)),
     ];
     let lists = [
         ("rows that match", &report.matched, 1),
@@ -139,6 +153,10 @@ fn print(context: &Context, report: &AttachReport, listed_max: usize) -> anyhow:
     pairs.push(("files", format!("{changed} with new values, {unchanged} as they were")));
     if replaced_values + removed_values > 0 {
         pairs.push(("earlier values", format!("{replaced_values} replaced, {removed_values} removed by empty cells")));
+    }
+    for column in &report.overwritten {
+        pairs.push(("", format!("{}: {} replaced, {} removed, such as", column.name, column.replaced, column.removed)));
+        pairs.extend(column.examples.iter().map(|text| ("", format!("  {text}"))));
     }
     pairs.extend(report.notes.iter().map(|text| ("note", text.clone())));
     context.terminal.pairs(&pairs)

@@ -4,8 +4,10 @@ import datetime
 import importlib
 import re
 
+import openpyxl
 import pandas
 import pytest
+import xlsxwriter
 from manual_pages import DOCS, blocks, run
 from scanner_room import slide
 from servers import eventually
@@ -99,6 +101,42 @@ def test_a_table_can_be_attached_again(site):
     before = attributes(site, "again")
     attach(site, "again", site.run("materials", "table", "--space", "again"))
     assert attributes(site, "again") == before
+
+
+def test_a_table_survives_a_spreadsheet(site):
+    store(site, "saved", "1_HE.svs", "2_HE.svs")
+    texts = ["+", "00123", "1E3", "1/12", "=1+1", "False", "1,234", "_x0041_", "two\nlines"]
+    header = ["name", "size", *(f"text {number}" for number in range(len(texts)))]
+    rows = [header, ["1_HE", "2.50", *texts], ["2_HE", "0.30000000000000004", *texts]]
+    sheet = "\n".join("\t".join(f'"{cell}"' for cell in row) for row in rows)
+    attach(site, "saved", sheet, *(f"--text={name}" for name in header[2:]))
+    before = attributes(site, "saved")
+    site.run("materials", "table", "--space", "saved", "-o", "saved.xlsx")
+    book = openpyxl.load_workbook(site.folder / "saved.xlsx")
+    cells = {title.value: cell for title, cell in zip(book.active[1], book.active[2], strict=True)}
+    assert [cells[name].value for name in header[1:]] == [2.5, *texts]
+    assert {cells[name].data_type for name in header[2:]} == {"s"}
+    site.run("materials", "attach", "saved.xlsx", "--space", "saved")
+    assert attributes(site, "saved") == before
+    cells["size"].value = 3
+    assert "saved/1_HE.svs: '2.50' becomes '3'" in attach(site, "saved", book, "--only=size")
+
+
+def test_formulas_that_nobody_has_computed_are_refused(site):
+    store(site, "formulas", "a.svs")
+    with xlsxwriter.Workbook(site.folder / "formulas.xlsx") as book:
+        sheet = book.add_worksheet()
+        sheet.write_row(0, 0, ["name", "index"])
+        sheet.write_row(1, 0, ["a", "=45/90"])
+    status, printed = site.says("materials", "attach", "formulas.xlsx", "--space", "formulas")
+    assert (status, "cell B2 has a formula without a value" in printed) == (4, True)
+
+
+def test_rows_of_patients_reach_their_slides(site):
+    store(site, "patients", "P1_a.svs", "P1_b.svs", "P10_a.svs")
+    assert "the start of names" in attach(site, "patients", "patient,donor id\nP1,D-7\nP10,D-8\n")
+    assert "drug for 1" in attach(site, "patients", "Donor ID,age,drug\nD-7,61,a\nD-7,61,b\n")
+    assert [found.get("age") for found in attributes(site, "patients")] == ["61", "61", None]
 
 
 def test_a_filter_with_two_meanings_is_refused(site):

@@ -211,7 +211,7 @@ export type ShareTarget =
 export type ShareId = string;
 export type GrantKind = "session" | "service_token" | "guest_link" | "share_link" | "s3_key";
 export type IntakeSource = "accession" | "container" | "patient" | "metadata" | "label" | "name" | "folder";
-export type MatchKind = "name" | "path" | "barcode" | "case" | "folder";
+export type MatchKind = "name" | "path" | "barcode" | "case" | "folder" | "start" | "attribute";
 
 export interface AcceptInvitation {
   token: string;
@@ -1490,6 +1490,7 @@ export interface BrowserKey {
 }
 export interface AttachReport {
   ambiguous: Findings;
+  attribute?: string;
   by: string;
   changes: AttributeChanges;
   columns: string[];
@@ -1497,6 +1498,7 @@ export interface AttachReport {
   match: MatchKind;
   matched: Findings;
   notes: string[];
+  overwritten?: OverwrittenColumn[];
   sheet: string;
   slides_without_row: Findings;
   stored: boolean;
@@ -1512,6 +1514,12 @@ export interface AttributeChanges {
   removed_values: number;
   replaced_values: number;
   unchanged: number;
+}
+export interface OverwrittenColumn {
+  examples: string[];
+  name: string;
+  removed: number;
+  replaced: number;
 }
 export interface SelectionPage {
   columns: string[];

@@ -17,6 +17,7 @@ import { type Query, withQuery } from "./selection.ts";
 const TITLES: Query = {
   by: "Column with the slides",
   match: "It has",
+  attribute: "The slides' attribute",
   sheet: "Sheet",
   header_row: "Header row",
   dates: "Dates",
@@ -24,13 +25,21 @@ const TITLES: Query = {
   encoding: "Encoding",
   text: "Keep as text",
   omit: "Leave out",
+  only: "Attach only",
 };
 const CHOICES: Record<string, Query> = {
-  match: { name: "Names", path: "Whole paths", folder: "Folders", barcode: "Barcodes" },
+  match: {
+    name: "Names",
+    start: "Starts of names",
+    path: "Whole paths",
+    folder: "Folders",
+    barcode: "Barcodes",
+    attribute: "Values of an attribute",
+  },
   dates: { dmy: "Day first (dmy)", mdy: "Month first (mdy)" },
   decimal: { point: "Point", comma: "Comma" },
 };
-const LISTS = ["text", "omit"];
+const LISTS = ["text", "omit", "only"];
 
 export function isSheet({ name }: File): boolean {
   return /\.(csv|tsv|xlsx|xlsm)$/i.test(name);
@@ -57,7 +66,7 @@ function AttachDialog({
   const post = (how: Query): Promise<AttachReport> =>
     importFile(
       api,
-      withQuery("/v1/attributes/import", { ...folder, ...options, ...how, progress: "true" }),
+      withQuery("/v1/attributes/import", { ...folder, ...options, ...how, any_key: "true", progress: "true" }),
       file,
       setDone,
     );
@@ -132,11 +141,16 @@ function Option({ name, value, set }: { name: string; value: string; set: (value
   return <Labelled title={TITLES[name] ?? name}>{control}</Labelled>;
 }
 
+function keyOf({ match, attribute }: AttachReport): string {
+  if (attribute) return `each slide's “${attribute}”`;
+  return match === "start" ? "the start of each slide's name" : `each slide's ${match}`;
+}
+
 function Report({ report }: { report: AttachReport }): Child {
   const { replaced_values: replaced, removed_values: removed, refused } = report.changes;
   return (
     <>
-      <p>{`Row ${report.header_row}${report.sheet && ` of the sheet “${report.sheet}”`} is the header. “${report.by}” has each slide's ${report.match}.`}</p>
+      <p>{`Row ${report.header_row}${report.sheet && ` of the sheet “${report.sheet}”`} is the header. “${report.by}” has ${keyOf(report)}.`}</p>
       <p>Columns: {report.columns.join(", ")}</p>
       <FindingList title="Rows that match" findings={report.matched} />
       <FindingList title="Rows that match twice, and are left out" findings={report.ambiguous} opens />
@@ -146,6 +160,14 @@ function Report({ report }: { report: AttachReport }): Child {
       {replaced + removed > 0 && (
         <p>{`Earlier values: ${count(replaced)} are replaced, and ${count(removed)} removed by empty cells.`}</p>
       )}
+      {report.overwritten?.map(({ name, replaced, removed, examples }) => (
+        <FindingList
+          key={name}
+          title={`Values of “${name}” that change`}
+          findings={{ count: replaced + removed, first: examples }}
+          opens
+        />
+      ))}
       {report.notes.map((note) => (
         <p key={note} class="muted">
           {capitalise(note)}.
@@ -167,7 +189,7 @@ function FindingList({
   if (findings.count === 0) return null;
   return (
     <Disclosure title={`${title}: ${count(findings.count)}`} kind="findings" opens={opens}>
-      <textarea readOnly aria-label={title} rows={Math.min(findings.count, 6)} value={findings.first.join("\n")} />
+      <textarea readOnly aria-label={title} rows={Math.min(findings.first.length, 6)} value={findings.first.join("\n")} />
     </Disclosure>
   );
 }

@@ -143,6 +143,13 @@ impl KnownColumns {
         self.fields.iter().map(|name| (*name).to_owned()).chain(attributes).collect()
     }
 
+    /// Returns one spelling of each attribute.
+    pub fn attributes(&self) -> Vec<String> {
+        let by_form: BTreeMap<_, _> =
+            self.stored_names.iter().map(|name| (comparable(name), shown_name(name))).collect();
+        by_form.into_values().map(str::to_owned).collect()
+    }
+
     pub(super) fn spellings(&self, attribute: &str) -> Vec<String> {
         let wanted = comparable(attribute);
         self.stored_names.iter().filter(|name| comparable(name) == wanted).cloned().collect()

@@ -32,7 +32,7 @@ pub struct Row {
     pub case: String,
     pub case_id: Option<CaseId>,
     /// As the tray has it, without attached attributes.
-    pub(super) stain: String,
+    pub stain: String,
     pub barcodes: Vec<String>,
     pub kind: MaterialKind,
     pub(super) verdict: Option<Verdict>,

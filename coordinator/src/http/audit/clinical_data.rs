@@ -108,6 +108,10 @@ impl Reader {
         self.got(READ_ATTRIBUTES, files.into_iter().map(|(id, terms)| (id.as_str(), place_of(id, terms))));
     }
 
+    pub(in crate::http) fn got_rows<'a>(&self, files: impl IntoIterator<Item = &'a SelectedFile>) {
+        self.got(READ_ATTRIBUTES, files.into_iter().map(|file| (file.id.as_str(), place_of_row(file))));
+    }
+
     pub(in crate::http) fn got_cases<'a>(&self, cases: impl IntoIterator<Item = &'a Case>) {
         let described = cases.into_iter().filter(|case| !case.description.is_empty());
         self.got_all(READ_CASE, described.map(|case| case.id.as_str()));
@@ -129,7 +133,11 @@ impl Reader {
 }
 
 pub(in crate::http) fn places_of_rows(files: &[SelectedFile]) -> BTreeSet<String> {
-    files.iter().map(|file| place(file.case_id.as_ref(), Some(&file.space), &file.id)).collect()
+    files.iter().map(place_of_row).collect()
+}
+
+fn place_of_row(file: &SelectedFile) -> String {
+    place(file.case_id.as_ref(), Some(&file.space), &file.id)
 }
 
 /// Middleware for [`Gives::Always`]. A run stands for its inputs.

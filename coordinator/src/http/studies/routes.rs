@@ -38,7 +38,7 @@ Operation::get("/v1/table", "getTable", "Joins files with their attributes and r
 .with(Parameter::fields_of::<Selection>()).with(Parameter::fields_of::<TableQuery>())
 .returns_bytes(200, "Objects with `row` or `progress`, then one with `end` or `problem`.", &[JSON_LINES]).errors(&[Code::NotFound]),
 Operation::post("/v1/attributes/import", "attachSheet", "Attaches the rows of a sheet to the selected files")
-.handler(Requires::Cluster(Action::See), Gives::Names, sheets::attach).forwarding(Forwarding::Streaming)
+.handler(Requires::Cluster(Action::See), Gives::Recorded, sheets::attach).forwarding(Forwarding::Streaming)
 .text("Reads CSV, TSV and XLSX. Check `stored` in the report.")
 .with(Parameter::fields_of::<Selection>()).with(Parameter::fields_of::<AttachOptions>()).with(Parameter::fields_of::<ProgressQuery>())
 .takes_bytes("application/octet-stream", true).returns_json::<AttachReport>(200, "The report.")

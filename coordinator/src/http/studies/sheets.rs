@@ -10,6 +10,7 @@ use crate::{
     http::{
         App, Shared,
         access::RequestActor,
+        audit::clinical_data::Reader,
         compute,
         json_lines::{self, ProgressQuery},
         spaces::unicode::nfc,
@@ -26,12 +27,13 @@ use microtome_proto::{
     sheet::{AttachOptions, AttachReport},
 };
 use microtome_server::{auth::Caller, extract::Query};
-use microtome_sheet::{Plan, Target};
+use microtome_sheet::{Assignment, Attributes, Plan, Target};
 use std::{io::BufReader, sync::Arc};
 use tokio::sync::watch;
 
 pub(super) async fn attach(
     State(app): Shared,
+    reader: Reader,
     Extension(caller): Extension<Caller>,
     RequestActor(by): RequestActor,
     Query(selection): Query<Selection>,
@@ -41,12 +43,13 @@ pub(super) async fn attach(
 ) -> Result<Response, Problem> {
     let (progress, watcher) = watch::channel(0.0);
     let file = app.spool.receive(body, &app.config.data_dir, progress.clone()).await?;
-    json_lines::import(Arc::new(Attachment { app, caller, by, selection, options, progress }).run(file), watcher, query)
-        .await
+    let attachment = Arc::new(Attachment { app, reader, caller, by, selection, options, progress });
+    json_lines::import(attachment.run(file), watcher, query).await
 }
 
 struct Attachment {
     app: Arc<App>,
+    reader: Reader,
     caller: Caller,
     by: Option<Actor>,
     selection: Selection,
@@ -54,8 +57,20 @@ struct Attachment {
     progress: watch::Sender<f64>,
 }
 
-/// The files that change, each with the position of its row.
-type Changes = Vec<(MaterialId, usize)>;
+/// The files that change, each with its row.
+type Changes = Vec<(MaterialId, Assignment)>;
+
+struct StoredAttributes<'a>(&'a Selected);
+
+impl Attributes for StoredAttributes<'_> {
+    fn names(&self) -> Vec<String> {
+        self.0.columns.attributes()
+    }
+
+    fn values(&self, name: &str) -> Vec<&str> {
+        self.0.values_of(name)
+    }
+}
 
 impl Attachment {
     async fn run(self: Arc<Self>, file: SpooledFile) -> Result<AttachReport, Problem> {
@@ -68,8 +83,8 @@ impl Attachment {
             return Ok(plan.report);
         }
         let mut writer = AttributeWriter::new(&self.app, &self.caller, self.by.clone(), &plan.report.columns);
-        for (done, (id, row)) in changes.iter().enumerate() {
-            writer.add(id.clone(), plan.values(*row)).await?;
+        for (done, (id, assignment)) in changes.iter().enumerate() {
+            writer.add(id.clone(), plan.values(*assignment)).await?;
             self.progress.send_replace(0.5 + done as f64 / changes.len() as f64 / 2.0);
         }
         writer.flush().await?;
@@ -86,22 +101,30 @@ impl Attachment {
     fn plan(&self, file: SpooledFile, mut selected: Selected) -> Result<(Plan, Changes), Problem> {
         selected.sort_by_path();
         let targets: Vec<_> = selected.files.iter().map(target).collect();
-        let mut plan = microtome_sheet::plan(BufReader::new(file), &targets, &self.options).map_err(bad_request)?;
-        plan.report.notes.extend(selected.notes);
+        let stored = StoredAttributes(&selected);
+        let mut plan =
+            microtome_sheet::plan(BufReader::new(file), &targets, &stored, &self.options).map_err(bad_request)?;
+        plan.report.notes.extend_from_slice(&selected.notes);
         plan.report.columns = plan.report.columns.iter().map(|name| nfc(name)).collect();
         check_names(&plan.report.columns)
             .map_err(|reason| bad_request(format!("{reason}. Rename the column, or give --omit")))?;
         let subject = self.app.subject(&self.caller)?;
         let mut changes = Vec::new();
         let mut counts = AttributeChanges::default();
-        for &(target, row) in &plan.assignments {
-            let id = &selected.files[target].id;
-            let values = plan.values(row);
+        for &assignment in &plan.assignments {
+            let id = &selected.files[assignment.target].id;
+            let values = plan.values(assignment);
             if self.app.read_state(|view| preview(view, &subject, id, &plan.report.columns, &values, &mut counts))? {
-                changes.push((id.clone(), row));
+                changes.push((id.clone(), assignment));
             }
         }
         plan.report.changes = counts;
+        let written: Vec<_> = changes.iter().map(|(_, assignment)| *assignment).collect();
+        plan.report.overwritten = plan.overwritten(&written, &targets, &stored);
+        // The report then tells stored values, also in a dry run.
+        if plan.report.attribute.is_some() || !plan.report.overwritten.is_empty() {
+            self.reader.got_rows(plan.assignments.iter().map(|it| &selected.files[it.target]));
+        }
         Ok((plan, changes))
     }
 }
@@ -114,5 +137,6 @@ fn target(file: &SelectedFile) -> Target<'_> {
         case: &file.case,
         place: file.case_id.as_ref().map_or(&file.space, |id| id.as_str()),
         is_slide: file.kind == MaterialKind::Slide,
+        stain: &file.stain,
     }
 }

@@ -1,0 +1,58 @@
+//! A table of results that comes back as a sheet. What nobody has changed in it must change nothing.
+
+use crate::{plan::Plan, slides::Slides, table::is_same_name};
+use std::collections::HashMap;
+
+/// Every table of results has the first four.
+const OWN_COLUMNS: [&str; 11] =
+    ["input", "path", "name", "case", "region", "region_class", "space", "kind", "verdict", "barcode", "created"];
+
+pub(crate) fn is_one(names: &[String]) -> bool {
+    OWN_COLUMNS[..4].iter().all(|wanted| names.iter().any(|name| name == wanted))
+}
+
+/// Returns the columns that are no attributes.
+pub(crate) fn own_columns(names: &[String]) -> Vec<String> {
+    if !is_one(names) {
+        return Vec::new();
+    }
+    let analyses: Vec<_> = names
+        .iter()
+        .filter_map(|name| name.strip_suffix("state"))
+        .filter(|prefix| prefix.ends_with('.') && names.contains(&format!("{prefix}run")))
+        .collect();
+    let is_own =
+        |name: &&String| OWN_COLUMNS.contains(&name.as_str()) || analyses.iter().any(|prefix| name.starts_with(prefix));
+    names.iter().filter(is_own).cloned().collect()
+}
+
+/// Returns the stored values whose cells differ from them only by the download or by a spreadsheet program.
+pub(crate) fn kept_values(plan: &Plan, slides: &Slides<'_>) -> HashMap<(usize, usize), String> {
+    let mut kept = HashMap::new();
+    for (position, name) in plan.report.columns.iter().enumerate() {
+        let column = plan.columns[position].0;
+        let values = slides.attributes.values(name);
+        let is_stain = is_same_name(name, "stain");
+        for &assignment in &plan.assignments {
+            let stored = values[assignment.target];
+            let row = &plan.rows[assignment.row];
+            // A stain that was read from a name stays a guess.
+            let shown = if is_stain && stored.is_empty() { slides.targets[assignment.target].stain } else { stored };
+            if plan.value(assignment, position) != stored && is_same(row.cell(column), row.is_typed(column), shown) {
+                kept.insert((assignment.target, position), stored.to_owned());
+            }
+        }
+    }
+    kept
+}
+
+fn is_same(cell: &str, is_typed: bool, shown: &str) -> bool {
+    let shown = shown.trim();
+    if !is_typed {
+        // CSV guards what could be a formula, and a workbook that was made from it keeps the apostrophe.
+        return cell == shown || (cell.strip_prefix('\'') == Some(shown) && microtome_proto::audit::is_formula(shown));
+    }
+    // A spreadsheet keeps 15 digits of a number, and nothing of its spelling.
+    let digits = |text: &str| text.parse::<f64>().ok().map(|number| format!("{number:.14e}"));
+    cell.eq_ignore_ascii_case(shown) || (digits(cell).is_some() && digits(cell) == digits(shown))
+}
