@@ -9,7 +9,8 @@ pub struct SlideFrame {
     pub(crate) extent: Extent,
     /// The corner of the scanned area, unless it is that of the slide.
     pub bounds_offset: Option<[i64; 2]>,
-    pub(crate) microns_per_pixel: Option<(f64, f64)>,
+    /// The width and the height of a pixel.
+    pub microns_per_pixel: Option<(f64, f64)>,
     /// Of a Hamamatsu slide: nanometres from the centre of the glass to that of the image.
     centre_offset: Option<(f64, f64)>,
 }

@@ -30,12 +30,17 @@ pub enum ClassMember {
     Tile,
 }
 
+/// Empty if it has none. QuPath's derived classes are written like `Tumor: Positive`.
+pub(crate) fn class_of(feature: &Value) -> String {
+    let class = &feature["properties"][CLASS];
+    let derived: Vec<_> = class["names"].as_array().into_iter().flatten().filter_map(Value::as_str).collect();
+    class["name"].as_str().map_or_else(|| derived.join(": "), str::to_owned)
+}
+
 /// `None` unless a feature has an area and this class, in any letter case. Cells and other detections do not count.
 pub fn member_of_class(feature: &Value, class: &str) -> Option<ClassMember> {
     let properties = &feature["properties"];
-    let derived: Vec<_> =
-        properties[CLASS]["names"].as_array().into_iter().flatten().filter_map(Value::as_str).collect();
-    let name = properties[CLASS]["name"].as_str().map_or_else(|| derived.join(": "), str::to_owned);
+    let name = class_of(feature);
     let has_area =
         matches!(feature["geometry"]["type"].as_str(), Some("Polygon" | "MultiPolygon" | "GeometryCollection"));
     if !has_area || name.trim().to_lowercase() != class.trim().to_lowercase() {
