@@ -54,6 +54,17 @@ pub fn resolve_pipeline(
     Ok(installed.or(built_in))
 }
 
+/// Returns the full name of a space's pipeline that was named without its space.
+///
+/// # Errors
+/// Fails if the state cannot be read.
+pub fn name_with_space(view: &dyn StateReader, caller: &Subject, name: &str) -> Result<Option<String>, StateError> {
+    Ok(match newest(view, caller, |_, installed, _| installed.manifest.name == name)? {
+        Some(ResolvedPipeline::Installed(_, _, space)) => Some(name_in(space.as_deref(), name)),
+        _ => None,
+    })
+}
+
 /// Looks up the pipeline that lists an image name under `tes_images`. In a space, the name starts with `SPACE/`.
 ///
 /// # Errors

@@ -10,7 +10,7 @@ use crate::{
         outcome::Outcome,
         pipelines::{
             commands::PipelineCommand,
-            resolve::{ResolvedPipeline, resolve_pipeline},
+            resolve::{ResolvedPipeline, name_with_space, resolve_pipeline},
         },
         runs::{
             commands::NewRun,
@@ -224,10 +224,15 @@ impl App {
     }
 
     pub(crate) fn resolve_pipeline(&self, caller: &Subject, reference: &str) -> Result<ResolvedPipeline, Problem> {
-        self.read_state(|view| resolve_pipeline(view, caller, reference))?.ok_or_else(|| {
-            let label: String = reference.chars().filter(|char| !char.is_control()).take(60).collect();
-            Problem::new(Code::BadRun, format!("there is no pipeline '{label}'"))
-        })
+        if let Some(found) = self.read_state(|view| resolve_pipeline(view, caller, reference))? {
+            return Ok(found);
+        }
+        let label: String = reference.chars().filter(|char| !char.is_control()).take(60).collect();
+        let hint = match self.read_state(|view| name_with_space(view, caller, reference))? {
+            Some(name) => format!(": one in a space is named like '{name}'"),
+            None => String::new(),
+        };
+        Err(Problem::new(Code::BadRun, format!("there is no pipeline '{label}'{hint}")))
     }
 
     /// Checks that all notification recipients are allowed.
