@@ -32,6 +32,12 @@ pub(crate) fn set_attributes(body: &impl Serialize) -> Result<Call, ClientError>
 /// Attaches the rows of a sheet to the selected files.
 pub(crate) fn attach_sheet() -> Call { Call::new(Method::POST, "/v1/attributes/import") }
 
+/// Undoes the last sheet in the places of the selected files.
+pub(crate) fn undo_sheet(body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::POST, "/v1/attributes/undo").json(body) }
+
+/// Corrects how attributes are read in the places of the selected files.
+pub(crate) fn correct_columns(body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::POST, "/v1/columns").json(body) }
+
 /// Lists the audit log, newest first.
 pub(crate) fn list_audit() -> Call { Call::new(Method::GET, "/v1/audit") }
 

@@ -4,10 +4,11 @@ use crate::{Client, ClientError, generated_requests, json_lines::read_until, sea
 use microtome_proto::{
     Code, Extended, Problem,
     attributes::{AttributeChanges, SetAttributes},
+    columns::{CorrectColumns, CorrectedColumns},
     page::PageQuery,
     search::MaterialSearch,
-    selection::{SearchAdditions, Selection, SelectionPage},
-    sheet::{AttachOptions, AttachReport},
+    selection::{SearchAdditions, Selection, SelectionOrder, SelectionPage},
+    sheet::{AttachOptions, AttachReport, UndoReport, UndoSheet},
     table::{TableEnd, TableLine, TableQuery, TableRow},
     worklist::{MaterialsWithProgress, VerdictQuery},
 };
@@ -19,6 +20,20 @@ impl Client {
     /// A filter that cannot be read, or names an unknown column, is a `bad_request`.
     pub async fn selection(&self, selection: &Selection, query: &PageQuery) -> Result<SelectionPage, ClientError> {
         self.send_json(&with_fields(with_fields(generated_requests::list_selection(), selection), query)).await
+    }
+
+    /// Like [`Self::selection`], arranged as `order` says.
+    ///
+    /// # Errors
+    /// As for [`Self::selection`].
+    pub async fn arranged_selection(
+        &self,
+        selection: &Selection,
+        order: &SelectionOrder,
+        query: &PageQuery,
+    ) -> Result<SelectionPage, ClientError> {
+        let call = with_fields(with_fields(generated_requests::list_selection(), selection), order);
+        self.send_json(&with_fields(call, query)).await
     }
 
     /// Like [`Self::search_slides`], within a selection.
@@ -89,6 +104,26 @@ impl Client {
             progress,
         )
         .await
+    }
+
+    /// `POST /v1/attributes/undo`.
+    ///
+    /// # Errors
+    /// If there is no sheet to undo, that is `not_found`.
+    pub async fn undo_sheet(&self, selection: &Selection, request: &UndoSheet) -> Result<UndoReport, ClientError> {
+        self.send_json(&with_fields(generated_requests::undo_sheet(request)?, selection)).await
+    }
+
+    /// `POST /v1/columns`.
+    ///
+    /// # Errors
+    /// An unknown column is a `bad_request`.
+    pub async fn correct_columns(
+        &self,
+        selection: &Selection,
+        request: &CorrectColumns,
+    ) -> Result<CorrectedColumns, ClientError> {
+        self.send_json(&with_fields(generated_requests::correct_columns(request)?, selection)).await
     }
 
     /// `POST /v1/attributes`.

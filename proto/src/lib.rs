@@ -22,6 +22,7 @@ pub mod calibration;
 pub mod capacity;
 pub mod case_number;
 pub mod cluster;
+pub mod columns;
 mod compat;
 pub mod consultation;
 #[doc(hidden)]

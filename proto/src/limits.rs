@@ -216,6 +216,14 @@ pub const FILTER_LEN_MAX: usize = 16 << 10;
 pub const FILTER_TERMS_MAX: usize = 100;
 /// Maximum columns of a table of results. Excel shows no more.
 pub const TABLE_COLUMNS_MAX: usize = 16_384;
+/// Different results in one filter with its sorting. Each costs a look at the runs of all files.
+pub const RESULT_COLUMNS_MAX: usize = 16;
+/// Columns that one place describes.
+pub const DESCRIBED_COLUMNS_MAX: usize = 2_000;
+/// Marks for missing values in one column, and likewise texts that are none.
+pub const COLUMN_MARKS_MAX: usize = 50;
+/// Bytes in one such mark.
+pub const COLUMN_MARK_LEN_MAX: usize = 100;
 /// Maximum batches side by side in a table.
 pub const TABLE_BATCHES_MAX: usize = 1_000;
 /// Maximum rows of an attached sheet, below its header.

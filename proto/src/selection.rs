@@ -1,6 +1,6 @@
 //! Selections, which say which files are meant.
 
-use crate::{MaterialId, material::FullMaterial};
+use crate::{MaterialId, columns::ColumnDescription, material::FullMaterial};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -37,6 +37,8 @@ pub struct SelectionOrder {
     pub descending: Option<bool>,
     /// Begins the page a few files before this one, and lists only slides.
     pub around: Option<MaterialId>,
+    /// Gives the cells as their columns are described, and adds the main figures of each file's results.
+    pub described: Option<bool>,
 }
 
 /// A page of a selection.
@@ -53,6 +55,9 @@ pub struct SelectionPage {
     pub slides: u64,
     /// The columns that have values in the space, as filters name them.
     pub columns: Vec<String>,
+    /// With `described`: how the attributes among them are read, as far as that is known.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub descriptions: Vec<ColumnDescription>,
     /// The first 1,000 folders directly below the prefix, with their numbers of selected files.
     pub folders: BTreeMap<String, u64>,
     /// Number of all such folders.

@@ -1,8 +1,15 @@
 //! Attaches the rows of a spreadsheet to files: `POST /v1/attributes/import`.
 
-use crate::attributes::{AttributeChanges, Findings};
+use crate::{
+    Timestamp,
+    attributes::{AttributeChanges, Findings},
+    columns::ColumnDescription,
+    text::one_line,
+};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+
+const EXAMPLES_MAX: usize = 3;
 
 /// How to read a sheet. What is omitted is found out, and if that is unsure, the error asks for it.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -27,6 +34,10 @@ pub struct AttachOptions {
     pub decimal: Option<DecimalSign>,
     /// Columns whose text is never taken for dates or numbers, one on each line.
     pub text: Option<String>,
+    /// Columns that are stored as they are written, but may have any type, one on each line.
+    pub verbatim: Option<String>,
+    /// Each column lists the slides of one group. They get its title as the attribute of this name.
+    pub lists: Option<String>,
     /// Columns that are not attached, one on each line.
     pub omit: Option<String>,
     /// The columns that are attached, one on each line. By default all.
@@ -103,6 +114,9 @@ pub struct AttachReport {
     pub attribute: Option<String>,
     /// The attributes.
     pub columns: Vec<String>,
+    /// How those with values are read from now on.
+    #[serde(default)]
+    pub descriptions: Vec<ColumnDescription>,
     /// Rows that have their slides.
     pub matched: Findings,
     /// Rows that match no slide.
@@ -132,4 +146,55 @@ pub struct OverwrittenColumn {
     pub removed: u64,
     /// A few different changes, each with a file, its old value and its new one.
     pub examples: Vec<String>,
+}
+
+impl OverwrittenColumn {
+    /// Counts the change of a file's value. An empty one is none.
+    pub fn add(&mut self, path: &str, old: &str, new: &str) {
+        if new.is_empty() {
+            self.removed += 1;
+        } else {
+            self.replaced += 1;
+        }
+        if self.examples.len() == EXAMPLES_MAX {
+            return;
+        }
+        let change = match (old, new) {
+            ("", _) => format!(": '{new:.60}' returns"),
+            (_, "") => format!(": '{old:.60}' is removed"),
+            _ => format!(": '{old:.60}' becomes '{new:.60}'"),
+        };
+        let change = one_line(&change);
+        if !self.examples.iter().any(|example| example.ends_with(&change)) {
+            self.examples.push(one_line(path) + &change);
+        }
+    }
+}
+
+/// `POST /v1/attributes/undo`.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+#[non_exhaustive]
+pub struct UndoSheet {
+    /// Only reports.
+    pub dry_run: bool,
+    /// Refuses if the last sheet is no longer that of this report's `attached_at`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub attached_at: Option<Timestamp>,
+}
+
+/// What undoing the last sheet has changed, or would change.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[non_exhaustive]
+pub struct UndoReport {
+    /// Whether the files have their earlier values again.
+    pub stored: bool,
+    /// When the sheet was attached.
+    pub attached_at: Timestamp,
+    /// Number of files that it has changed.
+    pub files: u64,
+    /// The columns in which its values give way.
+    pub overwritten: Vec<OverwrittenColumn>,
+    /// What stays as it is.
+    pub notes: Vec<String>,
 }

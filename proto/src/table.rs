@@ -12,6 +12,13 @@ pub struct TableQuery {
     pub pipeline: Option<String>,
     /// Instead of a selection, the files and results of these batches, separated by commas.
     pub batches: Option<String>,
+    /// Gives attributes as their columns are described: with their type and position, and without the marks for missing
+    /// values. Also adds the results of each pipeline's newest version under names without the version.
+    pub described: Option<bool>,
+    /// Of each pipeline only the newest version, under names without the version.
+    pub newest: Option<bool>,
+    /// A row for each mark that was drawn on the files, in place of their results.
+    pub marks: Option<bool>,
 }
 
 /// Values by the [key](TableColumn::key) of their column. Attributes are always text here.
@@ -50,8 +57,11 @@ pub struct TableColumn {
     pub key: String,
     /// Its name for people. No other column has it.
     pub title: String,
-    /// The narrowest type that holds all its values.
+    /// The narrowest type that holds all its values. That of a described attribute may not fit some, which a note counts.
     pub kind: ColumnKind,
+    /// Whether its numbers are per cent.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_percent: bool,
     /// The value of the rows that lack it.
     pub otherwise: serde_json::Value,
 }
@@ -70,4 +80,6 @@ pub enum ColumnKind {
     /// Anything.
     #[default]
     Text,
+    /// Such as `2026-01-31` or `2026-01-31 14:30:00`. Only a table with `described` has it.
+    Date,
 }

@@ -46,6 +46,8 @@ fn documented() -> Vec<Limit> {
         "a material's metadata": METADATA_ENTRIES_MAX "entries", METADATA_LEN_MAX "KiB";
         "a filter": FILTER_LEN_MAX "KiB", FILTER_TERMS_MAX "conditions";
         "an attached sheet": SHEET_ROWS_MAX "rows", SHEET_COLUMNS_MAX "columns", SHEET_CELLS_MAX "cells", SHEET_LEN_MAX "MiB", WORKBOOK_LEN_MAX "MiB";
+        "described columns": DESCRIBED_COLUMNS_MAX "in a space or team", COLUMN_MARKS_MAX "marks", COLUMN_MARK_LEN_MAX "bytes";
+        "results in a filter": RESULT_COLUMNS_MAX "different";
         "a table of results": TABLE_COLUMNS_MAX "columns", TABLE_BATCHES_MAX "batches";
         "time until expiry": LIFE_S_MAX "years";
         "time in the trash": TRASH_KEPT_S "hours";

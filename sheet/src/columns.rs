@@ -16,6 +16,10 @@ pub(crate) fn attached(
     options: &AttachOptions,
     notes: &mut Vec<String>,
 ) -> Result<Vec<usize>, String> {
+    // The options name the lists, which have become rows.
+    if options.lists.is_some() {
+        return Ok(vec![1]);
+    }
     let omitted: Vec<_> =
         table.columns(options.omit.as_deref())?.into_iter().map(|column| comparable(&table.names[column])).collect();
     let chosen = table.columns(options.only.as_deref())?;

@@ -81,7 +81,7 @@ pub(crate) fn note_formula_errors(table: &Table, columns: &[usize], notes: &mut 
     let mut errors = cells.filter(|(row, column)| FORMULA_ERRORS.contains(&row.cell(*column)));
     if let Some((row, column)) = errors.next() {
         notes.push(format!(
-            "cells with a formula's error as their value, such as {} in {}: {}",
+            "cells with a formula's error in place of a value, such as {} in {}: {}",
             row.cell(column),
             row.address(column),
             errors.count() + 1

@@ -2,6 +2,7 @@
 
 use crate::{
     grid::Row,
+    lists,
     numbers::is_digits,
     slides::{Hit, Slides, Way},
     subject_column,
@@ -195,8 +196,10 @@ impl Candidate {
         for other in others.iter().filter(|other| 2 * other.values >= self.values) {
             if let Some(row) = rows.iter().find(|row| self.key.contradicts(other.key, slides, row)) {
                 let [one, another] = [self, other].map(|it| it.key.options(table, slides));
+                let may_be_lists = self.key.column != other.key.column && self.key.way.kind == other.key.way.kind;
+                let advice = if may_be_lists { format!(". {}", lists::ADVICE) } else { String::new() };
                 return Err(format!(
-                    "row {} names other slides with {one} than with {another}: choose one",
+                    "row {} names other slides with {one} than with {another}: choose one{advice}",
                     row.number
                 ));
             }

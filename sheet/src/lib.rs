@@ -10,6 +10,7 @@ mod dates;
 mod doubts;
 mod grid;
 mod key_column;
+mod lists;
 mod notation;
 mod numbers;
 mod overwritten;

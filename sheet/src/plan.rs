@@ -5,6 +5,7 @@ use crate::{
     columns, doubts,
     grid::Row,
     key_column::KeyColumn,
+    lists,
     notation::{self, Notation},
     returned_table,
     search::Search,
@@ -14,6 +15,7 @@ use crate::{
 };
 use microtome_proto::{
     attributes::comparable,
+    columns::is_sure_mark,
     sheet::{AttachOptions, AttachReport, MatchKind},
 };
 use std::{
@@ -26,6 +28,8 @@ pub struct Plan {
     /// Without the changes, which depend on the stored attributes.
     pub report: AttachReport,
     pub assignments: Vec<Assignment>,
+    /// For each of the report's columns, whether the person has said that it is text.
+    pub is_text: Vec<bool>,
     /// Those of the sheet, and then those that stand for several.
     pub(crate) rows: Vec<Row>,
     /// The position of each of the report's columns.
@@ -58,6 +62,9 @@ pub fn plan(
         .ok_or("no file is selected: upload the slides first")?;
     let slides = Slides::new(targets, attributes);
     let (mut table, key) = Search { slides: &slides, options, example: example.path }.in_file(file)?;
+    if options.lists.is_none() && options.by.is_none() {
+        lists::check(&table, key, &slides)?;
+    }
     if options.header_row.is_none() {
         doubts::check_header(&table, key, &slides)?;
     }
@@ -76,7 +83,10 @@ pub fn plan(
         columns.iter().map(|column| table.names[*column].trim_start_matches("attribute.").to_owned()).collect();
     doubts::note_formula_errors(&table, &columns, &mut report.notes);
     let has_returned = returned_table::is_one(&table.names);
-    let mut texts = table.columns(options.text.as_deref())?;
+    // With lists, the options name columns that have become rows.
+    let mut texts = if options.lists.is_some() { Vec::new() } else { table.columns(options.text.as_deref())? };
+    let is_text = columns.iter().map(|column| texts.contains(column)).collect();
+    texts.extend(if options.lists.is_some() { columns.clone() } else { table.columns(options.verbatim.as_deref())? });
     // Its text cells were written as text on purpose.
     if has_returned && table.grid.separator.is_none() {
         texts.extend(
@@ -88,7 +98,8 @@ pub fn plan(
     let mut notations = notation::find(&table, &figures, options, &mut report.notes)?;
     let columns = columns.into_iter().map(|column| (column, notations.remove(&column))).collect();
     let claims = claims::of(&table.grid.rows, key, &slides, has_rows_of_subjects(&table, key, options));
-    let mut plan = Plan { report, assignments: Vec::new(), rows: table.grid.rows, columns, kept: HashMap::new() };
+    let mut plan =
+        Plan { report, assignments: Vec::new(), is_text, rows: table.grid.rows, columns, kept: HashMap::new() };
     plan.assign(&claims, key, targets)?;
     if has_returned {
         plan.kept = returned_table::kept_values(&plan, &slides);
@@ -115,7 +126,8 @@ impl Plan {
         (0..self.columns.len()).map(|position| self.value(assignment, position).into_owned()).collect()
     }
 
-    pub(crate) fn value(&self, assignment: Assignment, position: usize) -> Cow<'_, str> {
+    /// Takes the position among the report's columns.
+    pub fn value(&self, assignment: Assignment, position: usize) -> Cow<'_, str> {
         match self.kept.get(&(assignment.target, position)) {
             Some(stored) => Cow::Borrowed(stored),
             None => self.cell(assignment.row, position),
@@ -178,8 +190,10 @@ impl Plan {
             }
             let mut row = Row::new(self.rows[claim.rows[0]].number);
             for (position, &(column, _)) in self.columns.iter().enumerate() {
-                let mut filled = claim.rows.iter().copied().filter(|row| !self.rows[*row].cell(column).is_empty());
-                let Some(first) = filled.next() else { continue };
+                let written = || claim.rows.iter().copied().filter(|row| !self.rows[*row].cell(column).is_empty());
+                // A row without a value contradicts none.
+                let mut filled = written().filter(|row| !is_sure_mark(self.rows[*row].cell(column)));
+                let Some(first) = filled.next().or_else(|| written().next()) else { continue };
                 let value = comparable(&self.cell(first, position));
                 if column == key.column || filled.all(|other| comparable(&self.cell(other, position)) == value) {
                     row.set(column, self.rows[first].cell(column), self.rows[first].is_typed(column))?;

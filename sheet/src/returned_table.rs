@@ -1,6 +1,10 @@
 //! A table of results that comes back as a sheet. What nobody has changed in it must change nothing.
 
-use crate::{plan::Plan, slides::Slides, table::is_same_name};
+use crate::{plan::Plan, slides::Slides};
+use microtome_proto::{
+    attributes::comparable,
+    columns::{moment, quantity},
+};
 use std::collections::HashMap;
 
 /// Every table of results has the first four.
@@ -32,13 +36,18 @@ pub(crate) fn kept_values(plan: &Plan, slides: &Slides<'_>) -> HashMap<(usize, u
     for (position, name) in plan.report.columns.iter().enumerate() {
         let column = plan.columns[position].0;
         let values = slides.attributes.values(name);
-        let is_stain = is_same_name(name, "stain");
+        let form = comparable(name);
         for &assignment in &plan.assignments {
             let stored = values[assignment.target];
             let row = &plan.rows[assignment.row];
             // A stain that was read from a name stays a guess.
-            let shown = if is_stain && stored.is_empty() { slides.targets[assignment.target].stain } else { stored };
-            if plan.value(assignment, position) != stored && is_same(row.cell(column), row.is_typed(column), shown) {
+            let typed =
+                if form == "stain" && stored.is_empty() { slides.targets[assignment.target].stain } else { stored };
+            let described = slides.attributes.description(assignment.target, &form).map(|it| it.shown(typed.trim()));
+            let is_unchanged = |shown: &str| is_same(row.cell(column), row.is_typed(column), shown);
+            if plan.value(assignment, position) != stored
+                && (is_unchanged(typed) || described.is_some_and(is_unchanged))
+            {
                 kept.insert((assignment.target, position), stored.to_owned());
             }
         }
@@ -53,6 +62,9 @@ fn is_same(cell: &str, is_typed: bool, shown: &str) -> bool {
         return cell == shown || (cell.strip_prefix('\'') == Some(shown) && microtome_proto::audit::is_formula(shown));
     }
     // A spreadsheet keeps 15 digits of a number, and nothing of its spelling.
-    let digits = |text: &str| text.parse::<f64>().ok().map(|number| format!("{number:.14e}"));
-    cell.eq_ignore_ascii_case(shown) || (digits(cell).is_some() && digits(cell) == digits(shown))
+    let digits = |text: &str| quantity(text).map(|number| format!("{number:.14e}"));
+    let seconds = |text: &str| moment(text).map(|time| time.strftime("%F %T").to_string());
+    cell.eq_ignore_ascii_case(shown)
+        || (digits(cell).is_some() && digits(cell) == digits(shown))
+        || (moment(cell).is_some() && seconds(cell) == seconds(shown))
 }

@@ -1,6 +1,8 @@
 //! Finds the one sheet of a file that is about the slides.
 
-use crate::{grid::Grid, key_column::KeyColumn, slides::Slides, table::Table, text_file, titles, workbook::Workbook};
+use crate::{
+    grid::Grid, key_column::KeyColumn, lists, slides::Slides, table::Table, text_file, titles, workbook::Workbook,
+};
 use microtome_proto::sheet::AttachOptions;
 use std::io::{BufRead, Seek};
 
@@ -76,9 +78,14 @@ impl Search<'_> {
     }
 
     fn in_grid(&self, grid: Grid) -> Result<(Table, KeyColumn), String> {
-        let table = Table::new(grid, self.options)?;
-        let named = table.columns(self.options.by.as_deref())?;
-        if let Some(key) = KeyColumn::find(&table, self.slides, self.options)? {
+        let mut table = Table::new(grid, self.options)?;
+        let mut options = self.options.clone();
+        if let Some(attribute) = &self.options.lists {
+            table = lists::unfolded(&table, attribute, &table.columns(options.omit.as_deref())?)?;
+            options.by = Some(lists::KEY_TITLE.to_owned());
+        }
+        let named = table.columns(options.by.as_deref())?;
+        if let Some(key) = KeyColumn::find(&table, self.slides, &options)? {
             return Ok((table, key));
         }
         let first = table.grid.rows.first().ok_or("there are no rows below the header")?;

@@ -1,7 +1,7 @@
 //! Finds the slides that a cell names.
 
 use crate::table::is_same_name;
-use microtome_proto::{attributes::comparable, case_number::number_key, sheet::MatchKind};
+use microtome_proto::{attributes::comparable, case_number::number_key, columns::ColumnDescription, sheet::MatchKind};
 use std::{cell::OnceCell, collections::HashMap};
 
 /// Endings that stand before another: `a.ome.tif`, `a.mrxs.zip`.
@@ -43,6 +43,11 @@ pub trait Attributes {
 
     /// Returns a value for each target. It is empty where a target lacks the attribute.
     fn values(&self, name: &str) -> Vec<&str>;
+
+    /// Returns how a target's place reads an attribute. It takes the comparable form of the name.
+    fn description(&self, _target: usize, _form: &str) -> Option<&ColumnDescription> {
+        None
+    }
 }
 
 /// The positions of the targets under one text.
@@ -158,8 +163,10 @@ impl<'a> Slides<'a> {
     fn index_values(&self, attribute: usize) -> Index {
         let mut index = Index::default();
         let values = self.attributes.values(&self.attribute_names[attribute]);
+        let form = comparable(&self.attribute_names[attribute]);
         for (position, (target, value)) in self.targets.iter().zip(values).enumerate() {
-            if self.is_main(target) && !value.is_empty() {
+            let is_missing = self.attributes.description(position, &form).is_some_and(|it| it.is_missing(value));
+            if self.is_main(target) && !value.is_empty() && !is_missing {
                 index.add(&comparable(value), position, Some(target.study()));
             }
         }

@@ -152,6 +152,8 @@ fn dispatch(txn: &mut StateTransaction<'_>, proposal: &Proposal, command: &Comma
             Ok(Outcome::Done)
         }
         Command::SetAttributes(table) => crate::attributes::apply::set(txn, at, by, table),
+        Command::DescribeColumns(columns) => crate::attributes::describing::apply(txn, columns),
+        Command::UndoSheet { sheet, materials } => crate::attributes::undo::apply(txn, at, by, *sheet, materials),
         Command::Source { space, step } => crate::sources::apply::apply(txn, at, space, step),
         Command::S3(command) => s3::apply::apply(txn, at, command),
         Command::Share(command) => shares::apply::apply(txn, at, command),

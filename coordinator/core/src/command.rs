@@ -23,10 +23,17 @@ use super::{
     state::tables::is_default,
 };
 use crate::{
-    accounts::provider_login::ProviderLogin, admission::commands::AdmissionCommand, arrivals::commands::ArrivalCommand,
-    attributes::apply::AttributeRows, deletions::commands::DeletionCommand, holds::places::HoldCommand,
-    intake::commands::IntakeCommand, sources::commands::SourceCommand, standby::commands::StandbyCommand,
-    versions::Edited, worklist::commands::WorklistCommand,
+    accounts::provider_login::ProviderLogin,
+    admission::commands::AdmissionCommand,
+    arrivals::commands::ArrivalCommand,
+    attributes::{apply::AttributeRows, describing::DescribeColumns},
+    deletions::commands::DeletionCommand,
+    holds::places::HoldCommand,
+    intake::commands::IntakeCommand,
+    sources::commands::SourceCommand,
+    standby::commands::StandbyCommand,
+    versions::Edited,
+    worklist::commands::WorklistCommand,
 };
 use microtome_proto::{
     CaseId, ClusterId, Generation, MaterialId, NodeId, RunId, Timestamp,
@@ -176,6 +183,12 @@ pub enum Command {
         case: Option<CaseId>,
     },
     SetAttributes(AttributeRows),
+    DescribeColumns(DescribeColumns),
+    /// Gives files the values that the sheet of this time has replaced.
+    UndoSheet {
+        sheet: Timestamp,
+        materials: Vec<MaterialId>,
+    },
     Source {
         space: String,
         step: SourceCommand,

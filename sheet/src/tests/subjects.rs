@@ -152,3 +152,19 @@ fn random_sheets_give_each_slide_what_its_own_patient_has() {
         check(&paths.iter().map(String::as_str).collect::<Vec<_>>(), &[], &text, &expected);
     }
 }
+
+#[test]
+fn columns_that_list_slides_become_one_attribute() {
+    let slides = ["a.svs", "b.svs", "c.svs", "d.svs"];
+    let splits = ",train,val\n0,a,d\n1,b,\n2,c,";
+    check(&slides, &[], splits, "give --lists");
+    check(&slides, &[], ",train,val\n0,a,c\n1,b,d", "give --lists");
+    let unfolded = attach(&slides, &[], splits, |options| options.lists = Some("split".into()));
+    assert_eq!(shown(unfolded), "0:train 1:train 2:train 3:val ");
+    check(&slides, &[], "slide,control\na,b\nb,\nc,", "0:a|b 1:b| 2:c| ");
+}
+
+#[test]
+fn a_row_without_a_value_contradicts_no_other_row_of_its_patient() {
+    check(&PATIENTS, &[], "patient,age,drug\nP10,'--,'--\nP10,61,'--", "2:P10|61|'-- ");
+}

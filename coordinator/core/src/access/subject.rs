@@ -136,6 +136,11 @@ impl Subject {
         self.is_administrator && self.scope == Scope::Everything
     }
 
+    /// Whether its roles alone decide what it may do: it has logged in, and no token narrows that.
+    pub(crate) fn has_full_login(&self) -> bool {
+        !self.is_anonymous() && self.scope == Scope::Everything
+    }
+
     pub const fn user(&self) -> Option<&UserId> {
         self.account.as_ref()
     }

@@ -6,6 +6,7 @@ use super::{
 };
 use crate::{
     apply_error::{ApplyError, ApplyResult, reject},
+    attributes::{describing, records::ColumnPlace},
     cluster::id_allocation::{meta, next_counter},
     compat::since,
     idempotency::{RequestRecord, Requests, key_reused, previous_request},
@@ -87,6 +88,7 @@ pub(crate) fn delete(txn: &mut StateTransaction<'_>, team: &TeamId) -> ApplyResu
         txn.remove::<Requests>(request);
     }
     txn.remove::<Teams>(team);
+    describing::forget(txn, &ColumnPlace::of_team(team))?;
     forget_later_claims(txn, &record)?;
     if txn.get_record::<IntakeRules>(team)?.is_some() {
         txn.remove::<IntakeRules>(team);

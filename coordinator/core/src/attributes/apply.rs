@@ -1,6 +1,9 @@
 //! The command that sets attributes, and its preview.
 
-use super::entries;
+use super::{
+    entries::{self, Metadata},
+    undo,
+};
 use crate::{
     access::{Action, Resource, Subject},
     apply_error::{ApplyError, ApplyResult, reject},
@@ -32,6 +35,9 @@ pub struct AttributeRows {
     pub names: Vec<String>,
     /// Each file with a value for each name.
     pub rows: Vec<(MaterialId, Vec<String>)>,
+    /// When the sheet was attached from which they come. What they replace is then kept.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub sheet: Option<Timestamp>,
 }
 
 pub(crate) fn set(
@@ -42,29 +48,45 @@ pub(crate) fn set(
 ) -> ApplyResult {
     for (id, values) in &table.rows {
         let before = require_complete(txn, id)?;
-        let mut after = before.clone();
-        let mut names = entries::set(&mut after.spec.terms.metadata, &table.names, values).names;
-        if names.is_empty() {
-            continue;
+        let mut metadata = before.spec.terms.metadata.clone();
+        let names = entries::set(&mut metadata, &table.names, values).names;
+        if !names.is_empty() {
+            undo::remember(txn, id, &before.spec.terms.metadata, &names, table.sheet)?;
+            store(txn, at, by, id, &before, metadata, names)?;
         }
-        if let Err(reason) = entries::check_size(&after.spec.terms.metadata) {
-            return reject(Code::BadRequest, format!("{id}: {reason}"));
-        }
-        let sizes = [&before, &after].map(|record| corrected_pixel_size(&record.spec.terms.metadata));
-        store_material(txn, at, id, Some(&before), after)?;
-        file_changed(txn, at, &before)?;
-        let others = names.split_off(names.len().min(AUDITED_NAMES_MAX)).len();
-        let mut detail = names.join(", ");
-        if others > 0 {
-            detail += &format!(" and {others} more");
-        }
-        // Unlike other values, these say nothing about a patient.
-        if sizes[0] != sizes[1] {
-            detail += &format!("; pixel size from {} to {}", name_of_size(sizes[0]), name_of_size(sizes[1]));
-        }
-        append(txn, at, by.cloned().unwrap_or_else(automatic), AuditEvent::new("set_attributes", id).with(detail))?;
     }
     Ok(Outcome::Done)
+}
+
+/// Gives a file other metadata, in which the entries of these names differ.
+pub(super) fn store(
+    txn: &mut StateTransaction<'_>,
+    at: Timestamp,
+    by: Option<&Actor>,
+    id: &MaterialId,
+    before: &MaterialRecord,
+    metadata: Metadata,
+    mut names: Vec<&str>,
+) -> Result<(), ApplyError> {
+    if let Err(reason) = entries::check_size(&metadata) {
+        return reject(Code::BadRequest, format!("{id}: {reason}"));
+    }
+    let sizes = [&before.spec.terms.metadata, &metadata].map(corrected_pixel_size);
+    let mut after = before.clone();
+    after.spec.terms.metadata = metadata;
+    store_material(txn, at, id, Some(before), after)?;
+    file_changed(txn, at, before)?;
+    let others = names.split_off(names.len().min(AUDITED_NAMES_MAX)).len();
+    let mut detail = names.join(", ");
+    if others > 0 {
+        detail += &format!(" and {others} more");
+    }
+    // Unlike other values, these say nothing about a patient.
+    if sizes[0] != sizes[1] {
+        detail += &format!("; pixel size from {} to {}", name_of_size(sizes[0]), name_of_size(sizes[1]));
+    }
+    append(txn, at, by.cloned().unwrap_or_else(automatic), AuditEvent::new("set_attributes", id).with(detail))?;
+    Ok(())
 }
 
 /// Counts what the values would do to a file. Returns whether there is something to write.

@@ -7,7 +7,7 @@ use microtome_proto::{
 };
 use std::collections::{BTreeMap, BTreeSet};
 
-type Metadata = BTreeMap<String, String>;
+pub(super) type Metadata = BTreeMap<String, String>;
 
 pub(crate) fn is_attached(stored_name: &str) -> bool {
     stored_name.starts_with(ATTACHED_MARK)

@@ -1,4 +1,11 @@
 //! Changes a file's metadata after its upload. Such attached entries have fewer readers than the file.
+//!
+//! Values are stored as the text that was typed. What that text means is [described](records::PlaceColumns) once for a place.
 
 pub mod apply;
+pub mod corrections;
+pub mod describing;
 pub mod entries;
+pub mod records;
+mod survey;
+pub mod undo;

@@ -99,8 +99,13 @@ pub(super) fn coverage<'a>(command: &'a Command, outcome: &Outcome) -> Coverage<
         }
         Command::Hold(HoldCommand::Spread { .. }) => Exempt("brings a hold that has its entry to the files"),
         Command::Annotate(edits) => of_annotations(edits, outcome),
+        Command::DescribeColumns(command) => {
+            let names: Vec<_> = command.columns.iter().map(|column| column.name.as_str()).collect();
+            Entry(AuditEvent::new("describe_columns", command.place.name()).with(format!("{:.200}", names.join(", "))))
+        }
         Command::RecordAccesses { .. }
         | Command::SetAttributes(_)
+        | Command::UndoSheet { .. }
         | Command::Together { .. }
         | Command::Arrival(ArrivalCommand::Settle { .. }) => OwnEntries,
         Command::Arrival(ArrivalCommand::Rename { material, from, to }) => {

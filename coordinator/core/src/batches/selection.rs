@@ -17,7 +17,10 @@ use crate::{
         obstacles::{NO_MATERIALS, NOTHING_TO_DO},
         owed::HandledArrivals,
     },
-    selection::{Selected, Selector, rows::SelectedFile},
+    selection::{
+        Selected, Selector,
+        rows::{DescriptionReader, SelectedFile},
+    },
     state::{
         catalog::OwedArrivals,
         key_encoding,
@@ -183,13 +186,14 @@ impl BatchSelection {
         let Ok(selector) = Selector::new(&self.selection().unwrap_or_default()) else { return Ok(()) };
         let taken: BTreeSet<_> = self.backlog.sequences.iter().copied().collect();
         let prefix = key_encoding::numbered(schedule.as_str());
+        let mut places = DescriptionReader::default();
         let mut after = None;
         while let Some(key) = state.briefly(|view| view.scan_keys::<OwedArrivals>(&prefix, after.as_ref()).next()) {
             let (_, id) = after.insert(key?);
             state.briefly(|view| {
                 // One that the filter leaves out stays owed, because its attributes may come later.
                 if self.is_due(view, id)?
-                    && let Some(file) = SelectedFile::load(view, &self.caller, id)?
+                    && let Some(file) = SelectedFile::load(view, &self.caller, id, &mut places)?
                     && selector.matches(&file)
                     && !taken.contains(&file.sequence)
                 {

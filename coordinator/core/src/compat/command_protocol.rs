@@ -36,6 +36,8 @@ impl Command {
             Self::Together { commands } => commands.iter().map(Self::protocol).fold(ARRIVALS, u32::max),
             Self::Deletion(_)
             | Self::Hold(_)
+            | Self::DescribeColumns(_)
+            | Self::UndoSheet { .. }
             | Self::Audit(AuditCommand::RecordReads { .. })
             | Self::RequireVersion { .. }
             | Self::Arrival(ArrivalCommand::Restate { .. })
@@ -45,6 +47,7 @@ impl Command {
             {
                 UNDO
             }
+            Self::SetAttributes(table) if table.sheet.is_some() => UNDO,
             Self::Account(AccountCommand::CreateCase(new)) if new.identity.is_some() => ARRIVALS,
             Self::CreateMaterial(new) if !is_default(&new.spec.lineage) => ARRIVALS,
             Self::ConcatenateParts(new) if !is_default(&new.spec.lineage) => ARRIVALS,

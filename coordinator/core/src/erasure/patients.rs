@@ -2,6 +2,7 @@
 
 use super::scope::Scope;
 use crate::{
+    attributes::records::EarlierValues,
     deletions::records::KeptCases,
     intake::records::Announcements,
     materials::records::Materials,
@@ -41,6 +42,26 @@ impl Patients {
         let marks: BTreeSet<_> = self.erased.iter().filter_map(|id| mark_of(id)).collect();
         let theirs = self.announced.iter().filter(|(_, id)| mark_of(id).is_some_and(|mark| marks.contains(&mark)));
         theirs.map(|(case, _)| case.clone()).filter(|case| !scope.cases.contains_key(case)).collect()
+    }
+
+    /// A row that was given to the wrong slide stays there for the undo of its correction.
+    pub(super) fn files_that_had_their_id(
+        &self,
+        view: &dyn StateReader,
+        scope: &Scope,
+    ) -> Result<BTreeSet<MaterialId>, StateError> {
+        let mut found = BTreeSet::new();
+        if self.erased.is_empty() {
+            return Ok(found);
+        }
+        for entry in view.scan_records::<EarlierValues>(&[], None) {
+            let (id, earlier) = entry?;
+            let mut values = earlier.entries.values().flat_map(BTreeMap::values);
+            if !scope.has(&id) && values.any(|value| value.len() >= ID_LEN_MIN && self.erased.contains(value)) {
+                found.insert(id);
+            }
+        }
+        Ok(found)
     }
 
     pub(super) fn files_with_their_id(

@@ -43,6 +43,9 @@ pub fn preview(view: &dyn StateReader, scope: &Scope) -> Result<Erasure, StateEr
     erasure.remains.extend(if_any("this cluster", "other cases of the same patient", &cases, UNTIL_ERASED));
     let files = patients.files_with_their_id(view, scope)?;
     erasure.remains.extend(if_any("this cluster", "files with the patient's id in an attribute", &files, UNTIL_ERASED));
+    let corrected = patients.files_that_had_their_id(view, scope)?;
+    let what = "files that had the patient's id before their last sheet, which is kept for an undo";
+    erasure.remains.extend(if_any("this cluster", what, &corrected, "another sheet changes them"));
     let copies = copies(view, scope)?;
     erasure.remains.extend(if_any("this cluster", "other uploads of the same bytes", &copies, UNTIL_ERASED));
     erasure.remains.extend(earlier_versions(view, scope)?);

@@ -9,7 +9,7 @@ use crate::{
     accounts::{cases, records::MaterialsByCase},
     annotations,
     apply_error::{ApplyError, reject},
-    archive, arrivals,
+    archive, arrivals, attributes,
     cluster::{
         id_allocation::meta,
         records::{Meta, has_grants},
@@ -188,6 +188,9 @@ pub(crate) fn write_with_indexes(
     match after {
         Some(record) => txn.put::<Materials>(id, record)?,
         None => txn.remove::<Materials>(id),
+    }
+    if after.is_none_or(MaterialRecord::is_deleted_for_good) {
+        attributes::undo::forget(txn, id)?;
     }
     match (before.and_then(|record| record.request.as_ref()), after.and_then(|record| record.request.as_ref())) {
         (None, Some(request)) => txn.put::<Requests>(request, &RequestRecord::Material(id.clone()))?,

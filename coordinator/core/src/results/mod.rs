@@ -2,6 +2,7 @@
 
 pub mod apply;
 pub mod dependents;
+pub(crate) mod figures;
 pub(crate) mod keys;
 pub(crate) mod of_slide;
 pub(crate) mod outdated;

@@ -16,7 +16,7 @@ use crate::{
         reader::{StateError, StateReader, TableReader as _},
     },
 };
-use microtome_proto::{MaterialId, RunId, run::RunState, search::MaterialKind};
+use microtome_proto::{MaterialId, RunId, pipeline::BUILT_IN, run::RunState, search::MaterialKind};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -52,6 +52,10 @@ pub(crate) struct ResultFinder {
     judge: Judge,
     /// The runs that were met, but belong to no single slide.
     pub(crate) of_several_slides: BTreeSet<RunId>,
+    /// Whether the last slide has a run with other inputs. Who reads that depends on more than the slide.
+    pub(crate) has_met_companions: bool,
+    /// For the name of a pipeline, its newest version.
+    newest: BTreeMap<String, Option<String>>,
 }
 
 impl ResultFinder {
@@ -68,10 +72,15 @@ impl ResultFinder {
     ) -> Result<Vec<SlideResult>, StateError> {
         let mut ids = runs_on(view, slide)?;
         ids.sort_by_cached_key(key_encoding::run_newest_first);
+        self.has_met_companions = false;
         let mut chosen = BTreeMap::<_, SlideResult>::new();
         for id in ids {
             let Some(run) = view.get_record::<Runs>(&id)? else { continue };
-            if !self.is_wanted(&run) || !caller.may(view, Action::Read, Resource::Run(&run))? {
+            if !self.is_wanted(&run) {
+                continue;
+            }
+            self.has_met_companions |= run.inputs.len() > 1;
+            if !caller.may(view, Action::Read, Resource::Run(&run))? {
                 continue;
             }
             let Some(analysed) = slide_of(view, &run)? else {
@@ -95,6 +104,29 @@ impl ResultFinder {
             }
         }
         Ok(chosen.into_values().collect())
+    }
+
+    /// Returns the name of the analysis without its version, unless its pipeline has a newer one or is gone.
+    pub(crate) fn steady_name(
+        &mut self,
+        view: &dyn StateReader,
+        caller: &Subject,
+        result: &SlideResult,
+    ) -> Result<Option<String>, StateError> {
+        let pipeline = &result.run.pipeline;
+        let name = without_version(pipeline);
+        // An installed `ihc` must not share its columns with the built-in one.
+        if name == pipeline || BUILT_IN.iter().any(|(own, _)| *own == name) {
+            return Ok(Some(result.analysis.clone()));
+        }
+        if !self.newest.contains_key(name) {
+            let newest = resolve_pipeline(view, caller, name)?;
+            self.newest.insert(name.to_owned(), newest.map(|found| found.title()));
+        }
+        if self.newest[name].as_ref() != Some(pipeline) {
+            return Ok(None);
+        }
+        Ok(Some(result.analysis.replacen(pipeline, name, 1)))
     }
 
     fn is_wanted(&self, run: &RunRecord) -> bool {

@@ -252,7 +252,7 @@ table!(
     Runs, b'r', RunId => RunRecord, |id| key_encoding::run_newest_first(id), |bytes| key_encoding::decode_run_newest_first(bytes),
     deleted_with: Nothing("it says what was done, and only its results go with an input"),
     events: Yes,
-    search: Partly("only to tell who may see its outputs"),
+    search: Partly("only to tell who may see its outputs, and when a column of results has changed"),
     recovery: ONLY_IN_BACKUPS,
     second_site: Partly("an unfinished one begins again"),
     erasure: Partly("a TES task stays, and so do the figures of a published output"),

@@ -11,19 +11,27 @@ use crate::{
     materials::records::{Materials, MaterialsByAge},
     runs::records::Runs,
     state::{
-        catalog::Announcements,
+        catalog::{AnnotationTotals, Announcements},
         reader::{StateError, StateReader, Table as _, TableReader as _, decode_record, stored_key},
     },
 };
 use indexmap::{IndexMap, IndexSet};
 use microtome_proto::{
-    CaseId, MaterialId, TeamId, Timestamp, case_number::number_key, material::Owner, search::MaterialKind,
+    CaseId, MaterialId, TeamId, Timestamp, case_number::number_key, material::Owner, pipeline::DATABASES,
+    search::MaterialKind,
 };
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The tables whose changes the index follows. A material that is gone has its sequence number only in the key of the last.
-pub const SOURCE_TABLES: [u8; 6] =
-    [Cases::TAG, IntakeRules::TAG, Announcements::TAG, Materials::TAG, Runs::TAG, MaterialsByAge::TAG];
+pub const SOURCE_TABLES: [u8; 7] = [
+    Cases::TAG,
+    IntakeRules::TAG,
+    Announcements::TAG,
+    Materials::TAG,
+    Runs::TAG,
+    MaterialsByAge::TAG,
+    AnnotationTotals::TAG,
+];
 /// Consecutive materials share an entry of [`SearchIndex::by_material`].
 const STRETCH_LEN: u64 = 32;
 const NO_GROUP: u32 = u32::MAX;
@@ -46,6 +54,8 @@ pub struct SearchIndex {
     pub(super) creators: IndexSet<String>,
     /// The marks of all patients so far. Other words cost no search for one.
     pub(super) patients: BTreeSet<String>,
+    /// Counts the changes that can reach the results of any file.
+    pub(super) results_epoch: u64,
 }
 
 pub(super) struct IndexedGroup {
@@ -69,20 +79,35 @@ impl SearchIndex {
     /// Takes over a stored record of one of the [`SOURCE_TABLES`], or its removal.
     pub fn update(&mut self, view: &dyn StateReader, key: &[u8], record: Option<&[u8]>) -> Result<(), StateError> {
         match (key, record) {
-            ([Materials::TAG, ..], Some(bytes)) => self.update_materials(vec![SearchedFields::decode(key, bytes)?]),
+            ([Materials::TAG, ..], Some(bytes)) => {
+                let fields = SearchedFields::decode(key, bytes)?;
+                let is_database = fields.place.space.as_deref() == Some(DATABASES);
+                self.results_epoch += u64::from(is_database || self.is_in_databases(fields.material.sequence));
+                self.update_materials(vec![fields]);
+            }
             ([MaterialsByAge::TAG, rest @ ..], None) => {
                 if let Some(sequence) = MaterialsByAge::decode(rest) {
+                    self.results_epoch += u64::from(self.is_in_databases(sequence));
                     self.regroup(sequence, NO_GROUP);
                 }
             }
             ([Runs::TAG, ..], Some(bytes)) => {
                 let run = decode_record::<Runs>(key, bytes)?;
+                for input in &run.inputs {
+                    self.forget_results_of(view, input)?;
+                }
                 if let ([input], None) = (&run.inputs[..], &run.options.input_folder)
                     && let Some(input) = sequence_of(view, input)?
                 {
                     for output in &run.outputs {
                         self.sole_inputs.extend(sequence_of(view, &output.material)?.map(|output| (output, input)));
                     }
+                }
+            }
+            ([Runs::TAG, ..], None) => self.results_epoch += 1,
+            ([AnnotationTotals::TAG, rest @ ..], _) => {
+                if let Some(slide) = AnnotationTotals::decode(rest) {
+                    self.forget_results_of(view, &slide)?;
                 }
             }
             // Rules and announcements tell a slide's stain.
@@ -94,6 +119,26 @@ impl SearchIndex {
             ([Announcements::TAG, rest @ ..], _) => self.update_case(view, Announcements::decode(rest))?,
             ([Cases::TAG, rest @ ..], _) => self.update_case(view, Cases::decode(rest))?,
             _ => {}
+        }
+        Ok(())
+    }
+
+    fn group_with(&self, sequence: u64) -> Option<&IndexedGroup> {
+        let stretch = self.by_material.get(&(sequence / STRETCH_LEN))?;
+        self.groups.get(stretch[(sequence % STRETCH_LEN) as usize] as usize)
+    }
+
+    fn is_in_databases(&self, sequence: u64) -> bool {
+        self.group_with(sequence).is_some_and(|group| self.senders[group.sender].0.as_deref() == Some(DATABASES))
+    }
+
+    fn forget_results_of(&self, view: &dyn StateReader, id: &MaterialId) -> Result<(), StateError> {
+        // An index that is being built has no groups yet, and need not look.
+        if !self.groups.is_empty()
+            && let Some(sequence) = sequence_of(view, id)?
+            && let Some(group) = self.group_with(sequence)
+        {
+            group.members.forget_results(sequence);
         }
         Ok(())
     }

@@ -2,7 +2,7 @@
 
 use super::word_matching::{MissingWords, SearchWords};
 use crate::{
-    selection::rows::{RowBlock, SelectedFile},
+    selection::rows::{DescriptionReader, FileRights, RowBlock, SelectedFile},
     state::reader::{SharedState, StateError},
 };
 use microtome_proto::{Timestamp, intake::Verdict, search::MaterialKind};
@@ -154,20 +154,36 @@ impl MaterialGroup {
         }
     }
 
+    /// For a change of what one member's results depend on.
+    pub(super) fn forget_results(&self, sequence: u64) {
+        let (number, Ok(_)) = self.locate(sequence) else { return };
+        if let Some(block) = self.chunks[number].rows.get() {
+            block.results.clear();
+        }
+    }
+
     /// Returns the rows of the wanted members.
     pub(super) fn files(
         &self,
         is_wanted: &dyn Fn(&IndexedMaterial) -> bool,
-        sees_attached: bool,
+        rights: FileRights,
+        places: &mut DescriptionReader,
         state: &impl SharedState,
     ) -> Result<Vec<SelectedFile>, StateError> {
         let mut files = Vec::new();
         for chunk in self.chunks.iter().filter(|chunk| chunk.materials.iter().any(is_wanted)) {
             let block = chunk.rows(state)?;
+            let descriptions = state.briefly(|view| places.of(view, block))?;
             let mut members = chunk.materials.iter();
             for (position, row) in block.rows.iter().enumerate() {
                 if members.find(|member| member.sequence == row.sequence).is_some_and(is_wanted) {
-                    files.push(SelectedFile { block: Arc::clone(block), position, sees_attached });
+                    files.push(SelectedFile {
+                        block: Arc::clone(block),
+                        position,
+                        descriptions: Arc::clone(&descriptions),
+                        rights,
+                        nth: 0,
+                    });
                 }
             }
         }

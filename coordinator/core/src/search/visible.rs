@@ -12,7 +12,7 @@ use crate::{
     },
     listing::material_filter::MaterialFilter,
     search::material_group::IndexedMaterial,
-    selection::rows::SelectedFile,
+    selection::rows::{DescriptionReader, FileRights, SelectedFile},
     state::reader::{SharedState, StateError, StateReader, TableReader as _},
 };
 use microtome_proto::{CaseId, material::Owner, search::MaterialKind};
@@ -21,7 +21,7 @@ use std::collections::{BTreeMap, btree_map::Entry};
 pub struct VisibleIndex<'a> {
     pub(super) whole: &'a SearchIndex,
     pub(super) sees_everything: bool,
-    caller: &'a Subject,
+    pub(crate) caller: &'a Subject,
     /// At their positions in the index.
     pub(super) cases: Vec<Option<(&'a CaseId, &'a IndexedCase)>>,
     /// The newest are mostly last.
@@ -34,7 +34,7 @@ pub struct VisibleIndex<'a> {
 #[derive(Clone, Copy)]
 pub(super) struct GroupRights {
     pub(super) sees_trash: bool,
-    sees_attached: bool,
+    of_files: FileRights,
 }
 
 impl<'a> VisibleIndex<'a> {
@@ -70,8 +70,9 @@ impl<'a> VisibleIndex<'a> {
                     cached(&mut senders[group.sender], || searched_names(view, owner.as_ref()))?;
                     let place = Place { case: case.map(|(id, _)| id.clone()), space, owner };
                     let may = |action| caller.may(view, action, Resource::FilesIn(&place));
-                    let rights =
-                        GroupRights { sees_trash: may(Action::Delete)?, sees_attached: may(Action::ReadAttributes)? };
+                    let of_files =
+                        FileRights { sees_attached: may(Action::ReadAttributes)?, may_change: may(Action::Change)? };
+                    let rights = GroupRights { sees_trash: may(Action::Delete)?, of_files };
                     *answer.insert((may(action)?, rights))
                 }
             };
@@ -103,6 +104,7 @@ impl<'a> VisibleIndex<'a> {
         state: &impl SharedState,
     ) -> Result<Vec<SelectedFile>, StateError> {
         let mut files = Vec::new();
+        let mut places = DescriptionReader::default();
         let mut results = MaterialFilter::new(self.caller);
         for (group, rights) in &self.groups {
             if space.is_some() && space != self.whole.senders[group.sender].0.as_deref() {
@@ -110,13 +112,18 @@ impl<'a> VisibleIndex<'a> {
             }
             let is_taken =
                 |material: &IndexedMaterial| is_wanted(material) && (rights.sees_trash || !material.is_trashed);
-            for file in group.members.files(&is_taken, rights.sees_attached, state)? {
+            for file in group.members.files(&is_taken, rights.of_files, &mut places, state)? {
                 if file.kind != MaterialKind::Output || state.briefly(|view| results.is_visible(view, &file.id))? {
                     files.push(file);
                 }
             }
         }
         Ok(files)
+    }
+
+    /// Changes whenever the results of any file may have.
+    pub(crate) const fn results_epoch(&self) -> u64 {
+        self.whole.results_epoch
     }
 
     pub(super) fn creator(&self, case: &IndexedCase) -> &str {

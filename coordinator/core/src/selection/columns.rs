@@ -1,8 +1,11 @@
-//! The columns of a selection: those that every file has, and the attributes.
+//! The columns of a selection: those that every file has, the attributes, and the results that it asks about.
 
-use super::rows::SelectedFile;
+use super::{result_columns::ResultColumn, rows::SelectedFile};
 use crate::attributes::entries::shown_name;
-use microtome_proto::{attributes::comparable, case_number::fold, intake::Verdict, search::MaterialKind};
+use indexmap::IndexMap;
+use microtome_proto::{
+    attributes::comparable, case_number::fold, columns::ColumnDescription, intake::Verdict, search::MaterialKind,
+};
 use std::{
     borrow::Cow,
     collections::{BTreeMap, BTreeSet},
@@ -52,7 +55,7 @@ impl Field {
             Self::Name => &file.name,
             Self::Space => &file.space,
             Self::Case => &file.case,
-            Self::Stain => &file.stain,
+            Self::Stain => file.guessed_stain(),
             Self::Kind => match file.kind {
                 MaterialKind::Slide => "slide",
                 MaterialKind::Output => "output",
@@ -69,18 +72,29 @@ impl Field {
     }
 }
 
-/// A field, an attribute, or for the stain both.
+/// A field, an attribute, for the stain both, or a result.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Column {
     pub(super) field: Option<Field>,
     /// The attribute's stored names.
     pub(super) spellings: Vec<String>,
+    pub(super) form: String,
+    pub(super) result: Option<Arc<ResultColumn>>,
 }
 
 impl Column {
-    pub(super) fn of<'a>(&self, file: &'a SelectedFile) -> Cow<'a, str> {
-        match (file.attribute(&self.spellings), self.field) {
-            (Some(value), _) => Cow::Borrowed(value.trim()),
+    pub(super) fn description<'a>(&self, file: &'a SelectedFile) -> Option<&'a ColumnDescription> {
+        if self.spellings.is_empty() { None } else { file.description(&self.form) }
+    }
+
+    /// Returns a file's value as it was typed, or an empty text if it is missing.
+    pub(super) fn of<'a>(&'a self, file: &'a SelectedFile) -> Cow<'a, str> {
+        if let Some(result) = &self.result {
+            return Cow::Borrowed(result.of(file).text());
+        }
+        match (file.attribute(&self.spellings).map(str::trim), self.field) {
+            (Some(value), _) if self.description(file).is_some_and(|it| it.is_missing(value)) => Cow::Borrowed(""),
+            (Some(value), _) => Cow::Borrowed(value),
             (None, Some(field)) => field.of(file),
             (None, None) => Cow::Borrowed(""),
         }
@@ -105,6 +119,14 @@ impl SelectedFile {
         let attributes = self.attributes().into_iter().map(|(name, value)| (column_name(name), value.to_owned()));
         fields.chain(attributes).filter(|(_, value)| !value.is_empty()).collect()
     }
+
+    /// Returns how the attribute behind one of its [cells](Self::cells) is read.
+    pub(crate) fn description_of_cell(&self, column: &str) -> Option<&ColumnDescription> {
+        if column != "stain" && Field::named(column).is_some() {
+            return None;
+        }
+        self.description(&comparable(column.strip_prefix(ATTRIBUTE_PREFIX).unwrap_or(column)))
+    }
 }
 
 /// The columns that a caller may know of.
@@ -113,6 +135,10 @@ pub struct KnownColumns {
     stored_names: BTreeSet<String>,
     /// Those that are not empty for all files.
     fields: Vec<&'static str>,
+    /// By their comparable names, in their order. Of places that differ, the first counts.
+    pub(crate) described: IndexMap<String, ColumnDescription>,
+    /// By the names under which the selection has asked for them.
+    pub(super) results: BTreeMap<String, Arc<ResultColumn>>,
 }
 
 impl KnownColumns {
@@ -132,15 +158,37 @@ impl KnownColumns {
                 known.fields.push(name);
             }
         }
+        let forms: BTreeSet<_> = known.stored_names.iter().map(|name| comparable(name)).collect();
+        let neighbours = files.chunk_by(|one, other| Arc::ptr_eq(&one.descriptions, &other.descriptions));
+        let places: BTreeMap<_, _> = neighbours.map(|files| (files[0].place(), &files[0].descriptions)).collect();
+        for (form, column) in places.into_values().flat_map(|place| &place.columns) {
+            if forms.contains(form) && !known.described.contains_key(form) {
+                known.described.insert(form.clone(), column.clone());
+            }
+        }
         known
     }
 
     pub(super) fn names(&self) -> Vec<String> {
         let mut attributes: Vec<_> = self.stored_names.iter().map(|name| column_name(shown_name(name))).collect();
-        attributes.sort_by_cached_key(|name| (comparable(name), name.clone()));
+        attributes.sort_by_cached_key(|name| (self.position_of(name), comparable(name), name.clone()));
         attributes.dedup();
         attributes.retain(|name| !self.fields.contains(&name.as_str()));
         self.fields.iter().map(|name| (*name).to_owned()).chain(attributes).collect()
+    }
+
+    /// Attributes without a description come last.
+    pub(crate) fn position_of(&self, column: &str) -> usize {
+        let form = comparable(column.strip_prefix(ATTRIBUTE_PREFIX).unwrap_or(column));
+        self.described.get_index_of(&form).unwrap_or(usize::MAX)
+    }
+
+    /// Returns the spelling of an attribute that a person has named.
+    pub(crate) fn attribute_named(&self, name: &str) -> Result<String, String> {
+        match self.spellings(name.strip_prefix(ATTRIBUTE_PREFIX).unwrap_or(name)).first() {
+            Some(stored) => Ok(shown_name(stored).to_owned()),
+            None => Err(unknown(name, self.attributes())),
+        }
     }
 
     /// Returns one spelling of each attribute.
@@ -150,37 +198,44 @@ impl KnownColumns {
         by_form.into_values().map(str::to_owned).collect()
     }
 
-    pub(super) fn spellings(&self, attribute: &str) -> Vec<String> {
+    pub(crate) fn spellings(&self, attribute: &str) -> Vec<String> {
         let wanted = comparable(attribute);
         self.stored_names.iter().filter(|name| comparable(name) == wanted).cloned().collect()
     }
 
-    /// A sheet's `Case` means its attribute, and `case` the field.
-    pub(super) fn find(&self, name: &str) -> Result<Column, String> {
-        let spellings = self.spellings(name.strip_prefix(ATTRIBUTE_PREFIX).unwrap_or(name));
+    /// A sheet's `Case` means its attribute, and `case` the field. An attribute goes before a result of the same name.
+    pub(super) fn lookup(&self, name: &str) -> Option<Column> {
+        let attribute = name.strip_prefix(ATTRIBUTE_PREFIX).unwrap_or(name);
+        let column = Column { spellings: self.spellings(attribute), form: comparable(attribute), ..Column::default() };
         let field = Field::named(comparable(name).trim_start_matches(FIELD_PREFIX));
         if field == Some(Field::Stain) {
-            Ok(Column { field, spellings })
-        } else if Field::named(name).is_none() && !spellings.is_empty() {
-            Ok(Column { field: None, spellings })
+            Some(Column { field, ..column })
+        } else if Field::named(name).is_none() && !column.spellings.is_empty() {
+            Some(column)
         } else if field.is_some() {
-            Ok(Column { field, spellings: Vec::new() })
+            Some(Column { field, ..Column::default() })
         } else {
-            Err(self.unknown(name))
+            Some(Column { result: Some(Arc::clone(self.results.get(name)?)), ..Column::default() })
         }
     }
 
-    fn unknown(&self, name: &str) -> String {
-        let mut names: Vec<_> = FIELDS.iter().map(|(own, _)| (*own).to_owned()).collect();
-        names.extend(self.names().into_iter().filter(|own| Field::named(own).is_none()));
-        let name = format!("{name:.100}");
-        let likeness = |other: &&String| strsim::jaro_winkler(&fold(&name), &fold(other));
-        let nearest = names.iter().max_by(|one, other| likeness(one).total_cmp(&likeness(other)));
-        let nearest = nearest.cloned().unwrap_or_default();
-        if names.len() > LISTED_MAX {
-            names.splice(LISTED_MAX.., ["…".to_owned()]);
-        }
-        let hint = if name.contains('.') { " Results cannot be filtered." } else { "" };
-        format!("there is no column '{name}': the nearest is '{nearest}'.{hint} The columns are {}", names.join(", "))
+    pub(super) fn find(&self, name: &str) -> Result<Column, String> {
+        self.lookup(name).ok_or_else(|| {
+            let mut names: Vec<_> = FIELDS.iter().map(|(own, _)| (*own).to_owned()).collect();
+            names.extend(self.names().into_iter().filter(|own| Field::named(own).is_none()));
+            unknown(name, names)
+        })
     }
+}
+
+pub(super) fn unknown(name: &str, mut names: Vec<String>) -> String {
+    let name = format!("{name:.100}");
+    let likeness = |other: &&String| strsim::jaro_winkler(&fold(&name), &fold(other));
+    let Some(nearest) = names.iter().max_by(|one, other| likeness(one).total_cmp(&likeness(other))).cloned() else {
+        return format!("there is no column '{name}'");
+    };
+    if names.len() > LISTED_MAX {
+        names.splice(LISTED_MAX.., ["…".to_owned()]);
+    }
+    format!("there is no column '{name}': the nearest is '{nearest}'. The columns are {}", names.join(", "))
 }

@@ -2,9 +2,13 @@
 
 use super::{
     columns::Field,
-    values::{begins_with_date, is_local_date, natural_order, number, quantity},
+    values::{begins_with_date, is_local_date, natural_order, number},
 };
-use microtome_proto::{attributes::comparable, case_number::number_key};
+use microtome_proto::{
+    attributes::comparable,
+    case_number::number_key,
+    columns::{ColumnDescription, ValueType, quantity, truth},
+};
 use std::{
     cmp::Ordering,
     collections::BTreeSet,
@@ -35,12 +39,53 @@ type Bounds<T> = (Bound<T>, Bound<T>);
 
 /// A test that is prepared for many cells.
 pub(super) enum Comparison {
-    OneOf { texts: BTreeSet<String>, numbers: BTreeSet<u64>, form: fn(&str) -> String },
+    OneOf(Choices),
     Numbers(Bounds<f64>),
     Dates(Bounds<String>),
     Texts(Bounds<String>),
     Part(String, fn(&str, &str) -> bool),
     Exactly(String),
+}
+
+/// The values of `=` and `in`, as each type of column reads them.
+pub(super) struct Choices {
+    texts: BTreeSet<String>,
+    form: fn(&str) -> String,
+    /// Without what looks like an id.
+    numbers: BTreeSet<u64>,
+    quantities: BTreeSet<u64>,
+    truths: BTreeSet<bool>,
+}
+
+impl Choices {
+    fn have(&self, cell: &str, column: Option<&ColumnDescription>) -> bool {
+        if self.texts.contains(&(self.form)(cell)) {
+            return true;
+        }
+        match column {
+            Some(column) if column.value_type == ValueType::Number => has_number(&self.quantities, quantity(cell)),
+            Some(column) if column.value_type == ValueType::Truth => {
+                truth(cell).is_some_and(|it| self.truths.contains(&it))
+            }
+            // `1.10` is another code than `1.1`.
+            Some(column) if column.value_type == ValueType::Text => false,
+            _ => {
+                has_number(&self.numbers, number(cell))
+                    || (begins_with_date(cell)
+                        && cell[10..].starts_with([' ', 'T'])
+                        && self.texts.contains(&cell[..10]))
+            }
+        }
+    }
+}
+
+/// `-0` is `0`.
+fn bits(number: f64) -> u64 {
+    (number + 0.0).to_bits()
+}
+
+fn has_number(numbers: &BTreeSet<u64>, cell: Option<f64>) -> bool {
+    cell.is_some_and(|value| numbers.contains(&bits(value)))
 }
 
 impl Comparison {
@@ -75,8 +120,14 @@ impl Comparison {
         {
             return Err(format!("'{wrong:.40}' never occurs: the values of its column are {}", possible.join(", ")));
         }
-        let numbers = values.iter().filter(|value| !value.is_quoted).filter_map(|value| number(&value.text));
-        Ok(Self::OneOf { texts, numbers: numbers.map(f64::to_bits).collect(), form })
+        let unquoted = || values.iter().filter(|value| !value.is_quoted).map(|value| value.text.as_str());
+        Ok(Self::OneOf(Choices {
+            texts,
+            form,
+            numbers: unquoted().filter_map(number).map(bits).collect(),
+            quantities: unquoted().filter_map(quantity).map(bits).collect(),
+            truths: values.iter().filter_map(|value| truth(&value.text)).collect(),
+        }))
     }
 
     fn range(from: Bound<&String>, to: Bound<&String>) -> Result<Self, String> {
@@ -103,14 +154,10 @@ impl Comparison {
     }
 
     /// Returns `None` if a range needs a number or a date, and the cell has something else.
-    pub(super) fn holds(&self, cell: &str) -> Option<bool> {
+    pub(super) fn holds(&self, cell: &str, column: Option<&ColumnDescription>) -> Option<bool> {
         Some(match self {
             Self::Exactly(text) => cell.nfc().eq(text.chars()),
-            Self::OneOf { texts, numbers, form } => {
-                texts.contains(&form(cell))
-                    || number(cell).is_some_and(|value| numbers.contains(&value.to_bits()))
-                    || (begins_with_date(cell) && cell[10..].starts_with([' ', 'T']) && texts.contains(&cell[..10]))
-            }
+            Self::OneOf(choices) => choices.have(cell, column),
             _ if cell.is_empty() => false,
             Self::Numbers(bounds) => bounds.contains(&quantity(cell)?),
             Self::Dates(_) if !begins_with_date(cell) => return None,

@@ -5,7 +5,10 @@ use super::{
     comparison::{Comparison, Literal, Test},
     rows::SelectedFile,
 };
-use microtome_proto::attributes::{ATTACHED_MARK, comparable};
+use microtome_proto::{
+    attributes::{ATTACHED_MARK, comparable},
+    columns::ColumnDescription,
+};
 use std::collections::BTreeSet;
 
 #[derive(Debug)]
@@ -43,6 +46,11 @@ impl Filter {
         }
     }
 
+    /// Those of `where` are always attributes.
+    pub(super) fn column_names(&self) -> impl Iterator<Item = &str> {
+        self.conditions.iter().filter(|(_, test)| !matches!(test, Test::Exactly(_))).map(|(name, _)| name.as_str())
+    }
+
     pub(super) fn names_outputs(&self) -> bool {
         self.conditions.iter().any(|(name, test)| {
             let Test::OneOf(values) = test else { return false };
@@ -63,7 +71,7 @@ impl Filter {
                 continue;
             }
             let (name, test) = &self.conditions[*position];
-            let Ok(column) = known.find(name) else { continue };
+            let Some(column) = known.lookup(name) else { continue };
             let literal = Literal { text: word.clone(), is_quoted: true };
             let as_text = match test {
                 Test::OneOf(_) | Test::Range(..) => Test::OneOf(vec![literal]),
@@ -71,7 +79,7 @@ impl Filter {
             };
             let Ok(comparison) = Comparison::new(&as_text, column.field) else { continue };
             if column.field != Some(Field::Kind)
-                && !files.iter().any(|it| comparison.holds(&column.of(it)) == Some(true))
+                && !files.iter().any(|it| comparison.holds(&column.of(it), None) == Some(true))
             {
                 return Some(format!(
                     "'{word:.100}' is taken as text, although a column has that name: a filter cannot compare two columns. \
@@ -86,9 +94,9 @@ impl Filter {
         let mut bound = BoundFilter { logic: &self.logic, conditions: Vec::new(), notes: BTreeSet::new() };
         for (name, test) in &self.conditions {
             let column = if matches!(test, Test::Exactly(_)) {
-                Column { field: None, spellings: vec![format!("{ATTACHED_MARK}{name}"), name.clone()] }
+                Column { spellings: vec![format!("{ATTACHED_MARK}{name}"), name.clone()], ..Column::default() }
             } else if allows_unknown {
-                known.find(name).unwrap_or_default()
+                known.lookup(name).unwrap_or_default()
             } else {
                 known.find(name)?
             };
@@ -103,10 +111,27 @@ impl Filter {
                     .notes
                     .insert(format!("'{name}' is compared as text, because its range is not one of numbers or dates"));
             }
-            bound.conditions.push(BoundCondition { name, column, comparison, unreadable: 0, example: String::new() });
+            if let Some(described) = known.described.get(&column.form) {
+                bound.notes.extend(impossible_value(name, test, described));
+            }
+            bound.conditions.push(BoundCondition {
+                name,
+                column,
+                comparison,
+                unreadable: 0,
+                example: String::new(),
+                guessed: 0,
+            });
         }
         Ok(bound)
     }
+}
+
+/// Says so if `=` or `in` asks for what a column of this type does not have.
+fn impossible_value(name: &str, test: &Test, column: &ColumnDescription) -> Option<String> {
+    let Test::OneOf(values) = test else { return None };
+    let value = values.iter().find(|it| !column.is_missing(&it.text) && !column.value_type.fits(&it.text))?;
+    Some(format!("'{:.40}' is no {}, although the values of '{name}' are", value.text, column.value_type.noun()))
 }
 
 pub(super) struct BoundFilter<'a> {
@@ -122,6 +147,8 @@ struct BoundCondition<'a> {
     /// Cells such as `>90` or `unknown`, which lie in no range.
     unreadable: u64,
     example: String,
+    /// Files that meet it only by the stain in their name.
+    guessed: u64,
 }
 
 impl BoundFilter<'_> {
@@ -139,7 +166,12 @@ impl BoundFilter<'_> {
     }
 
     pub(super) fn notes(mut self) -> Vec<String> {
-        for BoundCondition { name, comparison, unreadable, example, .. } in self.conditions {
+        for BoundCondition { name, comparison, unreadable, example, guessed, .. } in self.conditions {
+            if guessed > 0 {
+                self.notes.insert(format!(
+                    "files that have this stain only by their name or label, and not in the sheet: {guessed}"
+                ));
+            }
             if unreadable > 0 {
                 let kind = if matches!(comparison, Comparison::Dates(_)) { "date" } else { "number" };
                 self.notes.insert(format!(
@@ -153,7 +185,7 @@ impl BoundFilter<'_> {
 
 impl BoundCondition<'_> {
     fn holds(&mut self, file: &SelectedFile) -> bool {
-        let holds_for = |text: &str| self.comparison.holds(text) == Some(true);
+        let holds_for = |text: &str| self.comparison.holds(text, None) == Some(true);
         if matches!(self.comparison, Comparison::Exactly(_)) {
             return file.attribute(&self.column.spellings).is_some_and(holds_for);
         }
@@ -161,7 +193,16 @@ impl BoundCondition<'_> {
             return true;
         }
         let cell = self.column.of(file);
-        if let Some(holds) = self.comparison.holds(&cell) {
+        if cell.is_empty() && self.comparison.holds("", None) != Some(true) {
+            let typed = file.attribute(&self.column.spellings).map(str::trim);
+            if typed.is_none() && self.column.field == Some(Field::Stain) && holds_for(&file.stain) {
+                self.guessed += 1;
+                return true;
+            }
+            // `= NA` finds the files with that very mark.
+            return matches!(self.comparison, Comparison::OneOf(_)) && typed.is_some_and(holds_for);
+        }
+        if let Some(holds) = self.comparison.holds(&cell, self.column.description(file)) {
             return holds;
         }
         self.unreadable += 1;

@@ -7,7 +7,10 @@ pub mod columns;
 mod comparison;
 pub mod filter;
 pub mod page;
+pub mod page_cells;
 mod parser;
+mod result_cache;
+mod result_columns;
 pub mod rows;
 mod tokens;
 pub(crate) mod values;
@@ -15,6 +18,7 @@ pub(crate) mod values;
 use self::{
     columns::KnownColumns,
     filter::Filter,
+    result_columns::ResultColumn,
     rows::{SelectedFile, Standing},
 };
 use crate::{
@@ -22,7 +26,8 @@ use crate::{
     search::{material_group::IndexedMaterial, visible::VisibleIndex},
     state::reader::SharedState,
 };
-use microtome_proto::{search::MaterialKind, selection::Selection};
+use microtome_proto::{limits::RESULT_COLUMNS_MAX, search::MaterialKind, selection::Selection};
+use std::sync::Arc;
 use unicode_normalization::UnicodeNormalization as _;
 
 /// The files among which a selection chooses.
@@ -42,8 +47,10 @@ pub struct Selector {
     to_change: bool,
     pub filter: Filter,
     pub among: Among,
-    /// For a schedule, whose space may lack a column for a while.
+    /// For a schedule, whose space may lack a column for a while. Its filter has no results.
     pub allows_unknown_columns: bool,
+    /// The column by which the files will be sorted.
+    pub sort: Option<String>,
 }
 
 #[derive(Default)]
@@ -67,6 +74,7 @@ impl Selector {
             filter: filter.unwrap_or_default(),
             among: Among::Current,
             allows_unknown_columns: false,
+            sort: None,
         })
     }
 
@@ -79,6 +87,10 @@ impl Selector {
         let mut selected = Selected::default();
         selected.files = index.files(self.space.as_deref(), &is_wanted, state)?;
         selected.columns = KnownColumns::of(&selected.files);
+        self.keep_candidates(&mut selected);
+        if !self.allows_unknown_columns {
+            self.load_results(&mut selected, index, state)?;
+        }
         let mut filter = self.filter.bind(&selected.columns, self.allows_unknown_columns).map_err(bad_filter)?;
         let mistaken_column = self.filter.mistaken_column(&selected.columns, &selected.files);
         if self.to_change
@@ -86,6 +98,19 @@ impl Selector {
         {
             return Err(bad_filter(reason));
         }
+        selected.files.retain(|file| filter.matches(file));
+        selected.notes.extend(filter.notes());
+        selected.notes.extend(mistaken_column);
+        if selected.uploading > 0 {
+            selected
+                .notes
+                .push(format!("files that are left out, because their upload has not ended: {}", selected.uploading));
+        }
+        Ok(selected)
+    }
+
+    /// Leaves out the files that no filter can choose.
+    fn keep_candidates(&self, selected: &mut Selected) {
         selected.files.retain(|file| {
             let key: &str = if file.has_key { &file.path } else { "" };
             if !key.starts_with(&self.prefix) {
@@ -95,16 +120,39 @@ impl Selector {
                 selected.uploading += u32::from(file.standing == Standing::Uploading);
                 return false;
             }
-            filter.matches(file)
+            true
         });
-        selected.notes = filter.notes();
-        selected.notes.extend(mistaken_column);
-        if selected.uploading > 0 {
-            selected
-                .notes
-                .push(format!("files that are left out, because their upload has not ended: {}", selected.uploading));
+    }
+
+    fn load_results(
+        &self,
+        selected: &mut Selected,
+        index: &VisibleIndex<'_>,
+        state: &impl SharedState,
+    ) -> Result<(), PresentError> {
+        for (nth, file) in (0..).zip(&mut selected.files) {
+            file.nth = nth;
         }
-        Ok(selected)
+        for name in self.filter.column_names().chain(self.sort.as_deref()) {
+            if !name.contains('.') || selected.columns.lookup(name).is_some() {
+                continue;
+            }
+            if selected.columns.results.len() == RESULT_COLUMNS_MAX {
+                return Err(bad_filter(format!("at most {RESULT_COLUMNS_MAX} different results can be compared")));
+            }
+            // The filter names the nearest column.
+            let Some(column) = ResultColumn::load(name, self.space.as_deref(), &selected.files, index, state)? else {
+                break;
+            };
+            if self.to_change
+                && let Some(reason) = column.note_on_regions(name, &selected.files)
+            {
+                return Err(bad_filter(format!("there are {reason}. Nothing was changed")));
+            }
+            selected.notes.extend(column.notes(name, &selected.files));
+            selected.columns.results.insert(name.to_owned(), Arc::new(column));
+        }
+        Ok(())
     }
 
     /// Tries the filter on a file that may lie anywhere.
@@ -115,6 +163,16 @@ impl Selector {
 }
 
 impl Selected {
+    /// Returns the name of a result that its filter or its sorting has.
+    pub fn compared_result(&self) -> Option<&str> {
+        self.columns.results.keys().next().map(String::as_str)
+    }
+
+    /// Whether a file in its places has it.
+    pub fn has_attribute(&self, name: &str) -> bool {
+        !self.columns.spellings(name).is_empty()
+    }
+
     /// Returns an attribute's value for each file. It is empty where a file lacks it.
     pub fn values_of(&self, attribute: &str) -> Vec<&str> {
         let spellings = self.columns.spellings(attribute);

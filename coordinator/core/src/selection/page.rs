@@ -1,10 +1,6 @@
 //! Sorts a selection by a column, as far as one page needs it.
 
-use super::{
-    Selected,
-    rows::SelectedFile,
-    values::{natural_order, quantity},
-};
+use super::{Selected, rows::SelectedFile, values::natural_order};
 use crate::{
     listing::pagination::{PresentError, bad_query, cursor_at, invalid_cursor},
     materials::records::MaterialsByAge,
@@ -12,6 +8,7 @@ use crate::{
 use microtome_proto::{
     MaterialId,
     attributes::comparable,
+    columns::{ValueType, quantity, truth},
     limits::PAGE_ITEMS_MAX,
     page::{Page, PageQuery},
     search::MaterialKind,
@@ -87,10 +84,12 @@ impl Selected {
         for file in self.files.iter().filter(|file| order.around.is_none() || file.kind == MaterialKind::Slide) {
             let cell = column.of(file);
             let text = comparable(&cell[..cell.floor_char_boundary(SORTED_LEN_MAX)]);
-            all.push((
-                Position { number: quantity(&cell), text, path: file.path.as_str().into(), sequence: file.sequence },
-                file,
-            ));
+            let number = match column.description(file) {
+                Some(it) if it.value_type == ValueType::Truth => truth(&cell).map(f64::from),
+                Some(it) if it.value_type == ValueType::Text && it.is_chosen => None,
+                _ => quantity(&cell),
+            };
+            all.push((Position { number, text, path: file.path.as_str().into(), sequence: file.sequence }, file));
         }
         Ok(all)
     }

@@ -1,15 +1,22 @@
 //! What a filter can ask about a file, in a compact form.
 
+use super::result_cache::ResultCache;
 use crate::{
     access::{Action, Resource, Subject},
-    attributes::entries::{is_attached, shown_name},
+    attributes::{
+        entries::{is_attached, shown_name},
+        records::{ColumnPlace, PlaceColumns},
+    },
     intake::views::stain_of,
     materials::records::{MaterialRecord, Materials, MaterialsByAge},
     runs::records::Runs,
     state::reader::{StateError, StateReader, TableReader as _},
 };
-use indexmap::IndexSet;
-use microtome_proto::{CaseId, MaterialId, Timestamp, intake::Verdict, search::MaterialKind};
+use indexmap::{IndexMap, IndexSet};
+use microtome_proto::{
+    CaseId, MaterialId, Timestamp, attributes::comparable, columns::ColumnDescription, intake::Verdict,
+    search::MaterialKind,
+};
 use std::{collections::BTreeMap, ops::Deref, sync::Arc};
 use unicode_normalization::UnicodeNormalization as _;
 
@@ -43,11 +50,45 @@ pub struct Row {
     values: String,
 }
 
-/// Neighbouring rows, which share the stored names of their attributes.
+/// Neighbouring rows, which share their place and the stored names of their attributes.
 #[derive(Debug, Default)]
 pub struct RowBlock {
+    place: ColumnPlace,
     pub(super) names: IndexSet<String>,
     pub(crate) rows: Vec<Row>,
+    pub(crate) results: ResultCache,
+}
+
+/// How a place's columns are read.
+#[derive(Debug, Default)]
+pub(crate) struct Descriptions {
+    /// By their comparable names, in their order.
+    pub(crate) columns: IndexMap<String, ColumnDescription>,
+    last_sheet: Option<Timestamp>,
+}
+
+/// What a caller may do with a file, besides reading it.
+#[derive(Debug, Clone, Copy)]
+pub struct FileRights {
+    pub(crate) sees_attached: bool,
+    pub may_change: bool,
+}
+
+/// Reads each place's descriptions once.
+#[derive(Default)]
+pub(crate) struct DescriptionReader(BTreeMap<ColumnPlace, Arc<Descriptions>>);
+
+impl DescriptionReader {
+    pub(crate) fn of(&mut self, view: &dyn StateReader, block: &RowBlock) -> Result<Arc<Descriptions>, StateError> {
+        if let Some(known) = self.0.get(&block.place) {
+            return Ok(Arc::clone(known));
+        }
+        let record = view.get_record::<PlaceColumns>(&block.place)?.unwrap_or_default();
+        let columns = record.columns.into_iter().map(|column| (comparable(&column.name), column)).collect();
+        let descriptions = Arc::new(Descriptions { columns, last_sheet: record.last_sheet });
+        self.0.insert(block.place.clone(), Arc::clone(&descriptions));
+        Ok(descriptions)
+    }
 }
 
 impl RowBlock {
@@ -66,6 +107,9 @@ impl RowBlock {
 
     fn add(&mut self, view: &dyn StateReader, id: MaterialId, record: MaterialRecord) -> Result<(), StateError> {
         let case = crate::intake::views::case_of(view, &record)?;
+        if self.rows.is_empty() {
+            self.place = ColumnPlace::of(&record, case.as_ref());
+        }
         let mut row = Row {
             standing: standing(view, &id, &record)?,
             id,
@@ -130,7 +174,10 @@ fn path_of(view: &dyn StateReader, record: &MaterialRecord) -> Result<String, St
 pub struct SelectedFile {
     pub(crate) block: Arc<RowBlock>,
     pub(crate) position: usize,
-    pub(crate) sees_attached: bool,
+    pub(crate) descriptions: Arc<Descriptions>,
+    pub rights: FileRights,
+    /// Its position in the selection's columns of results.
+    pub(crate) nth: u32,
 }
 
 impl Deref for SelectedFile {
@@ -143,21 +190,47 @@ impl Deref for SelectedFile {
 
 impl SelectedFile {
     /// Reads one file without the index. Returns `None` if it is gone, or the caller may not read it.
-    pub(crate) fn load(view: &dyn StateReader, caller: &Subject, id: &MaterialId) -> Result<Option<Self>, StateError> {
+    pub(crate) fn load(
+        view: &dyn StateReader,
+        caller: &Subject,
+        id: &MaterialId,
+        places: &mut DescriptionReader,
+    ) -> Result<Option<Self>, StateError> {
         let Some(record) = view.get_record::<Materials>(id)? else { return Ok(None) };
         if record.is_deleted() || !caller.may(view, Action::Read, Resource::Material(id, &record))? {
             return Ok(None);
         }
-        let sees_attached = caller.may(view, Action::ReadAttributes, Resource::Material(id, &record))?;
+        let may = |action| caller.may(view, action, Resource::Material(id, &record));
+        let rights = FileRights { sees_attached: may(Action::ReadAttributes)?, may_change: may(Action::Change)? };
         let mut block = RowBlock::default();
         block.add(view, id.clone(), record)?;
-        Ok(Some(Self { block: Arc::new(block), position: 0, sees_attached }))
+        let descriptions = places.of(view, &block)?;
+        Ok(Some(Self { block: Arc::new(block), position: 0, descriptions, rights, nth: 0 }))
+    }
+
+    pub fn place(&self) -> &ColumnPlace {
+        &self.block.place
+    }
+
+    /// When the last sheet was attached in its place.
+    pub(crate) fn last_sheet(&self) -> Option<Timestamp> {
+        self.descriptions.last_sheet
+    }
+
+    /// Takes the comparable form of an attribute's name.
+    pub fn description(&self, form: &str) -> Option<&ColumnDescription> {
+        self.descriptions.columns.get(form)
+    }
+
+    /// The stain from its name or label. A sheet's own column gets no such guess.
+    pub fn guessed_stain(&self) -> &str {
+        if self.rights.sees_attached && self.description("stain").is_some() { "" } else { &self.stain }
     }
 
     /// Returns the value under the first of these stored names that the file has.
-    pub(super) fn attribute(&self, spellings: &[String]) -> Option<&str> {
+    pub(crate) fn attribute(&self, spellings: &[String]) -> Option<&str> {
         for name in spellings {
-            if (self.sees_attached || !is_attached(name))
+            if (self.rights.sees_attached || !is_attached(name))
                 && let Some(number) = self.block.names.get_index_of(name)
                 && let Some(cell) = self.cells.iter().position(|(own, _)| *own as usize == number)
             {
@@ -171,7 +244,7 @@ impl SelectedFile {
         let mut all = BTreeMap::new();
         for (cell, (number, _)) in self.cells.iter().enumerate() {
             let name = &self.block.names[*number as usize];
-            if self.sees_attached || !is_attached(name) {
+            if self.rights.sees_attached || !is_attached(name) {
                 all.entry(shown_name(name)).or_insert(self.value(cell));
             }
         }

@@ -1,14 +1,10 @@
 //! Attributes are stored as text. This says when such a text is a number or a date.
 
+use microtome_proto::columns::quantity;
 use std::cmp::Ordering;
 
 /// More digits would be rounded, and two long ids could become equal.
 const DIGITS_MAX: usize = 15;
-
-/// For ranges and sorting, where `007` and `12%` have a size too.
-pub(crate) fn quantity(text: &str) -> Option<f64> {
-    text.trim_end_matches('%').trim_end().parse().ok().filter(|number: &f64| number.is_finite())
-}
 
 /// Returns `None` for what is more likely an identifier, such as `00123`, `+4930` or `12E3`.
 pub(crate) fn number(text: &str) -> Option<f64> {

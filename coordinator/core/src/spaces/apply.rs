@@ -7,6 +7,7 @@ use super::{
 };
 use crate::{
     apply_error::{ApplyError, ApplyResult, reject},
+    attributes::{describing, records::ColumnPlace},
     cluster::id_allocation::meta,
     command::Actor,
     compat::since,
@@ -124,6 +125,7 @@ fn delete_space(txn: &mut StateTransaction<'_>, at: Timestamp, name: &String) ->
     }
     crate::sources::apply::remove(txn, name)?;
     txn.remove::<Spaces>(name);
+    describing::forget(txn, &ColumnPlace::of_space(name))?;
     shares::apply::revoke_space(txn, name)?;
     schedules::apply::delete_all_of(txn, at, name)?;
     forget_space(txn, name)?;

@@ -40,6 +40,7 @@ catalog! {
     archive::health { ArchiveHealth, DamagedCopies }
     archive::tasks { ArchiveTasks }
     arrivals::records { Departures, FormerIds, UnsettledUploads, SlideParts, InheritedAliases, InheritedIdentities }
+    attributes::records { PlaceColumns, EarlierValues }
     audit::records { Audit, AuditChain, AuditFiles, AuditNames, Submitters, UnfinishedFolders }
     batches::backlog { BacklogPages, BatchesWithBacklog }
     batches::records { Batches, RunsByBatch, RunsByDedupKey }

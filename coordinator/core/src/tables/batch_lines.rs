@@ -11,7 +11,7 @@ use crate::{
     materials::records::{Materials, MaterialsByAge},
     results::{of_slide::slide_of, outdated::Judge},
     runs::{records::Runs, views::state_only},
-    selection::rows::SelectedFile,
+    selection::rows::{DescriptionReader, SelectedFile},
     state::{
         key_encoding,
         reader::{SharedState, StateError, StateReader, TableReader as _},
@@ -45,6 +45,7 @@ pub(super) struct BatchLines {
     by_inputs: BTreeMap<Vec<MaterialId>, Gathered>,
     sorted: Vec<(Vec<MaterialId>, Gathered)>,
     judge: Judge,
+    places: DescriptionReader,
 }
 
 impl BatchLines {
@@ -56,6 +57,7 @@ impl BatchLines {
             by_inputs: BTreeMap::new(),
             sorted: Vec::new(),
             judge: Judge::default(),
+            places: DescriptionReader::default(),
         }
     }
 
@@ -146,7 +148,7 @@ impl BatchLines {
 
         let mut line = Line { inputs: inputs.clone(), ..Line::default() };
         if let Some(first) = inputs.first() {
-            line.file = SelectedFile::load(view, caller, first)?;
+            line.file = SelectedFile::load(view, caller, first, &mut self.places)?;
             line.name = line.file.as_ref().map(|file| file.name.clone()).unwrap_or_default();
         }
         for (batch, id) in &gathered.runs {
@@ -162,7 +164,7 @@ impl BatchLines {
             } else if inputs.len() > 1 {
                 // The attributes of one of several slides would pass for those of all.
                 line.file = match slide_of(view, &run)? {
-                    Some(slide) => SelectedFile::load(view, caller, slide)?,
+                    Some(slide) => SelectedFile::load(view, caller, slide, &mut self.places)?,
                     None => None,
                 };
             }

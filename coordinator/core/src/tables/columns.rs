@@ -1,14 +1,20 @@
 //! Fills a table's cells, and finds the order, title and type of its columns.
 
-use super::Line;
+use super::{
+    Line,
+    described::{self, DescribedAttributes},
+};
 use crate::{
     listing::pagination::{PresentError, bad_query},
-    results::regions::RegionName,
+    results::{
+        figures::{flattened, only_figures, warnings_of},
+        regions::RegionName,
+    },
     runs::records::RunRecord,
     selection::{
         columns::{ATTRIBUTE_PREFIX, Field},
         rows::SelectedFile,
-        values::number,
+        values::{natural_order, number},
     },
 };
 use indexmap::IndexMap;
@@ -16,13 +22,11 @@ use microtome_proto::{
     MaterialId, RunId,
     attributes::comparable,
     limits::TABLE_COLUMNS_MAX,
+    pipeline::BUILT_IN,
     table::{ColumnKind, TableColumn, TableEnd, TableRow},
 };
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
-
-/// What a result has for the viewer, or in a column of its own.
-const NO_FIGURES: [&str; 4] = ["legend", "mask", "overlay", "warnings"];
 
 pub(super) enum Layout {
     /// `expected` is a pipeline that gets a column even if it has never run.
@@ -37,11 +41,14 @@ enum Section {
     Front(usize),
     BatchResults(usize),
     Fields,
-    Attributes(String),
+    /// Described ones have their position, and the others follow by name.
+    Attributes(usize, String),
     Results(String),
     Back,
     /// What released versions lacked, so that no other column moves.
     Later,
+    /// Results once more, under their steady names.
+    Repeated(String),
 }
 
 pub(super) struct Columns {
@@ -54,6 +61,10 @@ pub(super) struct Columns {
     outdated: BTreeMap<String, usize>,
     /// By the key of an attribute.
     decimals: BTreeMap<String, Decimals>,
+    /// `None` for a program that gets the table of released versions.
+    described: Option<DescribedAttributes>,
+    /// The prefixes of the results that are repeated.
+    pub(super) repeated: BTreeSet<String>,
     rows: usize,
 }
 
@@ -65,24 +76,33 @@ struct Decimals {
 }
 
 impl Columns {
-    pub(super) fn new(layout: Layout) -> Self {
+    pub(super) fn new(layout: Layout, described: Option<DescribedAttributes>) -> Self {
         let mut columns = Self {
             layout,
             all: IndexMap::new(),
             states: IndexMap::new(),
             outdated: BTreeMap::new(),
             decimals: BTreeMap::new(),
+            described: None,
+            repeated: BTreeSet::new(),
             rows: 0,
         };
         // A table without rows has these too.
         for key in ["input", "name", "path", "case"] {
             columns.set_label(&mut TableRow::new(), key, Value::Null);
         }
+        // Whatever rows are selected, it has the same attributes.
+        let attributes = described.iter().flat_map(|it| it.columns.iter().enumerate());
+        for (position, (_, column)) in attributes.filter(|(_, (form, _))| *form != "stain") {
+            let section = Section::Attributes(position, String::new());
+            columns.add_kind(section, format!("{ATTRIBUTE_PREFIX}{}", column.name), Some(described::kind_of(column)));
+        }
+        columns.described = described;
         columns
     }
 
     fn set(&mut self, row: &mut TableRow, section: Section, key: String, value: Value) {
-        let kind = kind_of(&value, matches!(section, Section::Attributes(_)));
+        let kind = kind_of(&value, matches!(section, Section::Attributes(..)));
         if kind == Some(ColumnKind::Number)
             && let Some((_, digits)) = value.as_str().and_then(|text| text.split_once('.'))
         {
@@ -93,7 +113,12 @@ impl Columns {
                 decimals.longest_padded = decimals.longest_padded.max(digits.len());
             }
         }
-        let (_, so_far) = self.all.entry(key.clone()).or_insert((section, kind));
+        self.add_kind(section, key.clone(), kind);
+        row.insert(key, value);
+    }
+
+    fn add_kind(&mut self, section: Section, key: String, kind: Option<ColumnKind>) {
+        let (_, so_far) = self.all.entry(key).or_insert((section, kind));
         *so_far = match (*so_far, kind) {
             (None, only) | (only, None) => only,
             (one, other) if one == other => one,
@@ -102,7 +127,6 @@ impl Columns {
             }
             _ => Some(ColumnKind::Text),
         };
-        row.insert(key, value);
     }
 
     fn set_label(&mut self, row: &mut TableRow, key: &str, value: Value) {
@@ -117,13 +141,8 @@ impl Columns {
 
     pub(super) fn add_file(&mut self, row: &mut TableRow, line: &Line, region: &RegionName) {
         self.rows += 1;
-        for (name, value) in line.file.iter().flat_map(SelectedFile::cells) {
-            if Field::named(&name).is_some() {
-                self.set_label(row, &name, value.into());
-            } else {
-                let name = name.strip_prefix(ATTRIBUTE_PREFIX).unwrap_or(&name);
-                self.set(row, Section::Attributes(comparable(name)), format!("{ATTRIBUTE_PREFIX}{name}"), value.into());
-            }
+        if let Some(file) = &line.file {
+            self.add_cells(row, file);
         }
         let inputs: Vec<_> = line.inputs.iter().map(MaterialId::as_str).collect();
         self.set_label(row, "input", inputs.join(" ").into());
@@ -137,11 +156,46 @@ impl Columns {
         }
     }
 
+    fn add_cells(&mut self, row: &mut TableRow, file: &SelectedFile) {
+        for (name, value) in file.cells() {
+            if Field::named(&name).is_some() {
+                let column = file.description_of_cell(&name).filter(|_| self.described.is_some());
+                if !column.is_some_and(|column| column.is_missing(&value)) {
+                    self.set_label(row, &name, value.into());
+                }
+                continue;
+            }
+            let name = name.strip_prefix(ATTRIBUTE_PREFIX).unwrap_or(&name);
+            if let Some(described) = &mut self.described
+                && let Some(cell) = described.cell(file, name, &value)
+            {
+                let key = format!("{ATTRIBUTE_PREFIX}{}", described.columns[cell.position].name);
+                self.add_kind(Section::Attributes(cell.position, String::new()), key.clone(), Some(cell.kind));
+                if !cell.text.is_empty() {
+                    row.insert(key, cell.text.into());
+                }
+            } else {
+                let section = Section::Attributes(usize::MAX, comparable(name));
+                self.set(row, section, format!("{ATTRIBUTE_PREFIX}{name}"), value.into());
+            }
+        }
+    }
+
+    pub(super) fn add_mark<'a>(&mut self, row: &mut TableRow, values: impl Iterator<Item = (&'a str, Value)>) {
+        for (name, value) in values {
+            self.set(row, Section::Results("mark.".to_owned()), format!("mark.{name}"), value);
+        }
+    }
+
     fn section_of(&self, prefix: &str) -> Section {
         match self.layout {
-            Layout::Study { .. } => Section::Results(prefix.to_owned()),
+            Layout::Study { .. } => self.unless_repeated(prefix, Section::Results(prefix.to_owned())),
             Layout::Batches => Section::BatchResults(self.states.get_index_of(prefix).unwrap_or_default()),
         }
+    }
+
+    fn unless_repeated(&self, prefix: &str, section: Section) -> Section {
+        if self.repeated.contains(prefix) { Section::Repeated(prefix.to_owned()) } else { section }
     }
 
     /// Gives an analysis its place before any row has it.
@@ -171,34 +225,45 @@ impl Columns {
         self.add_state(row, prefix, Some(id), json!(run.state), run.reason_with_last_error().as_deref());
         if is_outdated && run.result.is_some() {
             *self.outdated.entry(prefix.to_owned()).or_default() += 1;
-            self.set(row, Section::Later, format!("{prefix}outdated"), true.into());
+            self.set(row, self.unless_repeated(prefix, Section::Later), format!("{prefix}outdated"), true.into());
         }
         for (name, value) in [("warnings", warnings_of(run)), ("computed_at", json!(run.ended_at))] {
-            self.set(row, Section::Results(prefix.to_owned()), format!("{prefix}{name}"), value);
+            let section = self.unless_repeated(prefix, Section::Results(prefix.to_owned()));
+            self.set(row, section, format!("{prefix}{name}"), value);
         }
         let Some(mut result) = run.result.clone() else { return };
-        if matches!(self.layout, Layout::Study { .. })
-            && let Some(fields) = result.as_object_mut()
-        {
-            fields.retain(|name, value| value.is_number() || !NO_FIGURES.contains(&name.as_str()));
+        if matches!(self.layout, Layout::Study { .. }) {
+            result = only_figures(result);
         }
-        self.add_figures(row, prefix, format!("{prefix}result"), result);
+        let mut figures = flattened(format!("{prefix}result"), result);
+        if self.has_steady_name(prefix) {
+            figures.sort_by(|(one, _), (other, _)| natural_order(one, other));
+        }
+        for (key, value) in figures {
+            self.set(row, self.section_of(prefix), key, value);
+        }
+    }
+
+    /// Other columns keep the order of released versions, in which `f10` comes before `f2`.
+    fn has_steady_name(&self, prefix: &str) -> bool {
+        let name = prefix.split(['(', '.']).next().unwrap_or_default();
+        matches!(self.layout, Layout::Study { .. })
+            && !prefix.contains('@')
+            && BUILT_IN.iter().all(|(own, _)| *own != name)
     }
 
     pub(super) fn add_companions(&mut self, row: &mut TableRow, prefix: &str, names: &[String]) {
-        self.set(row, Section::Later, format!("{prefix}other_inputs"), names.join(", ").into());
-    }
-
-    /// Nested objects get dotted names.
-    fn add_figures(&mut self, row: &mut TableRow, prefix: &str, key: String, value: Value) {
-        let Value::Object(fields) = value else { return self.set(row, self.section_of(prefix), key, value) };
-        for (name, value) in fields {
-            self.add_figures(row, prefix, format!("{key}.{name}"), value);
-        }
+        self.set(
+            row,
+            self.unless_repeated(prefix, Section::Later),
+            format!("{prefix}other_inputs"),
+            names.join(", ").into(),
+        );
     }
 
     pub(super) fn check_count(&self) -> Result<(), PresentError> {
-        if self.all.len() > TABLE_COLUMNS_MAX {
+        let counted = self.all.values().filter(|(section, _)| !matches!(section, Section::Repeated(_)));
+        if self.all.len() > TABLE_COLUMNS_MAX && counted.count() > TABLE_COLUMNS_MAX {
             return Err(bad_query(format!(
                 "the table has more than {TABLE_COLUMNS_MAX} columns: choose one pipeline, or fewer files"
             )));
@@ -215,8 +280,10 @@ impl Columns {
         }
         let mut end = TableEnd::default();
         end.notes = notes;
-        end.notes.extend(self.states.iter().filter_map(|(prefix, counts)| self.note_on(prefix, counts)));
-        for (prefix, count) in &self.outdated {
+        end.notes.extend(self.described.iter().flat_map(DescribedAttributes::notes));
+        let states = self.states.iter().filter(|(prefix, _)| !self.repeated.contains(*prefix));
+        end.notes.extend(states.filter_map(|(prefix, counts)| self.note_on(prefix, counts)));
+        for (prefix, count) in self.outdated.iter().filter(|(prefix, _)| !self.repeated.contains(*prefix)) {
             end.notes
                 .push(format!("outdated results: {count}. {prefix}outdated marks them, and {prefix}warnings says why"));
         }
@@ -225,8 +292,10 @@ impl Columns {
         // From the right, so that no attribute takes the title of a result.
         for (key, (section, kind)) in self.all.iter().rev() {
             let short = match section {
-                Section::Attributes(_) => key.replacen(ATTRIBUTE_PREFIX, "", 1),
-                Section::Results(prefix) => key.replacen(&format!("{prefix}result."), prefix, 1),
+                Section::Attributes(..) => key.replacen(ATTRIBUTE_PREFIX, "", 1),
+                Section::Results(prefix) | Section::Repeated(prefix) => {
+                    key.replacen(&format!("{prefix}result."), prefix, 1)
+                }
                 _ => key.clone(),
             };
             let mut column = TableColumn::default();
@@ -234,6 +303,11 @@ impl Columns {
                 if Field::named(&short).is_none() && taken.insert(short.clone()) { short } else { key.clone() };
             column.key.clone_from(key);
             column.kind = kind.unwrap_or_default();
+            if let Section::Attributes(position, _) = section
+                && let Some((_, described)) = self.described.as_ref().and_then(|it| it.columns.get_index(*position))
+            {
+                column.is_percent = described.is_percent;
+            }
             if self.decimals.get(key).is_some_and(|decimals| decimals.longest_padded > decimals.fewest) {
                 column.kind = ColumnKind::Text;
             }
@@ -260,15 +334,6 @@ impl Columns {
         }
         Some(format!("not every row has a result: {prefix}state has {}", parts.join(", ")))
     }
-}
-
-fn warnings_of(run: &RunRecord) -> Value {
-    let Some(stated) = run.result.as_ref().and_then(|result| result.get("warnings")) else { return Value::Null };
-    let mut texts = Vec::new();
-    for one in stated.as_array().map_or(std::slice::from_ref(stated), Vec::as_slice) {
-        texts.push(one.as_str().map_or_else(|| one.to_string(), str::to_owned));
-    }
-    if texts.is_empty() { Value::Null } else { texts.join(" ").into() }
 }
 
 fn kind_of(value: &Value, is_attribute: bool) -> Option<ColumnKind> {

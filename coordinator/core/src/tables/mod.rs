@@ -2,10 +2,18 @@
 
 mod batch_lines;
 mod columns;
+mod described;
+mod marks;
+mod versions;
+
+pub use marks::PixelSize;
 
 use self::{
     batch_lines::BatchLines,
     columns::{Columns, Layout},
+    described::DescribedAttributes,
+    marks::MarkRows,
+    versions::Versions,
 };
 use crate::{
     access::Subject,
@@ -19,16 +27,20 @@ use crate::{
 };
 use microtome_proto::{
     BatchId, MaterialId, RunId,
-    table::{TableLine, TableRow},
+    table::{TableLine, TableQuery, TableRow},
 };
-use serde_json::json;
+use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
 /// Files per step.
 const STEP: usize = 200;
+/// A step ends after the file with which it has this many rows.
+const STEP_ROWS: usize = 2_000;
 
 pub struct ResultTable {
     source: Source,
+    /// Empty for batches.
+    files: Vec<SelectedFile>,
     columns: Columns,
     /// Files that have their rows.
     done: usize,
@@ -36,7 +48,8 @@ pub struct ResultTable {
 }
 
 enum Source {
-    Selection(Vec<SelectedFile>, ResultFinder),
+    Results(ResultFinder, Versions),
+    Marks(MarkRows),
     Batches(BatchLines),
 }
 
@@ -57,61 +70,114 @@ enum Finding {
 }
 
 impl ResultTable {
-    pub fn of_selection(mut selected: Selected, pipeline: Option<String>) -> Self {
+    pub fn of_selection(mut selected: Selected, query: &TableQuery) -> Self {
         selected.sort_by_path();
-        let columns = Columns::new(Layout::Study { expected: pipeline.clone() });
-        Self {
-            source: Source::Selection(selected.files, ResultFinder::new(pipeline)),
-            columns,
-            done: 0,
-            notes: selected.notes,
-        }
+        let described = (query.described == Some(true)).then(|| DescribedAttributes::new(selected.columns.described));
+        let mut columns = Columns::new(Layout::Study { expected: query.pipeline.clone() }, described);
+        let source = if query.marks == Some(true) {
+            columns.add_mark(&mut TableRow::new(), marks::COLUMNS.into_iter().map(|name| (name, Value::Null)));
+            Source::Marks(MarkRows::default())
+        } else {
+            Source::Results(ResultFinder::new(query.pipeline.clone()), Versions::new(query))
+        };
+        Self { source, files: selected.files, columns, done: 0, notes: selected.notes }
     }
 
-    pub fn of_batches(batches: Vec<(BatchId, BatchRecord)>) -> Self {
+    pub fn of_batches(batches: Vec<(BatchId, BatchRecord)>, query: &TableQuery) -> Self {
         let count = batches.len();
         let lines = BatchLines::new(batches);
-        let mut columns = Columns::new(Layout::Batches);
+        let mut columns =
+            Columns::new(Layout::Batches, (query.described == Some(true)).then(DescribedAttributes::default));
         (0..count).for_each(|batch| columns.reserve(&lines.prefix(batch)));
-        Self { notes: lines.notes(), source: Source::Batches(lines), columns, done: 0 }
+        Self { notes: lines.notes(), source: Source::Batches(lines), files: Vec::new(), columns, done: 0 }
+    }
+
+    /// Returns the slides whose pixel size the next step needs.
+    pub fn unknown_pixel_sizes(&self, state: &impl SharedState) -> Result<Vec<MaterialId>, StateError> {
+        let Source::Marks(marks) = &self.source else { return Ok(Vec::new()) };
+        let mut unknown = Vec::new();
+        for file in self.files[self.done..].iter().take(STEP) {
+            if !marks.pixel_sizes.contains_key(&file.id) && marks::has_annotations(state, file)? {
+                unknown.push(file.id.clone());
+            }
+        }
+        Ok(unknown)
+    }
+
+    pub fn set_pixel_sizes(&mut self, sizes: Vec<(MaterialId, PixelSize)>) {
+        if let Source::Marks(marks) = &mut self.source {
+            marks.pixel_sizes.extend(sizes);
+        }
     }
 
     /// Returns the next lines of the response. The last call returns the end.
     pub fn step(&mut self, state: &impl SharedState, caller: &Subject) -> Result<Vec<TableLine>, PresentError> {
         let total = match &mut self.source {
-            Source::Selection(files, _) => files.len(),
             Source::Batches(lines) => match lines.gather(state)? {
                 Some(total) => total,
                 None => return Ok(vec![TableLine::Progress(0.0)]),
             },
+            _ => self.files.len(),
         };
         let mut lines = Vec::new();
-        for _ in 0..STEP.min(total - self.done) {
-            lines.extend(state.briefly(|view| self.next_rows(view, caller))?.into_iter().map(TableLine::Row));
+        let end = total.min(self.done + STEP);
+        while self.done < end && lines.len() < STEP_ROWS {
+            lines.extend(self.next_rows(state, caller)?.into_iter().map(TableLine::Row));
+            self.done += 1;
             self.columns.check_count()?;
         }
         if self.done < total {
             lines.push(TableLine::Progress(self.done as f64 / total as f64));
         } else {
-            if let Source::Selection(_, finder) = &self.source
-                && !finder.of_several_slides.is_empty()
-            {
-                let count = finder.of_several_slides.len();
-                self.notes.push(format!(
-                    "runs that belong to no single slide are left out: {count}. 'batches table' has them"
-                ));
-            }
-            lines.push(TableLine::End(self.columns.end(std::mem::take(&mut self.notes))));
+            let notes = self.take_notes();
+            lines.push(TableLine::End(self.columns.end(notes)));
         }
         Ok(lines)
     }
 
-    fn next_rows(&mut self, view: &dyn StateReader, caller: &Subject) -> Result<Vec<TableRow>, StateError> {
-        let mut line = match &mut self.source {
-            Source::Selection(files, finder) => line_of_file(view, caller, finder, &files[self.done])?,
-            Source::Batches(lines) => lines.line(view, caller, self.done)?,
+    fn take_notes(&mut self) -> Vec<String> {
+        let mut notes = std::mem::take(&mut self.notes);
+        match &self.source {
+            Source::Results(finder, versions) => {
+                let count = finder.of_several_slides.len();
+                if count > 0 {
+                    notes.push(format!(
+                        "runs that belong to no single slide are left out: {count}. 'batches table' has them"
+                    ));
+                }
+                notes.extend(versions.note());
+            }
+            Source::Marks(marks) => notes.extend(marks.notes()),
+            Source::Batches(_) => {}
+        }
+        notes
+    }
+
+    fn next_rows(&mut self, state: &impl SharedState, caller: &Subject) -> Result<Vec<TableRow>, StateError> {
+        let line = match &mut self.source {
+            Source::Batches(lines) => state.briefly(|view| lines.line(view, caller, self.done))?,
+            Source::Results(finder, versions) => {
+                let mut line = Line::of(&self.files[self.done]);
+                state.briefly(|view| line.add_results(view, caller, finder, versions, &mut self.columns))?;
+                line
+            }
+            Source::Marks(marks) => {
+                let line = Line::of(&self.files[self.done]);
+                let mut rows = Vec::new();
+                for values in marks.of(state, caller, &self.files[self.done])? {
+                    let mut row = TableRow::new();
+                    self.columns.add_file(&mut row, &line, &RegionName::default());
+                    self.columns.add_mark(&mut row, marks::COLUMNS.into_iter().zip(values));
+                    rows.push(row);
+                }
+                return Ok(rows);
+            }
         };
-        self.done += 1;
+        state.briefly(|view| self.rows_of(view, line))
+    }
+
+    /// Returns a row for each region.
+    fn rows_of(&mut self, view: &dyn StateReader, mut line: Line) -> Result<Vec<TableRow>, StateError> {
         let mut rows = BTreeMap::<String, (RegionName, TableRow)>::new();
         for (prefix, finding) in std::mem::take(&mut line.findings) {
             let region = match &finding {
@@ -148,18 +214,33 @@ impl ResultTable {
     }
 }
 
-fn line_of_file(
-    view: &dyn StateReader,
-    caller: &Subject,
-    finder: &mut ResultFinder,
-    file: &SelectedFile,
-) -> Result<Line, StateError> {
-    let mut findings = Vec::new();
-    for result in finder.results_of(view, caller, &file.id)? {
-        findings
-            .push((format!("{}.", result.analysis), Finding::Run(result.id, Box::new(result.run), result.outdated)));
+impl Line {
+    fn of(file: &SelectedFile) -> Self {
+        Self { inputs: vec![file.id.clone()], name: file.name.clone(), file: Some(file.clone()), findings: Vec::new() }
     }
-    Ok(Line { inputs: vec![file.id.clone()], name: file.name.clone(), file: Some(file.clone()), findings })
+
+    fn add_results(
+        &mut self,
+        view: &dyn StateReader,
+        caller: &Subject,
+        finder: &mut ResultFinder,
+        versions: &mut Versions,
+        columns: &mut Columns,
+    ) -> Result<(), StateError> {
+        for result in finder.results_of(view, caller, &self.inputs[0])? {
+            let names = versions.names(view, caller, finder, &result)?;
+            if let Some(name) = names.repeated {
+                columns.repeated.insert(format!("{name}."));
+                let copy = Finding::Run(result.id.clone(), Box::new(result.run.clone()), result.outdated.clone());
+                self.findings.push((format!("{name}."), copy));
+            }
+            if let Some(name) = names.main {
+                self.findings
+                    .push((format!("{name}."), Finding::Run(result.id, Box::new(result.run), result.outdated)));
+            }
+        }
+        Ok(())
+    }
 }
 
 fn names_of_others(view: &dyn StateReader, run: &RunRecord, own: &[MaterialId]) -> Result<Vec<String>, StateError> {

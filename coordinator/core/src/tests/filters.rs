@@ -15,7 +15,11 @@ fn study(names: &[&str], rows: &[&[&str]]) -> TestCluster {
         let upload = under("lab", &number.to_string(), None, create(5, 1, &node));
         let Outcome::Material { material, generation, .. } = world.accept(upload) else { panic!() };
         world.verify(&material, &node, generation);
-        world.accept(Command::SetAttributes(AttributeRows { names: texts(names), rows: vec![(material, texts(row))] }));
+        world.accept(Command::SetAttributes(AttributeRows {
+            names: texts(names),
+            rows: vec![(material, texts(row))],
+            sheet: None,
+        }));
     }
     world
 }

@@ -11,6 +11,7 @@ mod arrival_checker;
 mod arrival_histories;
 mod audit;
 mod batch_inputs_and_outputs;
+mod columns;
 mod concatenation;
 mod convergence;
 mod damage;

@@ -1,12 +1,12 @@
 //! Changes all that a result depends on, and changes it back. Batches, schedules, tables and the viewer must then give what a
-//! fresh computation gives, or say that theirs is outdated.
+//! fresh computation gives, or say that theirs is outdated. So must a filter, which remembers its answers.
 
 use super::{
     runs_batches_and_schedules::{batch_over, done},
-    support::{TestCluster, create, histories, under},
+    support::{TestCluster, create, create_run, histories, under},
 };
 use crate::{
-    access::Subject,
+    access::{Action, Subject},
     annotations::{
         commands::{AnnotationEdit, AnnotationEdits},
         views,
@@ -20,19 +20,28 @@ use crate::{
     outcome::Outcome,
     pipelines::{commands::NewBatch, databases},
     results::regions::{OUTLINES, Outlines},
-    runs::records::RunOptions,
-    selection::{Selected, rows::SelectedFile},
-    state::{key_encoding, reader::TableReader as _},
+    runs::{commands::NewRun, records::RunOptions},
+    search::{
+        index::{SOURCE_TABLES, SearchIndex},
+        visible::VisibleIndex,
+    },
+    selection::{Selected, Selector, rows::SelectedFile},
+    state::{
+        key_encoding,
+        reader::{MemoryState, TableReader as _},
+    },
     tables::ResultTable,
 };
 use microtome_proto::{
     MaterialId, NodeId,
     calibration::{CORRECTED_PIXEL_SIZE, corrected_pixel_size},
     pipeline::DATABASES,
+    selection::Selection,
     table::{TableLine, TableRow},
 };
 use proptest::prelude::*;
 use serde_json::{Value, json};
+use std::collections::BTreeSet;
 
 const ANNOTATION: &str = "a";
 const CLASSES: [&str; 2] = ["Tumour", "Stroma"];
@@ -64,6 +73,9 @@ struct Study {
     companion: MaterialId,
     feature: Value,
     model: u8,
+    index: SearchIndex,
+    /// The state that the index has followed.
+    indexed: MemoryState,
 }
 
 impl Study {
@@ -72,7 +84,16 @@ impl Study {
         let node = world.nodes(1).remove(0);
         let slide = store(&mut world, &node, "study", "a.svs");
         let companion = store(&mut world, &node, "study", "a.xml");
-        let mut study = Self { world, node, slide, companion, feature: Value::Null, model: 0 };
+        let mut study = Self {
+            world,
+            node,
+            slide,
+            companion,
+            feature: Value::Null,
+            model: 0,
+            index: SearchIndex::default(),
+            indexed: MemoryState::new(),
+        };
         study.draw(0, 0);
         study.replace_model(0);
         study
@@ -152,6 +173,50 @@ impl Study {
         assert_eq!(self.in_viewer(question), Some((json!(fresh), false)), "after the batch, nothing is outdated");
     }
 
+    /// Without the companion, because a filter remembers only such results.
+    fn analyse_alone(&mut self) {
+        let Some(fresh) = self.fresh_alone() else { return };
+        let NewBatch { parameters, options, .. } = self.request(Question::numbered(0));
+        let Command::CreateRun(new) = create_run(None, vec![self.slide.clone()]) else { panic!() };
+        let Outcome::Run { run } = self.world.accept(Command::CreateRun(NewRun { parameters, options, ..new })) else {
+            panic!()
+        };
+        let attempt = self.world.assign_run(&run, &self.node);
+        let mut report = done(&run, attempt, &[]);
+        if let Command::RunDone { result, .. } = &mut report {
+            result["figure"] = json!(fresh);
+        }
+        self.world.accept(report);
+    }
+
+    fn fresh_alone(&self) -> Option<String> {
+        let size = corrected_pixel_size(&self.world.material(&self.slide).spec.terms.metadata);
+        self.fresh(Question::numbered(0))?;
+        Some(format!("{size:?} {} {}", self.model, self.feature["geometry"]["coordinates"]))
+    }
+
+    fn check_filters(&mut self) {
+        let view = &self.world.view;
+        let keys: BTreeSet<_> = view.keys().chain(self.indexed.keys()).collect();
+        for key in
+            keys.into_iter().filter(|key| SOURCE_TABLES.contains(&key[0]) && view.get(*key) != self.indexed.get(*key))
+        {
+            self.index.update(view, key, view.get(key).map(Vec::as_slice)).unwrap();
+        }
+        self.indexed = view.clone();
+        let caller = Subject::administrator();
+        let visible = VisibleIndex::new(&self.index, view, &caller, Action::Read).unwrap();
+        let fresh = self.fresh_alone().unwrap_or_default();
+        let wrong = format!("tissue.outdated = false and tissue.figure != '{fresh}'");
+        for filter in ["tissue.outdated = true", "tissue.state = done", &wrong] {
+            let selector = Selector::new(&Selection::new(None, None, Some(filter.to_owned()))).unwrap();
+            let count = |selected: Result<Selected, _>| selected.ok().map(|it| it.files.len());
+            let remembered = count(selector.select(&visible, view));
+            assert_eq!(remembered, count(self.world.select(&caller, &selector)), "{filter}");
+            assert!(filter != wrong || remembered.unwrap_or(0) == 0, "{filter}");
+        }
+    }
+
     /// The figure, and whether it is marked as outdated.
     fn in_viewer(&self, question: Question) -> Option<(Value, bool)> {
         let results = self.world.snapshot().results_of(&Subject::administrator(), &self.slide).unwrap();
@@ -167,9 +232,11 @@ impl Study {
     fn table(&self) -> Vec<TableRow> {
         let caller = Subject::administrator();
         let mut selected = Selected::default();
-        selected.files.extend(SelectedFile::load(&self.world.view, &caller, &self.slide).unwrap());
+        selected
+            .files
+            .extend(SelectedFile::load(&self.world.view, &caller, &self.slide, &mut Default::default()).unwrap());
         let mut rows = Vec::new();
-        for line in ResultTable::of_selection(selected, None).step(&self.world.view, &caller).unwrap() {
+        for line in ResultTable::of_selection(selected, &Default::default()).step(&self.world.view, &caller).unwrap() {
             if let TableLine::Row(row) = line {
                 rows.push(row);
             }
@@ -216,7 +283,7 @@ proptest! {
     #![proptest_config(histories(24))]
 
     #[test]
-    fn every_reader_has_the_fresh_result_or_says_outdated(steps in prop::collection::vec((0..12_u8, 0..8_u8), 30)) {
+    fn every_reader_has_the_fresh_result_or_says_outdated(steps in prop::collection::vec((0..13_u8, 0..8_u8), 30)) {
         let mut study = Study::new();
         for (kind, choice) in steps {
             match kind {
@@ -225,9 +292,11 @@ proptest! {
                 3 => study.correct_size(choice % 3),
                 4 if choice < 3 => study.companion = store(&mut study.world, &study.node, "study", "a.xml"),
                 5 => study.world.advance(45, &[&study.node]),
+                6 | 7 => study.analyse_alone(),
                 _ => study.analyse(Question::numbered(choice)),
             }
             study.check();
+            study.check_filters();
         }
     }
 }

@@ -5,4 +5,4 @@ pub(super) mod handlers;
 mod import;
 pub(super) mod routes;
 pub(crate) mod run_regions;
-mod slide_lookup;
+pub(super) mod slide_lookup;

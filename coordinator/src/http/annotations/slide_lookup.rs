@@ -19,7 +19,7 @@ pub(super) async fn frame_for(
     if origin == Some(AnnotationOrigin::Bounds) { frame.map(Some) } else { Ok(frame.ok()) }
 }
 
-async fn frame(app: &App, id: &MaterialId) -> Result<SlideFrame, Problem> {
+pub(in crate::http) async fn frame(app: &App, id: &MaterialId) -> Result<SlideFrame, Problem> {
     let unknown = |code, cause| Problem::new(code, format!("the bounds of {id} are unknown, because {cause}"));
     let located = app.located(id).await?;
     if located.archived {

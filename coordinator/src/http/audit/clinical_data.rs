@@ -112,6 +112,10 @@ impl Reader {
         self.got(READ_ATTRIBUTES, files.into_iter().map(|file| (file.id.as_str(), place_of_row(file))));
     }
 
+    pub(in crate::http) fn got_results<'a>(&self, files: impl IntoIterator<Item = &'a SelectedFile>) {
+        self.got(READ_RESULTS, files.into_iter().map(|file| (file.id.as_str(), place_of_row(file))));
+    }
+
     pub(in crate::http) fn got_cases<'a>(&self, cases: impl IntoIterator<Item = &'a Case>) {
         let described = cases.into_iter().filter(|case| !case.description.is_empty());
         self.got_all(READ_CASE, described.map(|case| case.id.as_str()));

@@ -74,10 +74,13 @@ pub(crate) async fn create(
     if params.batch.added.filter.is_some() {
         // Only now is somebody there to correct a misspelt column.
         let selection = Selection::new(params.batch.space.clone(), None, params.batch.added.filter.clone());
-        app.control
-            .select(&subject, Action::Analyse, Selector::new(&selection).map_err(list_problem)?)
-            .await
-            .map_err(list_problem)?;
+        let selector = Selector::new(&selection).map_err(list_problem)?;
+        let selected = app.control.select(&subject, Action::Analyse, selector).await.map_err(list_problem)?;
+        if let Some(name) = selected.compared_result() {
+            return Err(validate::bad_request(format!(
+                "a schedule cannot filter by the result '{name:.100}', because a file arrives without it: use 'run --filter'"
+            )));
+        }
     }
     if let Some(other) = app.read_state(|view| find_cycle(view, &params))? {
         let detail = format!("the schedule would loop: its outputs trigger it again through {other}");

@@ -14,7 +14,7 @@ use crate::{
 };
 use axum::{Extension, extract::State};
 use microtome_proto::{
-    MaterialId, Problem,
+    MaterialId, Problem, Timestamp,
     attributes::{AttributeChanges, SetAttributes},
     calibration::is_pixel_size,
     limits::PAGE_ITEMS_MAX,
@@ -26,7 +26,7 @@ use std::{
 };
 
 /// Files, and bytes of values, in one log entry.
-const ENTRY_FILES_MAX: usize = 200;
+pub(super) const ENTRY_FILES_MAX: usize = 200;
 const ENTRY_LEN_MAX: usize = 256 << 10;
 /// A node that is down gets the size when it returns.
 const NODES_AWAITED_FOR: Duration = Duration::from_secs(5);
@@ -73,6 +73,8 @@ pub(super) struct AttributeWriter<'a> {
     caller: &'a Caller,
     by: Option<Actor>,
     names: &'a [String],
+    /// When the sheet was attached from which the values come.
+    pub(super) sheet: Option<Timestamp>,
     rows: Vec<(MaterialId, Vec<String>)>,
     len: usize,
     written: usize,
@@ -80,7 +82,7 @@ pub(super) struct AttributeWriter<'a> {
 
 impl<'a> AttributeWriter<'a> {
     pub(super) const fn new(app: &'a App, caller: &'a Caller, by: Option<Actor>, names: &'a [String]) -> Self {
-        Self { app, caller, by, names, rows: Vec::new(), len: 0, written: 0 }
+        Self { app, caller, by, names, sheet: None, rows: Vec::new(), len: 0, written: 0 }
     }
 
     pub(super) async fn add(&mut self, id: MaterialId, values: Vec<String>) -> Result<(), Problem> {
@@ -114,7 +116,8 @@ impl<'a> AttributeWriter<'a> {
         if !subject.sees_everything() {
             self.rows.iter().try_for_each(|(id, _)| self.app.require_on(&subject, Action::Change, id))?;
         }
-        let table = AttributeRows { names: self.names.to_vec(), rows: std::mem::take(&mut self.rows) };
+        let table =
+            AttributeRows { names: self.names.to_vec(), rows: std::mem::take(&mut self.rows), sheet: self.sheet };
         self.app.group.propose_by(self.by.clone(), Command::SetAttributes(table)).await?.into_result().map(drop)
     }
 }

@@ -1,6 +1,6 @@
 //! The routes of selections, attributes and tables.
 
-use super::{attributes, selections, sheets, tables};
+use super::{attributes, columns, selections, sheets, tables, undo};
 use crate::{
     core::access::Action,
     http::{
@@ -43,6 +43,16 @@ Operation::post("/v1/attributes/import", "attachSheet", "Attaches the rows of a 
 .with(Parameter::fields_of::<Selection>()).with(Parameter::fields_of::<AttachOptions>()).with(Parameter::fields_of::<ProgressQuery>())
 .takes_bytes("application/octet-stream", true).returns_json::<AttachReport>(200, "The report.")
 .returns_bytes(202, "Objects with `progress`, then one with `report` or `problem`.", &[JSON_LINES]).errors(&[Code::NotFound, Code::Gone, Code::Conflict, Code::Upgrading]),
+Operation::post("/v1/attributes/undo", "undoSheet", "Undoes the last sheet in the places of the selected files")
+.handler(Requires::Cluster(Action::See), Gives::Recorded, undo::undo)
+.text("All files that the sheet has changed get their earlier values, also those that are not selected.")
+.with(Parameter::fields_of::<Selection>()).example(json!({ "dry_run": true }))
+.returns(200, "The report.").errors(&[Code::NotFound, Code::Gone, Code::Conflict, Code::Upgrading]),
+Operation::post("/v1/columns", "correctColumns", "Corrects how attributes are read in the places of the selected files")
+.handler(Requires::Cluster(Action::See), Gives::Recorded, columns::correct)
+.text("It takes the right to change all files that have these attributes. No stored value changes.")
+.with(Parameter::fields_of::<Selection>()).example(json!({ "columns": ["Age"], "type": "number", "missing": ["-"] }))
+.returns(200, "The descriptions.").errors(&[Code::NotFound, Code::Conflict, Code::Upgrading]),
 Operation::post("/v1/attributes", "setAttributes", "Changes the metadata of files")
 .handler(Requires::Cluster(Action::See), Gives::Names, attributes::set)
 .text("It takes the right to rename. Files that cannot be changed are reported, and the others are changed.")

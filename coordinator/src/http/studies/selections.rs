@@ -4,7 +4,7 @@ use crate::{
     core::{
         access::Action,
         cluster::records::awaits_review,
-        selection::{Among, Selected, Selector},
+        selection::{Among, Selected, Selector, page_cells::PageCells},
     },
     http::{
         App, Shared, audit::clinical_data::Reader, compute, list_problem, response_url_rewriting::json_for,
@@ -31,14 +31,24 @@ pub(super) async fn list(
 ) -> Result<axum::Json<SelectionPage>, Problem> {
     let subject = app.subject(&caller)?;
     let prefix = selection.prefix.clone().unwrap_or_default();
-    let selected = app.select(&caller, selection, Among::Current).await?;
+    let selected = app.select_for_sorting(&caller, selection, Among::Current, order.sort.clone()).await?;
     compute(move || {
         let (mut page, files) = selected.page(&prefix, &order, &query).map_err(list_problem)?;
-        for file in files {
-            if let Some(material) = app.read_local(|snapshot| snapshot.material_for(&subject, &file.id))? {
-                page.items.push(SelectionRow::new(json_for(&client, material).0, file.cells()));
-            }
+        let is_described = order.described == Some(true);
+        let mut described = PageCells::new(&selected);
+        for &file in &files {
+            let Some(material) = app.read_local(|snapshot| snapshot.material_for(&subject, &file.id))? else {
+                continue;
+            };
+            let cells =
+                if is_described { app.read_state(|view| described.of(view, &subject, file))? } else { file.cells() };
+            page.items.push(SelectionRow::new(json_for(&client, material).0, cells));
         }
+        if is_described {
+            described.complete(&mut page);
+        }
+        // Which files are listed, and in what order, says something about their results too.
+        reader.got_results(if selected.compared_result().is_some() { files } else { described.with_results });
         reader.got_files(page.items.iter().map(|row| &row.material));
         Ok(axum::Json(page))
     })
@@ -49,8 +59,18 @@ impl App {
     pub(in crate::http) async fn select(
         &self,
         caller: &Caller,
+        selection: Selection,
+        among: Among,
+    ) -> Result<Selected, Problem> {
+        self.select_for_sorting(caller, selection, among, None).await
+    }
+
+    async fn select_for_sorting(
+        &self,
+        caller: &Caller,
         mut selection: Selection,
         among: Among,
+        sort: Option<String>,
     ) -> Result<Selected, Problem> {
         self.group.linearize().await?;
         let subject = self.subject(caller)?;
@@ -70,6 +90,7 @@ impl App {
         }
         let mut selector = Selector::new(&selection).map_err(list_problem)?;
         selector.among = among;
+        selector.sort = sort;
         let mut selected = self.control.select(&subject, Action::Read, selector).await.map_err(list_problem)?;
         if self.read_state(|view| awaits_review(view))? {
             selected.notes.push(String::from(

@@ -3,7 +3,11 @@
 use super::attributes::AttributeWriter;
 use crate::{
     core::{
-        attributes::{apply::preview, entries::check_names},
+        attributes::{
+            apply::preview,
+            describing::{DescribeColumns, Describing, NewValues},
+            entries::check_names,
+        },
         command::Actor,
         selection::{Among, Selected, rows::SelectedFile},
     },
@@ -20,17 +24,20 @@ use crate::{
 };
 use axum::{Extension, body::Body, extract::State, response::Response};
 use microtome_proto::{
-    MaterialId, Problem,
+    MaterialId, Problem, Timestamp,
     attributes::AttributeChanges,
+    columns::ColumnDescription,
+    protocol::UNDO,
     search::MaterialKind,
     selection::Selection,
     sheet::{AttachOptions, AttachReport},
 };
 use microtome_server::{auth::Caller, extract::Query};
 use microtome_sheet::{Assignment, Attributes, Plan, Target};
-use std::{io::BufReader, sync::Arc};
+use std::{collections::BTreeSet, io::BufReader, sync::Arc};
 use tokio::sync::watch;
 
+#[expect(clippy::too_many_arguments, reason = "the API description is made from the extractors")]
 pub(super) async fn attach(
     State(app): Shared,
     reader: Reader,
@@ -57,8 +64,13 @@ struct Attachment {
     progress: watch::Sender<f64>,
 }
 
-/// The files that change, each with its row.
-type Changes = Vec<(MaterialId, Assignment)>;
+/// All that an attachment would store.
+struct Planned {
+    sheet: Plan,
+    /// The files that change, each with its row.
+    changes: Vec<(MaterialId, Assignment)>,
+    descriptions: Vec<DescribeColumns>,
+}
 
 struct StoredAttributes<'a>(&'a Selected);
 
@@ -70,19 +82,29 @@ impl Attributes for StoredAttributes<'_> {
     fn values(&self, name: &str) -> Vec<&str> {
         self.0.values_of(name)
     }
+
+    fn description(&self, target: usize, form: &str) -> Option<&ColumnDescription> {
+        self.0.files[target].description(form)
+    }
 }
 
 impl Attachment {
     async fn run(self: Arc<Self>, file: SpooledFile) -> Result<AttachReport, Problem> {
         let _turn = self.app.spool.turn.lock().await;
         let selected = self.select().await?;
+        let all = self.app.select_places(&self.caller, &self.selection).await?;
+        // While servers of an earlier version are at work, a sheet is attached as they do it.
+        let sheet = if self.app.group.protocol() >= UNDO { Some(Timestamp::now()) } else { None };
         let own = Arc::clone(&self);
-        let (mut plan, changes) = compute(move || own.plan(file, selected)).await?;
+        let Planned { sheet: mut plan, changes, descriptions } =
+            compute(move || own.plan(file, selected, &all, sheet)).await?;
         let is_complete = plan.report.ambiguous.count == 0 && plan.report.changes.refused.count == 0;
         if self.options.dry_run == Some(true) || !(is_complete || self.options.partial == Some(true)) {
             return Ok(plan.report);
         }
+        self.app.describe_columns(self.by.as_ref(), descriptions).await?;
         let mut writer = AttributeWriter::new(&self.app, &self.caller, self.by.clone(), &plan.report.columns);
+        writer.sheet = sheet;
         for (done, (id, assignment)) in changes.iter().enumerate() {
             writer.add(id.clone(), plan.values(*assignment)).await?;
             self.progress.send_replace(0.5 + done as f64 / changes.len() as f64 / 2.0);
@@ -98,7 +120,13 @@ impl Attachment {
         self.app.select(&self.caller, self.selection.clone(), Among::Current).await
     }
 
-    fn plan(&self, file: SpooledFile, mut selected: Selected) -> Result<(Plan, Changes), Problem> {
+    fn plan(
+        &self,
+        file: SpooledFile,
+        mut selected: Selected,
+        all: &Selected,
+        sheet: Option<Timestamp>,
+    ) -> Result<Planned, Problem> {
         selected.sort_by_path();
         let targets: Vec<_> = selected.files.iter().map(target).collect();
         let stored = StoredAttributes(&selected);
@@ -110,23 +138,55 @@ impl Attachment {
             .map_err(|reason| bad_request(format!("{reason}. Rename the column, or give --omit")))?;
         let subject = self.app.subject(&self.caller)?;
         let mut changes = Vec::new();
+        let mut accepted = Vec::new();
         let mut counts = AttributeChanges::default();
         for &assignment in &plan.assignments {
             let id = &selected.files[assignment.target].id;
             let values = plan.values(assignment);
+            let refused_before = counts.refused.count;
             if self.app.read_state(|view| preview(view, &subject, id, &plan.report.columns, &values, &mut counts))? {
                 changes.push((id.clone(), assignment));
+            }
+            if counts.refused.count == refused_before {
+                accepted.push(assignment);
             }
         }
         plan.report.changes = counts;
         let written: Vec<_> = changes.iter().map(|(_, assignment)| *assignment).collect();
         plan.report.overwritten = plan.overwritten(&written, &targets, &stored);
-        // The report then tells stored values, also in a dry run.
-        if plan.report.attribute.is_some() || !plan.report.overwritten.is_empty() {
+        let mut descriptions = Vec::new();
+        if sheet.is_some() {
+            descriptions = describe(&mut plan, &accepted, &selected, all);
+            // A sheet that changes nothing leaves the one before it to be undone.
+            let changed: BTreeSet<_> = written.iter().map(|it| selected.files[it.target].place()).collect();
+            for command in descriptions.iter_mut().filter(|command| changed.contains(&command.place)) {
+                command.sheet = sheet;
+            }
+        } else {
+            plan.report
+                .notes
+                .push("the columns get no types, and there is no undo, until all servers are upgraded".to_owned());
+        }
+        // The report can then tell stored values, also in a dry run.
+        if plan.report.attribute.is_some() || plan.report.columns.iter().any(|name| all.has_attribute(name)) {
             self.reader.got_rows(plan.assignments.iter().map(|it| &selected.files[it.target]));
         }
-        Ok((plan, changes))
+        Ok(Planned { sheet: plan, changes, descriptions })
     }
+}
+
+/// Describes the sheet's columns as they will be in its places, and reports that.
+fn describe(plan: &mut Plan, accepted: &[Assignment], selected: &Selected, all: &Selected) -> Vec<DescribeColumns> {
+    let mut describing = Describing::new(all, accepted.iter().map(|it| &selected.files[it.target]));
+    for (position, name) in plan.report.columns.iter().enumerate() {
+        let values: NewValues<'_> =
+            accepted.iter().map(|it| (selected.files[it.target].sequence, plan.value(*it, position))).collect();
+        describing.add(name, &values, plan.is_text[position]);
+    }
+    let (commands, found) = describing.finish();
+    plan.report.descriptions = found.descriptions;
+    plan.report.notes.extend(found.notes);
+    commands
 }
 
 fn target(file: &SelectedFile) -> Target<'_> {
@@ -137,6 +197,6 @@ fn target(file: &SelectedFile) -> Target<'_> {
         case: &file.case,
         place: file.case_id.as_ref().map_or(&file.space, |id| id.as_str()),
         is_slide: file.kind == MaterialKind::Slide,
-        stain: &file.stain,
+        stain: file.guessed_stain(),
     }
 }

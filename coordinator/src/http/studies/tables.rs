@@ -10,13 +10,14 @@ use crate::{
     },
     http::{
         App, Shared,
+        annotations::slide_lookup,
         audit::clinical_data::{Reader, places_of_rows},
         compute, json_lines, list_problem,
         validate::bad_request,
     },
 };
 use axum::{Extension, body::Body, extract::State, http::StatusCode, response::Response};
-use futures_util::stream;
+use futures_util::{StreamExt as _, stream};
 use microtome_proto::{
     BatchId, Code, Problem,
     limits::TABLE_BATCHES_MAX,
@@ -24,6 +25,8 @@ use microtome_proto::{
     table::{TableLine, TableQuery},
 };
 use microtome_server::{auth::Caller, extract::Query};
+
+const LOOKUPS_AT_ONCE: usize = 8;
 
 pub(super) async fn get(
     State(app): Shared,
@@ -34,8 +37,8 @@ pub(super) async fn get(
     Query(query): Query<TableQuery>,
 ) -> Result<Response, Problem> {
     let table = if let Some(ids) = &query.batches {
-        if selection != Selection::default() || query.pipeline.is_some() {
-            return Err(bad_request("'batches' cannot be combined with a selection or a pipeline"));
+        if selection != Selection::default() || query.pipeline.is_some() || query.marks == Some(true) {
+            return Err(bad_request("'batches' cannot be combined with a selection, a pipeline or marks"));
         }
         app.group.linearize().await?;
         let batches = batches(&app, &subject, ids)?;
@@ -44,21 +47,25 @@ pub(super) async fn get(
             let places = app.scan(move |snapshot| places_of_batch(snapshot.view, &batch)).await?;
             reader.got_table(places, id.as_str());
         }
-        ResultTable::of_batches(batches)
+        ResultTable::of_batches(batches, &query)
     } else {
-        let conditions = conditions_of(&selection);
+        if query.marks == Some(true) && query.pipeline.is_some() {
+            return Err(bad_request("a table of marks has no results: leave out the pipeline"));
+        }
+        let conditions = conditions_of(&selection, &query);
         let selected = app.select(&caller, selection, Among::Current).await?;
         if !app.read_local(|snapshot| snapshot.has_scopes())? {
             return Err(Problem::new(Code::NotReady, "the runs of an earlier version are still being indexed"));
         }
         compute(move || {
             reader.got_table(places_of_rows(&selected.files), &conditions);
-            Ok(ResultTable::of_selection(selected, query.pipeline))
+            Ok(ResultTable::of_selection(selected, &query))
         })
         .await?
     };
     let pieces = stream::unfold(Some((app, caller, table)), |running| async move {
         let (app, caller, mut table) = running?;
+        add_pixel_sizes(&app, &mut table).await;
         let step = compute(move || {
             let lines = table.step(&**app.group.state(), &app.subject(&caller)?).map_err(list_problem)?;
             let has_ended = matches!(lines.last(), Some(TableLine::End(_)));
@@ -69,8 +76,21 @@ pub(super) async fn get(
     Ok(json_lines::lines(StatusCode::OK, Body::from_stream(pieces)))
 }
 
-fn conditions_of(selection: &Selection) -> String {
+/// A size that cannot be found is counted in the table's notes.
+async fn add_pixel_sizes(app: &App, table: &mut ResultTable) {
+    let slides = table.unknown_pixel_sizes(&**app.group.state()).unwrap_or_default();
+    let lookups = stream::iter(slides).map(|id| async move {
+        let size = slide_lookup::frame(app, &id).await.ok().and_then(|frame| frame.microns_per_pixel);
+        (id, size)
+    });
+    table.set_pixel_sizes(lookups.buffer_unordered(LOOKUPS_AT_ONCE).collect().await);
+}
+
+fn conditions_of(selection: &Selection, query: &TableQuery) -> String {
     let mut parts = Vec::new();
+    if query.marks == Some(true) {
+        parts.push("marks".to_owned());
+    }
     parts.extend(selection.prefix.as_ref().map(|prefix| format!("prefix {prefix}")));
     parts.extend(selection.filter.as_ref().map(|filter| format!("filter {filter:.1000}")));
     parts.join(", ")

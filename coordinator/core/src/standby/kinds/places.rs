@@ -39,6 +39,7 @@ use microtome_proto::{
 };
 
 mirror_as_stored!(IntakeRules, |team| "The intake rule of {team}");
+mirror_as_stored!(PlaceColumns, |place| "The columns of the {place}", merge_without_conflicts!(););
 mirror_as_stored!(FolderMarkers, |(space, key)| "The folder {key} in {space}", merge_without_conflicts!(););
 
 impl Mirrored for Spaces {

@@ -2,7 +2,7 @@
 
 use super::Model;
 use crate::{
-    attributes::apply::AttributeRows,
+    attributes::{apply::AttributeRows, describing::DescribeColumns, records::ColumnPlace},
     batches::backlog::{BatchesWithBacklog, NewBacklog},
     command::Command,
     materials::records::Materials,
@@ -14,7 +14,7 @@ use crate::{
     tests::support::*,
 };
 use microtome_proto::{
-    BatchId, Generation, MaterialId, PipelineId, RunId, ScheduleId,
+    BatchId, Generation, MaterialId, PipelineId, RunId, ScheduleId, Timestamp,
     batch::{CreateBatch, CreateSchedule, Missed, Overlap},
     calibration::CORRECTED_PIXEL_SIZE,
     pipeline::{Installed, Manifest},
@@ -55,10 +55,20 @@ impl Model {
         Command::Pipeline(match kind {
             87 if c % 2 == 1 => {
                 let names = vec![["batch", "Patient ID", CORRECTED_PIXEL_SIZE][usize::from(b % 3)].to_owned()];
-                return Command::SetAttributes(AttributeRows {
-                    names,
-                    rows: vec![(material, vec!["1".repeat(usize::from(c % 3))])],
-                });
+                let sheet = Timestamp::from_millis(i64::from(b % 2));
+                return match c % 10 {
+                    1 => Command::UndoSheet { sheet, materials: vec![material] },
+                    3 => Command::DescribeColumns(DescribeColumns {
+                        place: ColumnPlace::of_space("lab"),
+                        sheet: Some(sheet),
+                        ..DescribeColumns::default()
+                    }),
+                    _ => Command::SetAttributes(AttributeRows {
+                        names,
+                        rows: vec![(material, vec!["1".repeat(usize::from(c % 3))])],
+                        sheet: Some(sheet).filter(|_| c % 10 != 5),
+                    }),
+                };
             }
             86 => PipelineCommand::Install { request, package: material, options: Default::default() },
             87 if c.is_multiple_of(4) => PipelineCommand::Uninstall { pipeline },
