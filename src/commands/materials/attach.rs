@@ -1,5 +1,6 @@
 //! `attach`: gives slides the columns of a spreadsheet.
 
+use super::columns;
 use crate::{
     commands::{Context, arguments::selection::SelectionArgs, materials::find::parse_variant},
     progress::Progress,
@@ -8,11 +9,14 @@ use crate::{
 use anyhow::{Context as _, ensure};
 use clap::{ArgGroup, Args};
 use microtome_proto::{
-    attributes::AttributeChanges,
+    attributes::{AttributeChanges, comparable},
     limits::SHEET_LEN_MAX,
-    sheet::{AttachOptions, AttachReport, DateOrder, DecimalSign, MatchKind},
+    sheet::{AttachOptions, AttachReport, DateOrder, DecimalSign, MatchKind, OverwrittenColumn},
 };
-use std::path::PathBuf;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    path::PathBuf,
+};
 
 /// Of each kind of finding. A dry run lists all that the report has.
 const LISTED_MAX: usize = 10;
@@ -45,7 +49,10 @@ pub(crate) struct AttachArgs {
     /// The decimal sign in 1,234 and 1.234: point or comma
     #[arg(long, value_name = "SIGN", value_parser = parse_variant::<DecimalSign>)]
     decimal: Option<DecimalSign>,
-    /// Keep this column's text as it is written; can be repeated
+    /// For a sheet whose columns list slides, such as train and test: the attribute that gets each list's title
+    #[arg(long, value_name = "NAME", conflicts_with_all = ["by", "only", "text"])]
+    lists: Option<String>,
+    /// Keep this column as text, as it is written; can be repeated
     #[arg(long, value_name = "COLUMN")]
     text: Vec<String>,
     /// Do not attach this column; can be repeated
@@ -104,6 +111,7 @@ impl AttachArgs {
         options.match_kind = self.match_kind;
         options.attribute.clone_from(&self.attribute);
         options.any_key = Some(true);
+        options.lists.clone_from(&self.lists);
         options.sheet.clone_from(&self.sheet);
         options.header_row = self.header_row;
         options.dates = self.dates;
@@ -133,11 +141,9 @@ fn print(context: &Context, report: &AttachReport, listed_max: usize) -> anyhow:
         None if report.match_kind == MatchKind::Start => "the start of names".to_owned(),
         None => name_of(&report.match_kind),
     };
-    let mut pairs = vec![
-        ("header", format!("row {}{sheet}", report.header_row)),
-        ("columns", report.columns.join(", ")),
-        ("matched by", format!("'{}', as {way}", report.by)),
-    ];
+    let mut pairs = vec![("header", format!("row {}{sheet}", report.header_row))];
+    pairs.extend(column_pairs(report));
+    pairs.push(("matched by", format!("'{}', as {way}", report.by)));
     let lists = [
         ("rows that match", &report.matched, 1),
         ("rows without a slide", &report.unmatched, listed_max),
@@ -154,10 +160,46 @@ fn print(context: &Context, report: &AttachReport, listed_max: usize) -> anyhow:
     if replaced_values + removed_values > 0 {
         pairs.push(("earlier values", format!("{replaced_values} replaced, {removed_values} removed by empty cells")));
     }
-    for column in &report.overwritten {
-        pairs.push(("", format!("{}: {} replaced, {} removed, such as", column.name, column.replaced, column.removed)));
-        pairs.extend(column.examples.iter().map(|text| ("", format!("  {text}"))));
-    }
+    pairs.extend(overwritten_lines(&report.overwritten).into_iter().map(|line| ("", line)));
     pairs.extend(report.notes.iter().map(|text| ("note", text.clone())));
     context.terminal.pairs(&pairs)
+}
+
+/// Lists the columns by their types, and then by their marks for missing values.
+fn column_pairs(report: &AttachReport) -> Vec<(&'static str, String)> {
+    let mut types = BTreeMap::<String, Vec<&str>>::new();
+    let mut marks = BTreeMap::<&str, Vec<&str>>::new();
+    for column in &report.descriptions {
+        types.entry(columns::type_of(column)).or_default().push(&column.name);
+        for mark in &column.missing {
+            marks.entry(mark).or_default().push(&column.name);
+        }
+    }
+    if types.is_empty() {
+        return vec![("columns", report.columns.join(", "))];
+    }
+    let described: BTreeSet<_> = report.descriptions.iter().map(|column| comparable(&column.name)).collect();
+    for name in report.columns.iter().filter(|name| !described.contains(&comparable(name))) {
+        types.entry("without values".to_owned()).or_default().push(name);
+    }
+    let mut pairs = Vec::new();
+    for (nth, (name, columns)) in types.iter().enumerate() {
+        pairs.push((if nth == 0 { "columns" } else { "" }, format!("{name}: {}", columns.join(", "))));
+    }
+    for (nth, (mark, columns)) in marks.iter().enumerate() {
+        let others = columns.len().saturating_sub(LISTED_MAX);
+        let rest = if others > 0 { format!(" and {others} more") } else { String::new() };
+        let listed = columns[..columns.len() - others].join(", ");
+        pairs.push((if nth == 0 { "missing values" } else { "" }, format!("{mark} in {listed}{rest}")));
+    }
+    pairs
+}
+
+pub(super) fn overwritten_lines(columns: &[OverwrittenColumn]) -> Vec<String> {
+    let mut lines = Vec::new();
+    for column in columns {
+        lines.push(format!("{}: {} replaced, {} removed, such as", column.name, column.replaced, column.removed));
+        lines.extend(column.examples.iter().map(|text| format!("  {text}")));
+    }
+    lines
 }

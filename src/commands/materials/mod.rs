@@ -3,6 +3,7 @@
 mod archive;
 mod attach;
 mod attributes;
+mod columns;
 pub(super) mod daily_verbs;
 mod dicom_download;
 mod erase;
@@ -16,6 +17,7 @@ mod population;
 pub(super) mod put;
 pub(super) mod remove;
 pub(super) mod replication_wait;
+mod unattach;
 pub(super) mod watch;
 
 use super::{
@@ -35,7 +37,11 @@ pub(crate) enum MaterialsCommand {
     /// Change the attributes of materials
     Set(attributes::SetArgs),
     /// Add the columns of a spreadsheet to slides, as attributes
-    Attach(attach::AttachArgs),
+    Attach(Box<attach::AttachArgs>),
+    /// Undo the last sheet that was attached
+    Unattach(unattach::UnattachArgs),
+    /// Show or correct the types of attributes, and their marks for missing values
+    Columns(columns::ColumnsArgs),
     /// Join files, attributes and results in one table
     Table(table::TableArgs),
     /// Move materials to a case
@@ -71,7 +77,9 @@ pub(super) async fn run(context: &Context, command: MaterialsCommand) -> anyhow:
         MaterialsCommand::Show(options) => daily_verbs::show(context, options).await,
         MaterialsCommand::Rename(options) => move_and_trash::rename(context, options).await,
         MaterialsCommand::Set(options) => attributes::set(context, options).await,
-        MaterialsCommand::Attach(options) => Box::pin(attach::run(context, options)).await,
+        MaterialsCommand::Attach(options) => Box::pin(attach::run(context, *options)).await,
+        MaterialsCommand::Unattach(options) => unattach::run(context, options).await,
+        MaterialsCommand::Columns(options) => columns::run(context, options).await,
         MaterialsCommand::Table(options) => table::run(context, options).await,
         MaterialsCommand::Mv(options) => move_and_trash::move_to_case(context, options).await,
         MaterialsCommand::Trash(options) => move_and_trash::trash(context, options).await,

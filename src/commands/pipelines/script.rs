@@ -5,7 +5,7 @@ use crate::{commands::Context, terminal::note};
 use anyhow::{Context as _, bail};
 use microtome_client::transfer::put::PutOptions;
 use microtome_pipeline::{Script, ScriptHome};
-use microtome_proto::{account::Me, media_type};
+use microtome_proto::{account::Me, media_type, pipeline::Pipeline};
 use std::path::Path;
 
 /// Returns the pipeline's name with its version. `space` is where it would be installed.
@@ -18,6 +18,7 @@ pub(crate) async fn install(context: &Context, path: &Path, space: Option<String
     let home = home_in(context, &me, space.as_deref()).await?;
     let pipelines = context.client.pipelines().await?.items;
     if let Some(pipeline) = script.installed_as(&home, &pipelines) {
+        note_newer_version(pipeline, &pipelines);
         return Ok(pipeline.name.clone());
     }
     if home.space.is_none() && !me.administrator {
@@ -49,6 +50,22 @@ pub(crate) async fn install(context: &Context, path: &Path, space: Option<String
     let users = if installation.upload.space.is_some() { "" } else { ", which everybody may run" };
     note(&format!("{} is installed as {}{users}", path.display(), pipeline.name));
     Ok(pipeline.name)
+}
+
+/// After an edit is undone, the name without a version does not mean this script.
+fn note_newer_version(own: &Pipeline, pipelines: &[Pipeline]) {
+    let Some((name, _)) = own.name.rsplit_once('@') else { return };
+    let version = |pipeline: &Pipeline| pipeline.manifest.as_ref().map(|manifest| manifest.version.clone());
+    let versions = pipelines.iter().filter(|other| other.name.rsplit_once('@').is_some_and(|(stem, _)| stem == name));
+    if let Some(newest) = versions.max_by_key(|other| version(other))
+        && newest.name != own.name
+    {
+        note(&format!(
+            "this script is the earlier version {}, and its columns have that name. '{name}' means {}, until 'microtome \
+             pipelines rm' removes that",
+            own.name, newest.name
+        ));
+    }
 }
 
 /// The home has a space only if that may have pipelines.

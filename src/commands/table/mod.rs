@@ -29,6 +29,12 @@ pub(crate) struct TableArgs {
     /// Only the results of this pipeline
     #[arg(long, value_name = "NAME")]
     pipeline: Option<String>,
+    /// Of each pipeline only the newest version, under names without the version
+    #[arg(long)]
+    newest: bool,
+    /// A row for each mark that was drawn on the slides, in place of their results
+    #[arg(long, conflicts_with_all = ["pipeline", "newest"])]
+    marks: bool,
     /// Write a .csv, .xlsx or .parquet file instead of printing CSV
     #[arg(short, long, value_name = "FILE", value_parser = parse_output)]
     output: Option<PathBuf>,
@@ -50,8 +56,15 @@ fn has_ending(path: &Path, ending: &str) -> bool {
 pub(super) async fn run(context: &Context, options: TableArgs) -> anyhow::Result<()> {
     let mut query = TableQuery::default();
     query.pipeline = options.pipeline;
+    query.newest = options.newest.then_some(true);
+    query.marks = options.marks.then_some(true);
+    query.described = described(context, options.output.as_deref());
     let table = SpooledTable::fetch(context, &options.selection.to_request(), &query).await?;
-    if table.len == 0 {
+    anyhow::ensure!(
+        !options.marks || table.columns.iter().any(|column| column.key == "mark.id"),
+        "the cluster's version is too old for a table of marks"
+    );
+    if table.len == 0 && !options.marks {
         note(NO_MATCH);
     }
     let Some(path) = options.output else { return print(context, &table) };
@@ -70,9 +83,15 @@ pub(super) async fn run(context: &Context, options: TableArgs) -> anyhow::Result
 pub(super) async fn of_batches(context: &Context, batches: &[BatchId], parquet: Option<&Path>) -> anyhow::Result<()> {
     let mut query = TableQuery::default();
     query.batches = Some(batches.iter().map(BatchId::as_str).collect::<Vec<_>>().join(","));
+    query.described = described(context, parquet);
     let table = SpooledTable::fetch(context, &Selection::default(), &query).await?;
     let Some(path) = parquet else { return print(context, &table) };
     parquet_file::write(path, &table).with_context(|| format!("cannot write {}", path.display()))
+}
+
+/// Programs that read `--json` get attributes as the text that was typed.
+const fn described(context: &Context, file: Option<&Path>) -> Option<bool> {
+    if context.terminal.json && file.is_none() { None } else { Some(true) }
 }
 
 fn print(context: &Context, table: &SpooledTable) -> anyhow::Result<()> {
