@@ -4,7 +4,7 @@ use crate::{has, step};
 use std::{fs, os::unix::fs::MetadataExt as _, path::Path, process::Command};
 
 /// Each program or plugin with its Debian package.
-const PROGRAMS: [(&str, &str); 18] = [
+const PROGRAMS: [(&str, &str); 19] = [
     ("firefox-esr", "firefox-esr"),
     ("/sbin/mkfs.btrfs", "btrfs-progs"),
     ("bwrap", "bubblewrap"),
@@ -20,6 +20,7 @@ const PROGRAMS: [(&str, &str); 18] = [
     // For its library, libmagic.
     ("file", "file"),
     ("vips", "libvips-tools"),
+    ("soffice", "libreoffice-calc-nogui"),
     ("storescu", "dcmtk"),
     ("dciodvfy", "dicom3tools"),
     ("/usr/sbin/Orthanc", "orthanc"),

@@ -69,6 +69,8 @@ class Client:
 
     def select(self, filter: str | None = None, *, space: str | None = None, prefix: str | None = None) -> Selection:
         """Returns the files that meet conditions such as "diagnosis in (ILC, IDC) and age >= 50"."""
+        if not isinstance(filter, str | None):
+            raise TypeError('select takes conditions as one text, such as "name in (a.svs, b.svs)"')
         selection = Selection(self._transport, {"filter": filter, "space": space, "prefix": prefix})
         with self._needs_route("/v1/selection", "selections"):
             # A wrong filter fails where it is written.
@@ -120,6 +122,8 @@ class Client:
         `progress` is called with the bytes sent and the file's size. If the token only allows uploads, the result is
         the material as it was before the first byte.
         """
+        if Path(path).is_dir():
+            raise IsADirectoryError(f"{path} is a folder: upload each of its files, or run 'microtome put {path}'")
         fields = {
             "name": name or Path(path).name,
             "space": space,

@@ -9,6 +9,7 @@ from typing import Any, Literal
 
 from ._connection import Head
 from ._errors import MicrotomeError
+from ._frames import columns_of_digits, frame_of
 from ._json_lines import OnProgress, body_of, body_of_file, import_file, read_lines
 from ._records import Material
 from ._transport import Json, Request, Transport, with_query
@@ -59,6 +60,7 @@ class Selection:
         by: str | None = None,
         match: Literal["name", "path", "barcode", "case", "folder", "start", "attribute"] | None = None,
         attribute: str | None = None,
+        lists: str | None = None,
         sheet_name: str | None = None,
         header_row: int | None = None,
         dates: Literal["dmy", "mdy"] | None = None,
@@ -73,22 +75,29 @@ class Selection:
     ) -> Json:
         """Attaches a CSV, TSV or XLSX file, or a pandas table. Returns the report of what matches."""
         is_file = isinstance(sheet, str | os.PathLike)
+        if hasattr(sheet, "to_frame"):
+            # A series has its slides in its index.
+            sheet = sheet.rename_axis(sheet.index.name or "name").to_frame()
         body = body_of_file(sheet) if is_file else body_of(sheet.to_csv(index=any(sheet.index.names)).encode())
+        verbatim: list[str] = []
         if not is_file and decimal is None:
             # A pandas table knows which of its columns are text.
             decimal = "point"
             if not text and not dates:
-                text = [str(name) for name in sheet.select_dtypes(exclude="number")]
+                verbatim = [str(name) for name in sheet.select_dtypes(exclude="number")]
+                text = columns_of_digits(sheet)
         options = {
             "by": by,
             "match": match,
             "attribute": attribute,
             "any_key": "true",
+            "lists": lists,
             "sheet": sheet_name,
             "header_row": header_row,
             "dates": dates,
             "decimal": decimal,
             "text": text if isinstance(text, str) else "\n".join(text),
+            "verbatim": "\n".join(verbatim),
             "omit": omit if isinstance(omit, str) else "\n".join(omit),
             "only": only if isinstance(only, str) else "\n".join(only),
             "encoding": encoding,
@@ -106,6 +115,37 @@ class Selection:
         )
         _warn(doubts + gaps + report["notes"])
         return report
+
+    def unattach(self, *, dry_run: bool = False) -> Json:
+        """Undoes the last sheet of the files' space or team, on all files that it has changed. Returns the report."""
+        report = self._transport.post(with_query("/v1/attributes/undo", self._query), {"dry_run": dry_run})
+        _warn(report["notes"])
+        return report
+
+    def columns(self) -> list[Json]:
+        """Returns how the attributes are read: the `name`, `type` and `missing` marks of each."""
+        page = self._transport.get(with_query("/v1/selection", {**self._query, "limit": 1, "described": "true"}))
+        return list(page.get("descriptions", []))
+
+    def correct_columns(
+        self,
+        *names: str,
+        type: Literal["text", "number", "truth", "date"] | None = None,
+        missing: Iterable[str] = (),
+        not_missing: Iterable[str] = (),
+        position: int | None = None,
+    ) -> list[Json]:
+        """Corrects how these attributes are read, or else all that have such a mark. Returns their descriptions."""
+        request = {
+            "columns": list(names),
+            "type": type,
+            "missing": _texts(missing),
+            "words": _texts(not_missing),
+            "position": position,
+        }
+        corrected = self._transport.post(with_query("/v1/columns", self._query), request)
+        _warn(corrected["notes"])
+        return list(corrected["descriptions"])
 
     def analyse(
         self,
@@ -129,26 +169,32 @@ class Selection:
         _warn(f"{batch['id']} has {batch['runs'][end]} {end}" for end in ("failed", "canceled") if batch["runs"][end])
         return batch
 
-    def table(self, pipeline: str | None = None, *, progress: OnProgress = None) -> Any:
-        """Returns a `pandas.DataFrame` with the attributes and newest results of each file or region."""
+    def table(self, pipeline: str | None = None, *, newest: bool = False, progress: OnProgress = None) -> Any:
+        """Returns a `pandas.DataFrame` with the attributes and results of each file or region.
+
+        With `newest`, it has only the newest version of each pipeline, under names without the version.
+        """
+        return self._table({"pipeline": pipeline, "newest": "true" if newest else None}, progress)
+
+    def marks(self, *, progress: OnProgress = None) -> Any:
+        """Returns a `pandas.DataFrame` with a row for each mark that was drawn on the slides."""
+        table = self._table({"marks": "true"}, progress)
+        if "mark.id" not in table:
+            raise MicrotomeError("The cluster's version is too old for a table of marks.")
+        return table
+
+    def _table(self, options: Json, progress: OnProgress) -> Any:
         pandas = importlib.import_module("pandas")
         lines: list[Json] = []
 
         def follow(_: Head, pieces: Iterator[bytes]) -> None:
             lines.extend(read_lines(self._transport, pieces, "end", progress))
 
-        self._transport.send(
-            Request("GET", with_query("/v1/table", {**self._query, "pipeline": pipeline}), sink=follow)
-        )
+        query = {**self._query, **options, "described": "true"}
+        self._transport.send(Request("GET", with_query("/v1/table", query), sink=follow))
         end = lines.pop()["end"]
-        _warn(end["notes"])
-        columns = {}
-        for column in end["columns"]:
-            values = [line["row"].get(column["key"], column["otherwise"]) for line in lines]
-            if convert := {"integer": int, "number": float}.get(column["kind"]):
-                values = [None if value is None else convert(value) for value in values]
-            columns[column["title"]] = values
-        return pandas.DataFrame(columns)
+        _warn(end["notes"], depth=4)
+        return frame_of(pandas, end["columns"], [line["row"] for line in lines])
 
 
 def set_attributes(transport: Transport, ids: list[str], values: Mapping[str, object]) -> int:
@@ -175,6 +221,10 @@ def _describe(findings: Mapping[str, Json]) -> list[str]:
     ]
 
 
-def _warn(notes: Iterable[str]) -> None:
+def _texts(given: Iterable[object]) -> list[str]:
+    return [str(text) for text in given] if isinstance(given, Iterable) and not isinstance(given, str) else [str(given)]
+
+
+def _warn(notes: Iterable[str], depth: int = 3) -> None:
     for note in notes:
-        warnings.warn(note, stacklevel=3)
+        warnings.warn(note, stacklevel=depth)
