@@ -30,6 +30,7 @@ export default defineConfig({
       output: { entryFileNames: ({ name }) => (name === "service_worker" ? "[name].js" : "assets/[name]-[hash].js") },
     },
   },
+  resolve: { alias: [{ find: /^fflate$/, replacement: "/app/studies/zip_without_workers.ts" }] },
   plugins: [compressed()],
   // `npm run dev` serves the working tree and proxies the API to a running cluster.
   server: { proxy: { "/v1": process.env["MICROTOME_SERVER"] ?? "http://127.0.0.1:7400" } },

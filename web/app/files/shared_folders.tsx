@@ -11,6 +11,7 @@ import { isAdministrator } from "../live/identity.ts";
 import { api, navigate, store } from "../services.ts";
 import { isSheet, offerToAttach } from "../studies/attach_dialog.tsx";
 import { SpaceTable } from "../studies/space_table.tsx";
+import { offerToUndoSheet } from "../studies/undo_sheet.tsx";
 import { ActionButtons, type Actions, Pending } from "../ui/actions.tsx";
 import type { Child } from "../ui/controls.tsx";
 import { filterItems } from "../ui/filters.tsx";
@@ -66,6 +67,7 @@ function FolderPage({ folder, uploading }: { folder: Folder; uploading: number }
     takesFiles && ["Upload here", () => chooseFiles(upload)],
     takesFiles && ["Choose a folder", () => chooseFiles(upload, true)],
     takesFiles && ["Attach a sheet", () => chooseFiles(attach)],
+    folder.prefix === "" && ["Undo the last sheet", () => offerToUndoSheet(folder.space)],
     folder.prefix !== "" && ["Notify people", () => notifyOfFiles(folder)],
     ["About this space", () => navigate(itemPath("spaces", folder.space))],
   ];

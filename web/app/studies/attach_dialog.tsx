@@ -1,7 +1,7 @@
 // Shows what a sheet matches, and attaches it.
 
 import { useState } from "preact/hooks";
-import type { AttachReport, Findings } from "../api/generated.ts";
+import type { AttachReport, Findings, OverwrittenColumn } from "../api/generated.ts";
 import { importFile } from "../api/json_lines.ts";
 import { capitalise, count, percent, plural } from "../format.ts";
 import { api } from "../services.ts";
@@ -11,6 +11,7 @@ import { Labelled, Select } from "../ui/fields.tsx";
 import { reloadAll, useLoad } from "../ui/hooks.ts";
 import { notices } from "../ui/notices.tsx";
 import type { Folder } from "../upload/file_upload.ts";
+import { ColumnTable } from "./columns_dialog.tsx";
 import { type Query, withQuery } from "./selection.ts";
 
 /** The server's messages name these as options of the command. */
@@ -18,6 +19,7 @@ const TITLES: Query = {
   by: "Column with the slides",
   match: "It has",
   attribute: "The slides' attribute",
+  lists: "Attribute for lists of slides",
   sheet: "Sheet",
   header_row: "Header row",
   dates: "Dates",
@@ -151,7 +153,6 @@ function Report({ report }: { report: AttachReport }): Child {
   return (
     <>
       <p>{`Row ${report.header_row}${report.sheet && ` of the sheet “${report.sheet}”`} is the header. “${report.by}” has ${keyOf(report)}.`}</p>
-      <p>Columns: {report.columns.join(", ")}</p>
       <FindingList title="Rows that match" findings={report.matched} />
       <FindingList title="Rows that match twice, and are left out" findings={report.ambiguous} opens />
       <FindingList title="Rows without a slide" findings={report.unmatched} opens />
@@ -160,21 +161,27 @@ function Report({ report }: { report: AttachReport }): Child {
       {replaced + removed > 0 && (
         <p>{`Earlier values: ${count(replaced)} are replaced, and ${count(removed)} removed by empty cells.`}</p>
       )}
-      {report.overwritten?.map(({ name, replaced, removed, examples }) => (
-        <FindingList
-          key={name}
-          title={`Values of “${name}” that change`}
-          findings={{ count: replaced + removed, first: examples }}
-          opens
-        />
-      ))}
+      <ChangedValues columns={report.overwritten ?? []} />
       {report.notes.map((note) => (
         <p key={note} class="muted">
           {capitalise(note)}.
         </p>
       ))}
+      {report.descriptions?.length ? (
+        <Disclosure title="Types and missing values, which “Columns” corrects later" kind="findings" opens>
+          <ColumnTable columns={report.descriptions} />
+        </Disclosure>
+      ) : (
+        <p>Columns: {report.columns.join(", ")}</p>
+      )}
     </>
   );
+}
+
+export function ChangedValues({ columns }: { columns: OverwrittenColumn[] }): Child {
+  return columns.map(({ name, replaced, removed, examples }) => (
+    <FindingList key={name} title={`Values of “${name}” that change`} findings={{ count: replaced + removed, first: examples }} opens />
+  ));
 }
 
 function FindingList({

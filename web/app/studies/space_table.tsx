@@ -17,6 +17,7 @@ import { Button, type Child, IconButton } from "../ui/controls.tsx";
 import { useLive } from "../ui/hooks.ts";
 import { attempt } from "../ui/notices.tsx";
 import type { Folder } from "../upload/file_upload.ts";
+import { showColumns } from "./columns_dialog.tsx";
 import { allOf, COLUMN_PARAMETER, filterIn, type Query, withQuery } from "./selection.ts";
 import { downloadTable } from "./table_download.ts";
 import { openWithin } from "./walk.ts";
@@ -39,7 +40,7 @@ export function SpaceTable({ folder, mayDelete, version }: Props): Child {
   const key = JSON.stringify(sorted);
   const [paging, setPaging] = useState({ key, cursors: [] as string[] });
   const cursors = paging.key === key ? paging.cursors : [];
-  const path = withQuery("/v1/selection", { ...sorted, limit: String(PAGE_ROWS), cursor: cursors.at(-1) ?? "" });
+  const path = withQuery("/v1/selection", { ...sorted, described: "true", limit: String(PAGE_ROWS), cursor: cursors.at(-1) ?? "" });
   const loaded = useLive(async () => ({ path, page: await api.get<SelectionPage>(path) }), [path, version]);
   // The rows of another filter must not stand under this one.
   const page = loaded.last?.path === path ? loaded.last.page : undefined;
@@ -115,11 +116,14 @@ function FilterInput({ name, label, placeholder }: { name: string; label: string
 function SelectionActions({ selection, page }: { selection: Folder & { filter: string }; page: SelectionPage }): Child {
   const slides = page.slides === 1 ? "this slide" : `these ${count(page.slides)} slides`;
   const ofSlides = { ...selection, filter: allOf([selection.filter, "file.kind = slide"]) };
+  const newest = { ...selection, newest: "true" };
   const analyse = (): void => startAnalysis({ selection: ofSlides, slides: page.slides });
   return (
     <>
       {page.slides > 0 && <Button kind="primary" onClick={analyse}>{`Analyse ${slides}`}</Button>}
-      <ActionButton label="Download table" run={() => downloadTable({ ...selection }, selection.space)} />
+      <ActionButton label="Download for Excel" run={() => downloadTable(newest, selection.space, "xlsx")} />
+      <ActionButton label="Download table" run={() => downloadTable(newest, selection.space)} />
+      {page.descriptions && <ActionButton label="Columns" run={() => showColumns(selection.space)} />}
       {page.slides > 0 && <ActionButton label="Correct pixel size" run={() => correctSelection(ofSlides)} />}
     </>
   );

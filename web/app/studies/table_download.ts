@@ -1,4 +1,4 @@
-// Saves the table of a selection or a batch as CSV.
+// Saves the table of a selection or a batch as CSV or XLSX.
 
 import { readUntil } from "../api/json_lines.ts";
 import { capitalise, percent } from "../format.ts";
@@ -7,25 +7,31 @@ import { api } from "../services.ts";
 import { formatCsv } from "../ui/csv.ts";
 import { notices } from "../ui/notices.tsx";
 import { type Query, withQuery } from "./selection.ts";
+import type { TableColumn } from "./workbook.ts";
 
 type Row = Record<string, unknown>;
 
 interface Line {
   progress?: number;
   row?: Row;
-  end?: { columns: { key: string; title: string; otherwise: unknown }[]; notes: string[] };
+  end?: { columns: TableColumn[]; notes: string[] };
 }
 
-export async function downloadTable(query: Query, name: string): Promise<void> {
+export async function downloadTable(query: Query, name: string, format: "csv" | "xlsx" = "csv"): Promise<void> {
   const rows: Row[] = [];
-  const body = await api.stream(withQuery("/v1/table", query), new AbortController().signal);
+  const body = await api.stream(withQuery("/v1/table", { ...query, described: "true" }), new AbortController().signal);
   const { columns, notes } = await readUntil(body, (line: Line) => {
     if (line.row) rows.push(line.row);
     if (line.progress !== undefined) notices.show(`Making the table: ${percent(line.progress)}`, "plain", "table");
     return line.end;
   }).finally(() => notices.hide("table"));
   const cells = rows.map((row) => columns.map(({ key, otherwise }) => textOf(row[key] ?? otherwise ?? "")));
-  saveBlob(new Blob([formatCsv([columns.map(({ title }) => title), ...cells])], { type: "text/csv" }), `${name}.csv`);
+  if (format === "xlsx") {
+    const { workbookOf } = await import("./workbook.ts");
+    saveBlob(await workbookOf(columns, cells), `${name}.xlsx`);
+  } else {
+    saveBlob(new Blob([formatCsv([columns.map(({ title }) => title), ...cells])], { type: "text/csv" }), `${name}.csv`);
+  }
   if (notes.length > 0) notices.show(`${notes.map(capitalise).join(". ")}.`, "warn", "table");
 }
 

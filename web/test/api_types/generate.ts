@@ -20,7 +20,7 @@ const USED = `
   Alerts PatchHold CreateShare CreatedShare Grant ResultCounts Provenance
   Colleague CreateNote NoteNotice PatchAssignment Trends IntakeRule PlannedFiling Mismatch LookupMatch AnnouncedCase Consultation CreatedConsultation LoginOptions BrowserLogin
   SentConsultation BrowserKey AttachReport SelectionPage AttachSource Source
-  ShapeAtPlace ShapeCounts ShapeProgress SlideResult
+  ShapeAtPlace ShapeCounts ShapeProgress SlideResult CorrectedColumns UndoReport
 `.trim().split(/\s+/);
 
 /** Requests in which `null` clears a value. */

@@ -5,6 +5,7 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "nod
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
+import { strFromU8, unzipSync } from "fflate";
 import type { Browser, Page } from "playwright-core";
 import { AuthCluster } from "./auth_cluster.ts";
 import { launchBrowser } from "./browser.ts";
@@ -114,8 +115,41 @@ test("the selection is analysed, and its table has attributes and results", asyn
   await showsRows("site-b/001", "site-a/001");
   const table = readFileSync(await download(page, "Download table"), "utf8");
   const [header = "", first = "", second = "", ...rest] = table.trim().split("\r\n");
-  assert.match(header, /^path,name,case,.*Größe,Patient ID,.*tissue\.state,.*tissue\.fraction/);
+  assert.match(header, /^path,name,case,.*Patient ID,.*Größe,.*tissue\.state,.*tissue\.fraction/);
   assert.match(first, /^slides\/site-a\/001\.tif,.*,9\.5,00123,.*,done,/);
   assert.match(second, /^slides\/site-b\/001\.tif,.*,10\.25,'=1\+1,.*,done,/);
   assert.deepEqual([...rest, ...scriptErrors], []);
+});
+
+test("results filter and sort like other columns, and reach a workbook", async () => {
+  await page.goto(page.url().split("?")[0] ?? "");
+  await filter("Filter by tissue.state", "done");
+  await showsRows("site-a/001", "site-b/001");
+  await filter("Filter", "tissue.fraction > 1");
+  await showsRows();
+  await filter("Filter", "tissue.fraction <= 1");
+  await showsRows("site-a/001", "site-b/001");
+  await screenshot(page, "study-results");
+  const parts = unzipSync(readFileSync(await download(page, "Download for Excel")));
+  assert.match(strFromU8(parts["xl/sharedStrings.xml"]!), /<t>00123<.*<t>=1\+1</s);
+  assert.match(strFromU8(parts["xl/worksheets/sheet1.xml"]!), /<v>10\.25</);
+});
+
+test("a column is corrected, and the sheet is undone", async () => {
+  await page.goto(page.url().split("?")[0] ?? "");
+  await press(page, "Columns");
+  await press(page, "Correct: Größe");
+  await page.getByLabel("Texts that mean a missing value").fill("10.25");
+  await page.getByRole("button", { name: "Correct", exact: true }).click();
+  await page.getByRole("row", { name: "Größe Number 10.25" }).waitFor();
+  await assertAccessible(page);
+  await screenshot(page, "study-columns");
+  await press(page, "Close");
+  await page.getByRole("cell", { name: "10.25" }).waitFor({ state: "detached" });
+  await press(page, "Undo the last sheet");
+  await page.getByText("has changed 4 files").waitFor();
+  await screenshot(page, "study-undo");
+  await page.getByRole("button", { name: "Undo", exact: true }).click();
+  await page.getByRole("cell", { name: "2026-04-03" }).waitFor({ state: "detached" });
+  assert.deepEqual(scriptErrors, []);
 });
