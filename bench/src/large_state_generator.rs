@@ -17,15 +17,19 @@ use microtome_coordinator::core::{
     },
     outcome::Outcome,
     replicas::records::{ReplicaRecord, ReplicasByNode},
+    runs::{commands::NewRun, records::RunOptions},
     spaces::records::MaterialsByHash,
     state::reader::{MemoryState, StateError, Table, TableReader as _, stored_key, stored_record},
 };
 use microtome_proto::{
     ClusterId, Generation, MaterialId, NodeId, Timestamp,
+    calibration::DETECTOR_VERSION,
     material::{Content, ReplicaState, StorageOptions},
     protocol::PROTOCOL,
+    run::Tails,
 };
 use rand::{Rng as _, rngs::StdRng, seq::IndexedRandom as _};
+use serde_json::json;
 use std::{collections::BTreeMap, net::Ipv4Addr};
 
 /// Node `n` is in zone `n mod ZONES`.
@@ -136,6 +140,32 @@ pub(crate) fn group_into_cases(view: &mut MemoryState, slides_per_case: usize) -
         }
     }
     Ok(names)
+}
+
+/// Gives each slide a result of `tissue`. Returns the fractions, in the order of [`group_into_cases`].
+pub(crate) fn add_results(view: &mut MemoryState, node: &NodeId, rng: &mut StdRng) -> anyhow::Result<Vec<f64>> {
+    let mut fractions = Vec::new();
+    for material in view.scan_keys::<Materials>(&[], None).collect::<Result<Vec<_>, _>>()? {
+        let new = NewRun {
+            request: None,
+            pipeline: "tissue".to_owned(),
+            name: "tissue".to_owned(),
+            inputs: vec![material],
+            parameters: json!({}),
+            owner: None,
+            options: RunOptions::default(),
+        };
+        let Outcome::Run { run } = write(view, Command::CreateRun(new))? else { bail!("cannot create a run") };
+        let assignment = Command::AssignRun { run: run.clone(), node: node.clone() };
+        let Outcome::Assigned { generation } = write(view, assignment)? else { bail!("cannot start a run") };
+        let fraction = f64::from(rng.random_range(0..10_000)) / 1e4;
+        let result =
+            json!({ "fraction": fraction, "area_mm2": fraction * 400.0, "method": { "version": DETECTOR_VERSION } });
+        let logs = Tails::default();
+        write(view, Command::RunDone { run, attempt: generation, outputs: Vec::new(), result, bytes_moved: 0, logs })?;
+        fractions.push(fraction);
+    }
+    Ok(fractions)
 }
 
 /// Picks `count` random nodes in distinct zones.

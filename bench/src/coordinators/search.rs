@@ -56,18 +56,24 @@ struct SearchMeasurement {
     sqlite_ms: f64,
 }
 
-/// Starts a coordinator whose slides lie in cases, and writes their names to `names.txt`.
+/// Starts a coordinator whose slides lie in cases, and writes their names to `names.txt`. Their results, if they are
+/// to have any, go to `fractions.json`.
 pub(super) async fn start_with_slides(
     program: &Path,
     folder: &Path,
     size: ClusterSize,
+    has_results: bool,
 ) -> anyhow::Result<(Server, HeartbeatLoad)> {
     note(&format!("a coordinator with {} slides, {SLIDES_PER_CASE} in each case", size.materials));
     fs::create_dir_all(folder)?;
     let (data_dir, names) = (folder.join(NAME), folder.join("names.txt"));
     let seeding = tokio::task::spawn_blocking(move || {
         let (mut state, nodes) = large_state_generator::generate(size, &mut StdRng::seed_from_u64(0))?;
-        fs::write(names, large_state_generator::group_into_cases(&mut state, SLIDES_PER_CASE)?.join("\n"))?;
+        fs::write(&names, large_state_generator::group_into_cases(&mut state, SLIDES_PER_CASE)?.join("\n"))?;
+        if has_results {
+            let fractions = large_state_generator::add_results(&mut state, &nodes[0], &mut StdRng::seed_from_u64(1))?;
+            fs::write(names.with_file_name("fractions.json"), serde_json::to_string(&fractions)?)?;
+        }
         microtome_coordinator::backup::restore_state(&Config { data_dir, ..Config::default() }.into(), &state)?;
         anyhow::Ok(nodes)
     });
@@ -83,7 +89,7 @@ pub(super) async fn measure(
     size: ClusterSize,
     rounds: u32,
 ) -> anyhow::Result<SearchReport> {
-    let (server, _heartbeats) = start_with_slides(program, folder, size).await?;
+    let (server, _heartbeats) = start_with_slides(program, folder, size, false).await?;
     let address = server.address()?;
     let http = reqwest::Client::new();
     let search = async |query: &str| {

@@ -15,8 +15,14 @@ use std::{
 use tokio::process::Command;
 
 const SQLITE: &str = include_str!("../../peers/sqlite_filter.py");
-/// Each is SQL too.
-const FILTERS: [&str; 3] = ["c1 = 'type 7'", "c2 between 40 and 60 and c29 in ('type 1', 'type 2')", "c28 >= 0"];
+/// Each is SQL too, and has the column to sort by.
+const FILTERS: [(&str, &str); 5] = [
+    ("c1 = 'type 7'", "path"),
+    ("c2 between 40 and 60 and c29 in ('type 1', 'type 2')", "path"),
+    ("c28 >= 0", "c2"),
+    (r#""tissue.fraction" > 0.2 and c2 < 50"#, "c3"),
+    ("c28 >= 0", "tissue.fraction"),
+];
 
 #[derive(Debug, Serialize)]
 pub(super) struct StudyReport {
@@ -30,6 +36,7 @@ pub(super) struct StudyReport {
 #[derive(Debug, Serialize)]
 struct FilterMeasurement {
     filter: &'static str,
+    sort: &'static str,
     total: u64,
     /// The first filter after a change also reads the changed rows.
     first_ms: f64,
@@ -45,7 +52,7 @@ pub(super) async fn measure(
     rounds: u32,
 ) -> anyhow::Result<StudyReport> {
     let size = ClusterSize { nodes: 40, materials: rows };
-    let (server, _heartbeats) = start_with_slides(program, folder, size).await?;
+    let (server, _heartbeats) = start_with_slides(program, folder, size, true).await?;
     let url = format!("http://{}", server.address()?);
     write_sheet(folder, attributes)?;
     let started = Instant::now();
@@ -88,13 +95,16 @@ async fn json_of(command: &mut Command) -> anyhow::Result<Value> {
 async fn time_filter(
     server: &str,
     folder: &Path,
-    filter: &'static str,
+    (filter, sort): (&'static str, &'static str),
     rounds: u32,
 ) -> anyhow::Result<FilterMeasurement> {
-    let arguments = ["-c", SQLITE, filter, &rounds.to_string()];
+    let arguments = ["-c", SQLITE, filter, sort, &rounds.to_string()];
     let (total, sqlite_ms): (u64, f64) =
         serde_json::from_value(json_of(Command::new("python3").args(arguments).current_dir(folder)).await?)?;
-    let url = reqwest::Url::parse_with_params(&format!("{server}/v1/selection?limit=50"), [("filter", filter)])?;
+    let url = reqwest::Url::parse_with_params(
+        &format!("{server}/v1/selection?limit=50&described=true"),
+        [("filter", filter), ("sort", sort)],
+    )?;
     let http = reqwest::Client::new();
     let mut times = Vec::new();
     for _ in 0..=rounds {
@@ -105,7 +115,7 @@ async fn time_filter(
     }
     let first_ms = times.remove(0);
     let microtome_ms = Spread::of(times).context("there are no rounds")?.median;
-    Ok(FilterMeasurement { filter, total, first_ms, microtome_ms, sqlite_ms })
+    Ok(FilterMeasurement { filter, sort, total, first_ms, microtome_ms, sqlite_ms })
 }
 
 pub(super) fn show(study: &StudyReport) -> anyhow::Result<()> {
@@ -116,9 +126,9 @@ pub(super) fn show(study: &StudyReport) -> anyhow::Result<()> {
     let mut rows = Vec::new();
     for found in &study.filters {
         let figures = [found.first_ms, found.microtome_ms, found.sqlite_ms, found.microtome_ms / found.sqlite_ms];
-        let mut row = vec![found.filter.to_owned(), found.total.to_string()];
+        let mut row = vec![found.filter.to_owned(), found.sort.to_owned(), found.total.to_string()];
         row.extend(figures.map(|figure| format!("{figure:.1}")));
         rows.push(row);
     }
-    report::table(&["filter", "results", "first ms", "Microtome ms", "SQLite ms", "ratio"], rows)
+    report::table(&["filter", "sorted by", "results", "first ms", "Microtome ms", "SQLite ms", "ratio"], rows)
 }
