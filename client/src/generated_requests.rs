@@ -35,9 +35,6 @@ pub(crate) fn attach_sheet() -> Call { Call::new(Method::POST, "/v1/attributes/i
 /// Undoes the last sheet in the places of the selected files.
 pub(crate) fn undo_sheet(body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::POST, "/v1/attributes/undo").json(body) }
 
-/// Corrects how attributes are read in the places of the selected files.
-pub(crate) fn correct_columns(body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::POST, "/v1/columns").json(body) }
-
 /// Lists the audit log, newest first.
 pub(crate) fn list_audit() -> Call { Call::new(Method::GET, "/v1/audit") }
 
@@ -133,6 +130,9 @@ pub(crate) fn leave_as_it_is() -> Call { Call::new(Method::DELETE, "/v1/cluster/
 
 /// Moves replicas until nodes are equally full.
 pub(crate) fn rebalance() -> Call { Call::new(Method::POST, "/v1/cluster/rebalance") }
+
+/// Corrects how attributes are read in the places of the selected files.
+pub(crate) fn correct_columns(body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::POST, "/v1/columns").json(body) }
 
 /// Lists what two sites have changed in different ways.
 pub(crate) fn list_conflicts() -> Call { Call::new(Method::GET, "/v1/conflicts") }

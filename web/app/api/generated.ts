@@ -103,7 +103,9 @@ export type AnySchema =
   | ShapeAtPlace
   | ShapeCounts
   | ShapeProgress
-  | SlideResult;
+  | SlideResult
+  | CorrectedColumns
+  | UndoReport;
 export type Timestamp = string;
 export type MaterialId = string;
 export type RunId = string;
@@ -211,6 +213,7 @@ export type ShareTarget =
 export type ShareId = string;
 export type GrantKind = "session" | "service_token" | "guest_link" | "share_link" | "s3_key";
 export type IntakeSource = "accession" | "container" | "patient" | "metadata" | "label" | "name" | "folder";
+export type ValueType = "text" | "number" | "truth" | "date";
 export type MatchKind = "name" | "path" | "barcode" | "case" | "folder" | "start" | "attribute";
 
 export interface AcceptInvitation {
@@ -1494,11 +1497,12 @@ export interface AttachReport {
   by: string;
   changes: AttributeChanges;
   columns: string[];
+  descriptions: ColumnDescription[];
   header_row: number;
   match: MatchKind;
   matched: Findings;
   notes: string[];
-  overwritten?: OverwrittenColumn[];
+  overwritten: OverwrittenColumn[];
   sheet: string;
   slides_without_row: Findings;
   stored: boolean;
@@ -1515,6 +1519,15 @@ export interface AttributeChanges {
   replaced_values: number;
   unchanged: number;
 }
+export interface ColumnDescription {
+  is_chosen: boolean;
+  is_percent: boolean;
+  is_whole: boolean;
+  missing: string[];
+  name: string;
+  type: ValueType;
+  words: string[];
+}
 export interface OverwrittenColumn {
   examples: string[];
   name: string;
@@ -1523,6 +1536,7 @@ export interface OverwrittenColumn {
 }
 export interface SelectionPage {
   columns: string[];
+  descriptions?: ColumnDescription[];
   folder_count: number;
   folders: {
     [k: string]: number;
@@ -1610,4 +1624,15 @@ export interface SlideResult {
   analysis: string;
   outdated: string[];
   run: Run;
+}
+export interface CorrectedColumns {
+  descriptions: ColumnDescription[];
+  notes: string[];
+}
+export interface UndoReport {
+  attached_at: Timestamp;
+  files: number;
+  notes: string[];
+  overwritten: OverwrittenColumn[];
+  stored: boolean;
 }
