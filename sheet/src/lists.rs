@@ -3,6 +3,7 @@
 use crate::{
     grid::{Grid, Row},
     key_column::KeyColumn,
+    numbers::is_digits,
     slides::Slides,
     table::Table,
 };
@@ -10,6 +11,8 @@ use std::collections::HashSet;
 
 /// The title of the one column in which the slides then stand.
 pub(crate) const KEY_TITLE: &str = "name";
+/// Their slides may all lie in one list, because only a part of the cohort has arrived.
+const SPLITS: [&str; 5] = ["train", "training", "val", "validation", "test"];
 pub(crate) const ADVICE: &str =
     "If each column lists the slides of one group, give --lists with a name for the groups, such as split";
 
@@ -35,23 +38,41 @@ fn pair(number: u32, first: &str, second: &str) -> Result<Row, String> {
     Ok(row)
 }
 
-/// Asks if another column is full of slides that have no row of their own.
+/// Asks if another column is a list of other slides.
 pub(crate) fn check(table: &Table, key: KeyColumn, slides: &Slides<'_>) -> Result<(), String> {
-    let rows = &table.grid.rows;
-    let own: HashSet<_> = rows.iter().filter_map(|row| key.hit(slides, row)).map(std::ptr::from_ref).collect();
-    for (column, name) in
-        table.names.iter().enumerate().filter(|(column, name)| *column != key.column && !name.is_empty())
-    {
-        let mut other = key;
-        other.column = column;
-        let mut filled = rows.iter().filter(|row| !row.cell(column).is_empty()).peekable();
-        let is_another = |row: &Row| other.hit(slides, row).is_some_and(|hit| !own.contains(&std::ptr::from_ref(hit)));
-        if filled.peek().is_some() && filled.all(is_another) {
-            let title = &table.names[key.column];
+    let hits = table.grid.rows.iter().filter_map(|row| key.hit(slides, row));
+    let with_row: HashSet<_> = hits.flat_map(|hit| &hit.targets).collect();
+    let is_split = |title: &str| SPLITS.iter().any(|split| split.eq_ignore_ascii_case(title));
+    let title = &table.names[key.column];
+    for (column, name) in table.names.iter().enumerate() {
+        if column == key.column || name.is_empty() {
+            continue;
+        }
+        if (is_split(title) && is_split(name)) || lists_others(table, key, column, slides, &with_row) {
             return Err(format!(
                 "'{title:.60}' and '{name:.60}' name different slides. {ADVICE}. Otherwise choose one with --by"
             ));
         }
     }
     Ok(())
+}
+
+/// Whether the column names slides, each once, and none that has a row.
+fn lists_others(table: &Table, key: KeyColumn, column: usize, slides: &Slides<'_>, with_row: &HashSet<&usize>) -> bool {
+    let mut other = key;
+    other.column = column;
+    let mut seen = HashSet::new();
+    let mut names_a_slide = false;
+    for row in table.grid.rows.iter().filter(|row| !row.cell(column).is_empty()) {
+        if !seen.insert(row.cell(column)) {
+            return false;
+        }
+        let Some(hit) = other.hit(slides, row) else { continue };
+        if hit.targets.iter().any(|target| with_row.contains(target)) {
+            return false;
+        }
+        // An age can be a slide's name by chance.
+        names_a_slide |= !is_digits(row.cell(column));
+    }
+    names_a_slide
 }

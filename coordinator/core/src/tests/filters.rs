@@ -34,7 +34,7 @@ fn a_column_in_place_of_a_value_gives_a_note_and_changes_nothing() {
         ("er contains name", 0, true),
         ("er != 'pr'", 2, false),
         ("stain = er", 1, false),
-        ("kind = other", 2, false),
+        ("kind != other", 2, false),
     ] {
         let mut selection = Selection::new(Some("lab".to_owned()), None, Some(filter.to_owned()));
         let select = |wanted: &Selection| world.select(&Subject::administrator(), &Selector::new(wanted).unwrap());
