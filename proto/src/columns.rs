@@ -115,9 +115,14 @@ impl ValueType {
     }
 }
 
-/// Whether a text stands for a missing value in any column.
-pub fn is_sure_mark(text: &str) -> bool {
-    SURE_MARKS.iter().any(|mark| mark.eq_ignore_ascii_case(text))
+/// Whether a text stands for a missing value in a column of any type. The GDC's `--` does, but beside `++` it is a score.
+pub fn is_sure_mark(text: &str, column_has_scores: bool) -> bool {
+    SURE_MARKS.iter().any(|mark| mark.eq_ignore_ascii_case(text)) || (text == "--" && !column_has_scores)
+}
+
+/// Whether a text is like `+`, `++` or `+/-`.
+pub fn is_score(text: &str) -> bool {
+    text.contains('+') && text.chars().all(|sign| "+-/()".contains(sign))
 }
 
 /// Returns the size of a text, also of `007` and `12%`.

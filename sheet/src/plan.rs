@@ -15,7 +15,7 @@ use crate::{
 };
 use microtome_proto::{
     attributes::comparable,
-    columns::is_sure_mark,
+    columns::{is_score, is_sure_mark},
     sheet::{AttachOptions, AttachReport, MatchKind},
 };
 use std::{
@@ -183,6 +183,8 @@ impl Plan {
         let mut joined = Vec::new();
         // For a column, the number of claims whose rows differ in it.
         let mut differing = BTreeMap::<usize, usize>::new();
+        let has_scores: Vec<_> =
+            self.columns.iter().map(|&(column, _)| self.rows.iter().any(|row| is_score(row.cell(column)))).collect();
         for claim in claims {
             if claim.rows.len() == 1 || claim.is_ambiguous || claim.targets.is_empty() {
                 joined.push(claim.rows[0]);
@@ -192,7 +194,8 @@ impl Plan {
             for (position, &(column, _)) in self.columns.iter().enumerate() {
                 let written = || claim.rows.iter().copied().filter(|row| !self.rows[*row].cell(column).is_empty());
                 // A row without a value contradicts none.
-                let mut filled = written().filter(|row| !is_sure_mark(self.rows[*row].cell(column)));
+                let mut filled =
+                    written().filter(|row| !is_sure_mark(self.rows[*row].cell(column), has_scores[position]));
                 let Some(first) = filled.next().or_else(|| written().next()) else { continue };
                 let value = comparable(&self.cell(first, position));
                 if column == key.column || filled.all(|other| comparable(&self.cell(other, position)) == value) {

@@ -159,6 +159,9 @@ fn columns_that_list_slides_become_one_attribute() {
     let splits = ",train,val\n0,a,d\n1,b,\n2,c,";
     check(&slides, &[], splits, "give --lists");
     check(&slides, &[], ",train,val\n0,a,c\n1,b,d", "give --lists");
+    check(&slides, &[], "first,second\na,x\nb,d\ny,z\nc,", "give --lists");
+    check(&slides, &[], "train,test\na,x\nb,y", "give --lists");
+    check(&slides, &[], "path,name,age\na.svs,a,61", "0:a|61 ");
     let unfolded = attach(&slides, &[], splits, |options| options.lists = Some("split".into()));
     assert_eq!(shown(unfolded), "0:train 1:train 2:train 3:val ");
     check(&slides, &[], "slide,control\na,b\nb,\nc,", "0:a|b 1:b| 2:c| ");
@@ -166,5 +169,6 @@ fn columns_that_list_slides_become_one_attribute() {
 
 #[test]
 fn a_row_without_a_value_contradicts_no_other_row_of_its_patient() {
-    check(&PATIENTS, &[], "patient,age,drug\nP10,'--,'--\nP10,61,'--", "2:P10|61|'-- ");
+    check(&PATIENTS, &[], "patient,age,drug\nP10,'--,'--\nP10,61,'--", "2:P10|61|-- ");
+    check(&PATIENTS, &[], "patient,age,score\nP10,61,--\nP10,61,++", "2:P10|61| ");
 }

@@ -2,20 +2,19 @@
 
 use crate::selection::values::number;
 use microtome_proto::{
-    columns::{ColumnDescription, ValueType, is_sure_mark, moment, quantity},
+    columns::{ColumnDescription, ValueType, is_score, is_sure_mark, moment, quantity},
     limits::COLUMN_MARKS_MAX,
 };
 use std::collections::{BTreeMap, HashMap};
 
 /// These are missing values among numbers, dates or truth values. Among words they may be words: `NA` is also North America.
 /// A single `-` and `none` are not here, because pathologists write them for zero.
-const LOOSE_MARKS: [&str; 18] = [
+const LOOSE_MARKS: [&str; 17] = [
     "NA",
     "n.a.",
     "NaN",
     "NaT",
     "null",
-    "--",
     "?",
     ".",
     "ND",
@@ -30,7 +29,7 @@ const LOOSE_MARKS: [&str; 18] = [
     "not evaluated",
 ];
 /// Programs write these for any missing value, so among words they are worth a note.
-const MARKS_OF_PROGRAMS: [&str; 4] = ["NA", "NaN", "NULL", "--"];
+const MARKS_OF_PROGRAMS: [&str; 3] = ["NA", "NaN", "NULL"];
 /// `yes` and `1` become truth values only if a person says so, because programs compare them with those very texts.
 const SURE_TRUTH_WORDS: [&str; 6] = ["true", "false", "wahr", "falsch", "vrai", "faux"];
 
@@ -68,7 +67,8 @@ fn type_of(text: &str) -> ValueType {
 
 /// Brings a description up to date. What a person has chosen stays, and so do its marks.
 pub(super) fn describe(column: &mut ColumnDescription, mut counts: Counts<'_>) -> Vec<Doubt> {
-    take_marks(column, &mut counts, &is_sure_mark);
+    let has_scores = counts.keys().any(|text| is_score(text));
+    take_marks(column, &mut counts, &|text| is_sure_mark(text, has_scores));
     let is_loose = |text: &str| has(&LOOSE_MARKS, text);
     let usual = if column.is_chosen { Some(column.value_type) } else { usual_type(&counts, &is_loose) };
     if usual != Some(ValueType::Text) {
@@ -86,10 +86,7 @@ pub(super) fn describe(column: &mut ColumnDescription, mut counts: Counts<'_>) -
         column.value_type = if doubts.is_empty() { usual } else { ValueType::Text };
     }
     let is_unsettled = |mark: &&str| counts.contains_key(mark) && !has(&column.words, mark);
-    // Beside `++`, `--` is a score.
-    let has_signs = counts.keys().any(|text| text.starts_with('+'));
-    let words = MARKS_OF_PROGRAMS.into_iter().filter(|mark| *mark != "--" || !has_signs);
-    doubts.extend(words.filter(is_unsettled).map(Doubt::Word));
+    doubts.extend(MARKS_OF_PROGRAMS.into_iter().filter(is_unsettled).map(Doubt::Word));
     let is_number = column.value_type == ValueType::Number;
     counts.retain(|text, _| is_number && quantity(text).is_some());
     column.is_whole = is_number && counts.keys().all(|text| column.shown(text).parse::<i64>().is_ok());
@@ -162,6 +159,7 @@ mod tests {
             ("2026-02-30|x", Text, "", vec![]),
             ("yes|no|unknown", Text, "", vec![]),
             ("NA", Text, "NA", vec![]),
+            ("Stage I|--", Text, "--", vec![]),
             ("++|+|--", Text, "", vec![]),
             ("EU|NA|[Not Available]", Text, "[Not Available]", vec![Doubt::Word("NA")]),
             ("0098|1001|1002", Text, "", mixed("0098")),
