@@ -41,25 +41,12 @@ fn written(year: &str, month: &str, day: &str, time: &str) -> Option<String> {
     Some(if time == Time::midnight() { date.to_string() } else { format!("{date} {time}") })
 }
 
-/// Refuses a column of dates without centuries. A birth in 25 can lie in either.
-pub(crate) fn check_years<'a>(
-    mut figures: impl Iterator<Item = &'a Row>,
-    column: usize,
-    name: &str,
-) -> Result<(), String> {
+/// Returns the first cell of a column of dates without centuries. A birth in 25 can lie in either.
+pub(crate) fn without_century<'a>(mut figures: impl Iterator<Item = &'a Row>, column: usize) -> Option<&'a str> {
     let is_short = |row: &Row| {
         let Some((_, [first, second, third], time)) = parts(row.cell(column)) else { return false };
         third.len() == 2 && written("2000", first, second, time).or(written("2000", second, first, time)).is_some()
     };
-    if let Some(first) = figures.next()
-        && is_short(first)
-        && figures.all(is_short)
-    {
-        return Err(format!(
-            "cell {} has {}, a date without its century: save the years with four digits or as XLSX, or keep it with --text '{name}'",
-            first.address(column),
-            first.cell(column)
-        ));
-    }
-    Ok(())
+    let first = figures.next()?;
+    if is_short(first) && figures.all(is_short) { Some(first.cell(column)) } else { None }
 }

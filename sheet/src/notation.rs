@@ -91,7 +91,12 @@ pub(crate) fn find(
         if let Some(found) = survey(table, column, Kind::Number).or_else(|| survey(table, column, Kind::Date)) {
             surveys.insert(column, found);
         }
-        dates::check_years(figures(table, column), column, &table.names[column])?;
+        if let Some(cell) = dates::without_century(figures(table, column), column) {
+            notes.push(format!(
+                "'{}' stays text, because {cell} has no century. For dates, save the years with four digits or as XLSX",
+                table.names[column]
+            ));
+        }
     }
     let mut notations = BTreeMap::new();
     for (&column, own) in &surveys {

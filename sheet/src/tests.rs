@@ -82,7 +82,8 @@ fn a_doubt_names_its_cell_and_an_option_settles_it() {
     });
     assert_eq!(shown(settled), "2:1234|2026-03-04 4:5|2026-05-05 ");
     check("name,day\nx,03/04/2026\ny,13/04/2026 1:05 PM", "2:2026-04-03 4:2026-04-13 13:05:00");
-    check("name,born\nx,13.04.25", "cell B2 has 13.04.25, a date without its century");
+    check("name,born\nx,13.04.25", "2:13.04.25 ");
+    assert!(attach("name,born\nx,13.04.25", |_| {}).unwrap().report.notes[0].contains("13.04.25 has no century"));
     check("name;size;code\nx;1,5;12.345", "cell C2 has 12.345");
     check("name;blocks\nx;1,2\ny;1,2,3", "2:1,2 4:1,2,3");
 }
