@@ -142,8 +142,9 @@ fn print(context: &Context, report: &AttachReport, listed_max: usize) -> anyhow:
         None => name_of(&report.match_kind),
     };
     let mut pairs = vec![("header", format!("row {}{sheet}", report.header_row))];
-    pairs.extend(column_pairs(report));
-    pairs.push(("matched by", format!("'{}', as {way}", report.by)));
+    pairs.extend(column_pairs(report, listed_max));
+    let key = if report.by.is_empty() { "the column without a title".to_owned() } else { format!("'{}'", report.by) };
+    pairs.push(("matched by", format!("{key}, as {way}")));
     let lists = [
         ("rows that match", &report.matched, 1),
         ("rows without a slide", &report.unmatched, listed_max),
@@ -166,7 +167,7 @@ fn print(context: &Context, report: &AttachReport, listed_max: usize) -> anyhow:
 }
 
 /// Lists the columns by their types, and then by their marks for missing values.
-fn column_pairs(report: &AttachReport) -> Vec<(&'static str, String)> {
+fn column_pairs(report: &AttachReport, listed_max: usize) -> Vec<(&'static str, String)> {
     let mut types = BTreeMap::<String, Vec<&str>>::new();
     let mut marks = BTreeMap::<&str, Vec<&str>>::new();
     for column in &report.descriptions {
@@ -184,15 +185,20 @@ fn column_pairs(report: &AttachReport) -> Vec<(&'static str, String)> {
     }
     let mut pairs = Vec::new();
     for (nth, (name, columns)) in types.iter().enumerate() {
-        pairs.push((if nth == 0 { "columns" } else { "" }, format!("{name}: {}", columns.join(", "))));
+        pairs.push((if nth == 0 { "columns" } else { "" }, format!("{name}: {}", abridged(columns, listed_max))));
     }
     for (nth, (mark, columns)) in marks.iter().enumerate() {
-        let others = columns.len().saturating_sub(LISTED_MAX);
-        let rest = if others > 0 { format!(" and {others} more") } else { String::new() };
-        let listed = columns[..columns.len() - others].join(", ");
-        pairs.push((if nth == 0 { "missing values" } else { "" }, format!("{mark} in {listed}{rest}")));
+        let listed = abridged(columns, listed_max);
+        pairs.push((if nth == 0 { "missing values" } else { "" }, format!("{mark} in {listed}")));
     }
     pairs
+}
+
+fn abridged(names: &[&str], listed_max: usize) -> String {
+    if names.len() <= listed_max {
+        return names.join(", ");
+    }
+    format!("{} and {} more", names[..listed_max].join(", "), names.len() - listed_max)
 }
 
 pub(super) fn overwritten_lines(columns: &[OverwrittenColumn]) -> Vec<String> {
