@@ -163,7 +163,7 @@ def test_the_row_of_a_class_follows_its_annotations(site):
         }
         change = {"id": "a", "feature": feature, "replaces": len(areas) or None}
         site.request(f"/v1/materials/{material}/annotations", "POST", json={"changes": [change]}).raise_for_status()
-        assert ("have changed" in str(table(site, "drawn"))) == bool(areas)
+        assert ("have changed" in str(table(site, "drawn"))) == (side == 40)
         site.run("run", "ihc", "--space", "drawn", "--class", "Tumour", "--follow")
         [row] = table(site, "drawn")
         assert "have changed" not in row["ihc.warnings"]
