@@ -13,7 +13,7 @@ from study_files import attach, attributes, rows_of, select, store, table
 from two_sites import Site
 
 SLIDES = [f"s{number:02}" for number in range(16)]
-MARKS = ["NA", "#N/A", "[Not Available]", "'--", ""]
+MARKS = ["NA", "'--", "#N/A", "[Not Available]", ""]
 DAY = datetime.date(2026, 1, 1)
 # For each kind of column, a random value and the text that a sheet has for it.
 KINDS = {
@@ -46,7 +46,8 @@ def attach_random_sheet(site, rng, suffix):
     meant = {}
     written = {"slide": SLIDES}
     for kind in rng.sample(sorted(KINDS), len(KINDS)):
-        marks = MARKS[1:] if kind in ("word", "id") else MARKS
+        # Among words NA is a word, and beside + two dashes are a score.
+        marks = {"word": MARKS[2:], "id": MARKS[1:]}.get(kind, MARKS)
         cells = [(None, rng.choice(marks)) if rng.random() < 0.2 else KINDS[kind](rng) for _ in SLIDES]
         cells[0] = ("007", "007") if kind == "id" else KINDS[kind](rng)
         meant[f"{kind}{suffix}"], written[f"{kind}{suffix}"] = zip(*cells, strict=True)

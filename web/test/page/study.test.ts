@@ -116,8 +116,8 @@ test("the selection is analysed, and its table has attributes and results", asyn
   const table = readFileSync(await download(page, "Download table"), "utf8");
   const [header = "", first = "", second = "", ...rest] = table.trim().split("\r\n");
   assert.match(header, /^path,name,case,.*Patient ID,.*Größe,.*tissue\.state,.*tissue\.fraction/);
-  assert.match(first, /^slides\/site-a\/001\.tif,.*,9\.5,00123,.*,done,/);
-  assert.match(second, /^slides\/site-b\/001\.tif,.*,10\.25,'=1\+1,.*,done,/);
+  assert.match(first, /^slides\/site-a\/001\.tif,.*,00123,male,9\.5,.*,done,/);
+  assert.match(second, /^slides\/site-b\/001\.tif,.*,'=1\+1,\w+,10\.25,.*,done,/);
   assert.deepEqual([...rest, ...scriptErrors], []);
 });
 
