@@ -157,6 +157,14 @@ def test_results_are_filtered_only_by_those_who_may_read_them(site):
     assert (status, "a file arrives without it" in printed) == (4, True)
 
 
+def test_a_table_says_which_rows_are_no_slides(site):
+    site.scan("scan.svs", "--space", "portal")
+    site.write("download.log", b"done")
+    site.run("put", "download.log", "--space", "portal")
+    assert "no slides have rows too: 1" in site.says("materials", "table", "--space", "portal")[1]
+    assert "no slides" not in site.says("materials", "table", "--space", "portal", "--filter", "kind = slide")[1]
+
+
 def test_marks_are_rows_with_their_size(site, client):
     material = site.scan("marked.svs", "--space", "marks")
     site.scan("blank.svs", "--space", "marks")

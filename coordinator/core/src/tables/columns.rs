@@ -23,6 +23,7 @@ use microtome_proto::{
     attributes::comparable,
     limits::TABLE_COLUMNS_MAX,
     pipeline::BUILT_IN,
+    run::RunState,
     table::{ColumnKind, TableColumn, TableEnd, TableRow},
 };
 use serde_json::{Value, json};
@@ -59,6 +60,8 @@ pub(super) struct Columns {
     states: IndexMap<String, BTreeMap<String, usize>>,
     /// For each prefix, the number of results that are outdated.
     outdated: BTreeMap<String, usize>,
+    /// For each prefix with finished runs, whether one has values.
+    has_values: BTreeMap<String, bool>,
     /// By the key of an attribute.
     decimals: BTreeMap<String, Decimals>,
     /// `None` for a program that gets the table of released versions.
@@ -82,6 +85,7 @@ impl Columns {
             all: IndexMap::new(),
             states: IndexMap::new(),
             outdated: BTreeMap::new(),
+            has_values: BTreeMap::new(),
             decimals: BTreeMap::new(),
             described: None,
             repeated: BTreeSet::new(),
@@ -231,6 +235,10 @@ impl Columns {
             let section = self.unless_repeated(prefix, Section::Results(prefix.to_owned()));
             self.set(row, section, format!("{prefix}{name}"), value);
         }
+        if run.state == RunState::Done && !self.repeated.contains(prefix) {
+            let has_values = run.result.as_ref().is_some_and(|result| *result != json!({}));
+            *self.has_values.entry(prefix.to_owned()).or_default() |= has_values;
+        }
         let Some(mut result) = run.result.clone() else { return };
         if matches!(self.layout, Layout::Study { .. }) {
             result = only_figures(result);
@@ -286,6 +294,11 @@ impl Columns {
         for (prefix, count) in self.outdated.iter().filter(|(prefix, _)| !self.repeated.contains(*prefix)) {
             end.notes
                 .push(format!("outdated results: {count}. {prefix}outdated marks them, and {prefix}warnings says why"));
+        }
+        for (prefix, _) in self.has_values.iter().filter(|(_, has_values)| !**has_values && self.described.is_some()) {
+            end.notes.push(format!(
+                "{prefix}state is done, but has no values: a pipeline gives them as a JSON object in /outputs/result.json"
+            ));
         }
         self.all.sort_by(|_, one, _, other| one.0.cmp(&other.0));
         let mut taken: BTreeSet<_> = self.all.keys().cloned().collect();

@@ -27,6 +27,7 @@ use crate::{
 };
 use microtome_proto::{
     BatchId, MaterialId, RunId,
+    search::MaterialKind,
     table::{TableLine, TableQuery, TableRow},
 };
 use serde_json::{Value, json};
@@ -78,6 +79,9 @@ impl ResultTable {
             columns.add_mark(&mut TableRow::new(), marks::COLUMNS.into_iter().map(|name| (name, Value::Null)));
             Source::Marks(MarkRows::default())
         } else {
+            if query.described == Some(true) {
+                selected.notes.extend(note_on_other_files(&selected.files));
+            }
             Source::Results(ResultFinder::new(query.pipeline.clone()), Versions::new(query))
         };
         Self { source, files: selected.files, columns, done: 0, notes: selected.notes }
@@ -241,6 +245,15 @@ impl Line {
         }
         Ok(())
     }
+}
+
+/// A download from a portal has logs and checksums beside its slides, which would count as patients without values.
+fn note_on_other_files(files: &[SelectedFile]) -> Option<String> {
+    let others = files.iter().filter(|file| file.kind != MaterialKind::Slide).count();
+    if others == 0 || others == files.len() {
+        return None;
+    }
+    Some(format!("files that are no slides have rows too: {others}. The filter 'kind = slide' leaves them out"))
 }
 
 fn names_of_others(view: &dyn StateReader, run: &RunRecord, own: &[MaterialId]) -> Result<Vec<String>, StateError> {

@@ -288,3 +288,19 @@ fn results_are_columns_like_the_others() {
     study.attach(&[("tissue.fraction", "1|0|0|0")]);
     assert_eq!(study.keys("tissue.fraction > 0.4"), "0", "an attribute keeps its name");
 }
+
+#[test]
+fn a_table_says_where_values_come_from_if_a_pipeline_gave_none() {
+    let mut study = Study::new();
+    let run = study.world.submit(&[&study.slides[0].clone()]);
+    let attempt = study.world.assign_run(&run, &study.node);
+    let mut report = done(&run, attempt, &[]);
+    if let Command::RunDone { result, .. } = &mut report {
+        *result = json!({});
+    }
+    study.world.accept(report);
+    let notes = |study: &Study| study.table("", json!({ "described": true })).1.notes.concat();
+    assert!(notes(&study).contains("result.json"));
+    study.analyse(1, 0.5);
+    assert!(!notes(&study).contains("result.json"));
+}
