@@ -13,7 +13,7 @@ pub struct TableQuery {
     /// Instead of a selection, the files and results of these batches, separated by commas.
     pub batches: Option<String>,
     /// Gives attributes as their columns are described: with their type and position, and without the marks for missing
-    /// values. Also adds the results of each pipeline's newest version under names without the version.
+    /// values.
     pub described: Option<bool>,
     /// Of each pipeline only the newest version, under names without the version.
     pub newest: Option<bool>,

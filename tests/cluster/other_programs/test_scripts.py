@@ -93,7 +93,6 @@ def test_a_script_from_its_first_run_to_a_colleagues(lab):
     rows = sorted(csv.DictReader(io.StringIO(table)), key=lambda row: row[f"{pipeline}.width"])
     assert [row[f"{pipeline}.side.long"] for row in rows] == ["256", "512"]
     assert rows[0][f"{pipeline}.index"] == "" and "NaN" in rows[0][f"{pipeline}.warnings"]
-    assert [row["study/ki67-score.side.long"] for row in rows] == ["256", "512"]
     run = rows[0][f"{pipeline}.run"]
     assert "reading /inputs/Case 1 (2).svs" in lab.run("runs", "logs", run)
     assert [output["name"] for output in lab.json("runs", "show", run)["run"]["outputs"]] == ["rows.csv"]
@@ -123,6 +122,7 @@ def test_a_script_from_its_first_run_to_a_colleagues(lab):
     newest = microtome(anna, "materials", "table", "--space=study", "--newest", "--filter=ki67-score.width > 0")
     [row] = csv.DictReader(io.StringIO(newest.stdout))
     assert (row["name"], [name for name in row if "@" in name]) == ("Case 1 (2).svs", [])
+    assert row["study/ki67-score.width"] == "256"
     assert f"earlier versions are left out: {pipeline}" in newest.stderr
 
     before = run_count(lab)

@@ -48,8 +48,6 @@ enum Section {
     Back,
     /// What released versions lacked, so that no other column moves.
     Later,
-    /// Results once more, under their steady names.
-    Repeated(String),
 }
 
 pub(super) struct Columns {
@@ -66,8 +64,6 @@ pub(super) struct Columns {
     decimals: BTreeMap<String, Decimals>,
     /// `None` for a program that gets the table of released versions.
     described: Option<DescribedAttributes>,
-    /// The prefixes of the results that are repeated.
-    pub(super) repeated: BTreeSet<String>,
     rows: usize,
 }
 
@@ -88,7 +84,6 @@ impl Columns {
             has_values: BTreeMap::new(),
             decimals: BTreeMap::new(),
             described: None,
-            repeated: BTreeSet::new(),
             rows: 0,
         };
         // A table without rows has these too.
@@ -193,13 +188,9 @@ impl Columns {
 
     fn section_of(&self, prefix: &str) -> Section {
         match self.layout {
-            Layout::Study { .. } => self.unless_repeated(prefix, Section::Results(prefix.to_owned())),
+            Layout::Study { .. } => Section::Results(prefix.to_owned()),
             Layout::Batches => Section::BatchResults(self.states.get_index_of(prefix).unwrap_or_default()),
         }
-    }
-
-    fn unless_repeated(&self, prefix: &str, section: Section) -> Section {
-        if self.repeated.contains(prefix) { Section::Repeated(prefix.to_owned()) } else { section }
     }
 
     /// Gives an analysis its place before any row has it.
@@ -229,13 +220,12 @@ impl Columns {
         self.add_state(row, prefix, Some(id), json!(run.state), run.reason_with_last_error().as_deref());
         if is_outdated && run.result.is_some() {
             *self.outdated.entry(prefix.to_owned()).or_default() += 1;
-            self.set(row, self.unless_repeated(prefix, Section::Later), format!("{prefix}outdated"), true.into());
+            self.set(row, Section::Later, format!("{prefix}outdated"), true.into());
         }
         for (name, value) in [("warnings", warnings_of(run)), ("computed_at", json!(run.ended_at))] {
-            let section = self.unless_repeated(prefix, Section::Results(prefix.to_owned()));
-            self.set(row, section, format!("{prefix}{name}"), value);
+            self.set(row, Section::Results(prefix.to_owned()), format!("{prefix}{name}"), value);
         }
-        if run.state == RunState::Done && !self.repeated.contains(prefix) {
+        if run.state == RunState::Done {
             let has_values = run.result.as_ref().is_some_and(|result| *result != json!({}));
             *self.has_values.entry(prefix.to_owned()).or_default() |= has_values;
         }
@@ -261,17 +251,11 @@ impl Columns {
     }
 
     pub(super) fn add_companions(&mut self, row: &mut TableRow, prefix: &str, names: &[String]) {
-        self.set(
-            row,
-            self.unless_repeated(prefix, Section::Later),
-            format!("{prefix}other_inputs"),
-            names.join(", ").into(),
-        );
+        self.set(row, Section::Later, format!("{prefix}other_inputs"), names.join(", ").into());
     }
 
     pub(super) fn check_count(&self) -> Result<(), PresentError> {
-        let counted = self.all.values().filter(|(section, _)| !matches!(section, Section::Repeated(_)));
-        if self.all.len() > TABLE_COLUMNS_MAX && counted.count() > TABLE_COLUMNS_MAX {
+        if self.all.len() > TABLE_COLUMNS_MAX {
             return Err(bad_query(format!(
                 "the table has more than {TABLE_COLUMNS_MAX} columns: choose one pipeline, or fewer files"
             )));
@@ -289,9 +273,8 @@ impl Columns {
         let mut end = TableEnd::default();
         end.notes = notes;
         end.notes.extend(self.described.iter().flat_map(DescribedAttributes::notes));
-        let states = self.states.iter().filter(|(prefix, _)| !self.repeated.contains(*prefix));
-        end.notes.extend(states.filter_map(|(prefix, counts)| self.note_on(prefix, counts)));
-        for (prefix, count) in self.outdated.iter().filter(|(prefix, _)| !self.repeated.contains(*prefix)) {
+        end.notes.extend(self.states.iter().filter_map(|(prefix, counts)| self.note_on(prefix, counts)));
+        for (prefix, count) in &self.outdated {
             end.notes
                 .push(format!("outdated results: {count}. {prefix}outdated marks them, and {prefix}warnings says why"));
         }
@@ -306,9 +289,7 @@ impl Columns {
         for (key, (section, kind)) in self.all.iter().rev() {
             let short = match section {
                 Section::Attributes(..) => key.replacen(ATTRIBUTE_PREFIX, "", 1),
-                Section::Results(prefix) | Section::Repeated(prefix) => {
-                    key.replacen(&format!("{prefix}result."), prefix, 1)
-                }
+                Section::Results(prefix) => key.replacen(&format!("{prefix}result."), prefix, 1),
                 _ => key.clone(),
             };
             let mut column = TableColumn::default();

@@ -162,7 +162,7 @@ impl ResultTable {
             Source::Batches(lines) => state.briefly(|view| lines.line(view, caller, self.done))?,
             Source::Results(finder, versions) => {
                 let mut line = Line::of(&self.files[self.done]);
-                state.briefly(|view| line.add_results(view, caller, finder, versions, &mut self.columns))?;
+                state.briefly(|view| line.add_results(view, caller, finder, versions))?;
                 line
             }
             Source::Marks(marks) => {
@@ -229,16 +229,9 @@ impl Line {
         caller: &Subject,
         finder: &mut ResultFinder,
         versions: &mut Versions,
-        columns: &mut Columns,
     ) -> Result<(), StateError> {
         for result in finder.results_of(view, caller, &self.inputs[0])? {
-            let names = versions.names(view, caller, finder, &result)?;
-            if let Some(name) = names.repeated {
-                columns.repeated.insert(format!("{name}."));
-                let copy = Finding::Run(result.id.clone(), Box::new(result.run.clone()), result.outdated.clone());
-                self.findings.push((format!("{name}."), copy));
-            }
-            if let Some(name) = names.main {
+            if let Some(name) = versions.name(view, caller, finder, &result)? {
                 self.findings
                     .push((format!("{name}."), Finding::Run(result.id, Box::new(result.run), result.outdated)));
             }

@@ -1,4 +1,4 @@
-//! Decides under which names a table has the results of a pipeline's versions.
+//! Decides under which name a table has the result of a pipeline's version.
 
 use crate::{
     access::Subject,
@@ -11,60 +11,43 @@ use std::collections::BTreeSet;
 /// Versions that a note names.
 const NAMED_MAX: usize = 5;
 
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Naming {
-    WithVersions,
-    /// Programs rely on the names with versions, so the steady ones are added.
-    Both,
-    Steady,
-}
-
 pub(super) struct Versions {
-    naming: Naming,
+    /// Released programs rely on the names with versions, so the steady ones must be asked for.
+    is_newest_only: bool,
+    /// Whether a person may want to hear of the steady names.
+    has_advice: bool,
     /// Those that have results, but are not the newest.
     earlier: BTreeSet<String>,
 }
 
-#[derive(Default)]
-pub(super) struct Names {
-    pub(super) main: Option<String>,
-    /// For the same values once more, at the end of the row.
-    pub(super) repeated: Option<String>,
-}
-
 impl Versions {
     pub(super) fn new(query: &TableQuery) -> Self {
-        let naming = if query.pipeline.as_ref().is_some_and(|name| name.contains('@')) {
-            Naming::WithVersions
-        } else if query.newest == Some(true) {
-            Naming::Steady
-        } else if query.described == Some(true) {
-            Naming::Both
-        } else {
-            Naming::WithVersions
-        };
-        Self { naming, earlier: BTreeSet::new() }
+        let has_version = query.pipeline.as_ref().is_some_and(|name| name.contains('@'));
+        Self {
+            is_newest_only: query.newest == Some(true) && !has_version,
+            has_advice: query.described == Some(true) && !has_version,
+            earlier: BTreeSet::new(),
+        }
     }
 
-    pub(super) fn names(
+    /// Returns `None` if the result is left out.
+    pub(super) fn name(
         &mut self,
         view: &dyn StateReader,
         caller: &Subject,
         finder: &mut ResultFinder,
         result: &SlideResult,
-    ) -> Result<Names, StateError> {
-        let full = Some(result.analysis.clone());
-        if self.naming == Naming::WithVersions {
-            return Ok(Names { main: full, repeated: None });
+    ) -> Result<Option<String>, StateError> {
+        if self.is_newest_only || self.has_advice {
+            let steady = finder.steady_name(view, caller, result)?;
+            if steady.is_none() {
+                self.earlier.insert(result.run.pipeline.clone());
+            }
+            if self.is_newest_only {
+                return Ok(steady);
+            }
         }
-        let steady = finder.steady_name(view, caller, result)?;
-        if steady.is_none() {
-            self.earlier.insert(result.run.pipeline.clone());
-        }
-        if self.naming == Naming::Steady || steady == full {
-            return Ok(Names { main: steady, repeated: None });
-        }
-        Ok(Names { main: full, repeated: steady })
+        Ok(Some(result.analysis.clone()))
     }
 
     pub(super) fn note(&self) -> Option<String> {
@@ -74,9 +57,9 @@ impl Versions {
         let named: Vec<_> = self.earlier.iter().take(NAMED_MAX).map(String::as_str).collect();
         let rest = if self.earlier.len() > NAMED_MAX { ", …" } else { "" };
         let list = named.join(", ") + rest;
-        Some(match self.naming {
-            Naming::Steady => format!("the results of earlier versions are left out: {list}"),
-            _ => format!("--newest leaves out the results of earlier versions: {list}"),
-        })
+        if self.is_newest_only {
+            return Some(format!("the results of earlier versions are left out: {list}"));
+        }
+        Some(format!("--newest gives names without a version, and leaves out the earlier ones: {list}"))
     }
 }
