@@ -19,7 +19,7 @@ const TITLES: Query = {
   by: "Column with the slides",
   match: "It has",
   attribute: "The slides' attribute",
-  lists: "Attribute for lists of slides",
+  lists: "Name for lists",
   sheet: "Sheet",
   header_row: "Header row",
   dates: "Dates",

@@ -11,11 +11,13 @@ use crate::{
     state::reader::{StateError, StateReader},
 };
 use indexmap::IndexSet;
-use microtome_proto::selection::SelectionPage;
+use microtome_proto::{pipeline::BUILT_IN, selection::SelectionPage};
 use std::collections::BTreeMap;
 
 /// Of each analysis. A filter or a sorting adds any other, and the table has all.
 const FIGURES_MAX: usize = 12;
+/// The built-in analyses state these, but they are no findings.
+const CIRCUMSTANCES: [&str; 5] = ["intended_use", "height", "width", "level", "threshold"];
 
 pub struct PageCells<'a> {
     selected: &'a Selected,
@@ -77,10 +79,12 @@ impl<'a> PageCells<'a> {
                 figures.push((format!("{analysis}.state"), "several regions".to_owned()));
                 continue;
             };
+            let is_built_in = BUILT_IN.iter().any(|(name, _)| *name == result.run.pipeline);
             let mut values = result.into_values();
             values.retain(|(name, value)| match name.as_str() {
                 "state" => true,
                 "outdated" => *value == true,
+                name if is_built_in && CIRCUMSTANCES.contains(&name) => false,
                 _ => !RUN_COLUMNS.contains(&name.as_str()) && !name.contains('.') && !value.is_array(),
             });
             values.truncate(FIGURES_MAX + 1);
