@@ -102,7 +102,7 @@ pub fn plan(
         Plan { report, assignments: Vec::new(), is_text, rows: table.grid.rows, columns, kept: HashMap::new() };
     plan.assign(&claims, key, targets)?;
     if has_returned {
-        plan.kept = returned_table::kept_values(&plan, &slides);
+        returned_table::keep_values(&mut plan, &slides);
     }
     Ok(plan)
 }

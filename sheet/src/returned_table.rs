@@ -3,7 +3,7 @@
 use crate::{plan::Plan, slides::Slides};
 use microtome_proto::{
     attributes::comparable,
-    columns::{moment, quantity},
+    columns::{ColumnDescription, ValueType, moment, quantity},
 };
 use std::collections::HashMap;
 
@@ -30,9 +30,10 @@ pub(crate) fn own_columns(names: &[String]) -> Vec<String> {
     names.iter().filter(is_own).cloned().collect()
 }
 
-/// Returns the stored values whose cells differ from them only by the download or by a spreadsheet program.
-pub(crate) fn kept_values(plan: &Plan, slides: &Slides<'_>) -> HashMap<(usize, usize), String> {
+/// Keeps the stored values whose cells differ from them only by the download, a spreadsheet program or pandas.
+pub(crate) fn keep_values(plan: &mut Plan, slides: &Slides<'_>) {
     let mut kept = HashMap::new();
+    let mut misfits = 0;
     for (position, name) in plan.report.columns.iter().enumerate() {
         let column = plan.columns[position].0;
         let values = slides.attributes.values(name);
@@ -43,16 +44,32 @@ pub(crate) fn kept_values(plan: &Plan, slides: &Slides<'_>) -> HashMap<(usize, u
             // A stain that was read from a name stays a guess.
             let typed =
                 if form == "stain" && stored.is_empty() { slides.targets[assignment.target].stain } else { stored };
-            let described = slides.attributes.description(assignment.target, &form).map(|it| it.shown(typed.trim()));
-            let is_unchanged = |shown: &str| is_same(row.cell(column), row.is_typed(column), shown);
-            if plan.value(assignment, position) != stored
-                && (is_unchanged(typed) || described.is_some_and(is_unchanged))
-            {
+            let described = slides.attributes.description(assignment.target, &form);
+            let new = plan.value(assignment, position);
+            if new == stored {
+                continue;
+            }
+            // pandas has no place for `>89` among numbers.
+            let is_lost = new.is_empty() && described.is_some_and(|it| is_misfit(it, typed.trim()));
+            misfits += u64::from(is_lost);
+            // pandas writes `45.0` for 45, if the column has a gap.
+            let is_typed = row.is_typed(column) || described.is_some_and(|it| it.value_type != ValueType::Text);
+            let is_unchanged = |shown: &str| is_same(row.cell(column), is_typed, shown);
+            if is_lost || is_unchanged(typed) || described.is_some_and(|it| is_unchanged(it.shown(typed.trim()))) {
                 kept.insert((assignment.target, position), stored.to_owned());
             }
         }
     }
-    kept
+    if misfits > 0 {
+        plan.report.notes.push(format!(
+            "values that stay although their cells are empty, because they lack their column's type: {misfits}"
+        ));
+    }
+    plan.kept = kept;
+}
+
+fn is_misfit(column: &ColumnDescription, text: &str) -> bool {
+    !column.is_missing(text) && !column.value_type.fits(text)
 }
 
 fn is_same(cell: &str, is_typed: bool, shown: &str) -> bool {

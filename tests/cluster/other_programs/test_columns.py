@@ -101,7 +101,11 @@ def test_selections_and_tables_equal_those_of_pandas(site, client, seed):
     part = pandas.read_parquet(site.folder / "part.parquet")
     assert [name for name in part if name in meant] == list(meant)
     assert values_of(part[list(meant)]) == values_of(meant[8:])
-    assert values_of(client.select(space="drawn").table()[list(meant)]) == values_of(meant)
+    study = client.select(space="drawn")
+    whole = study.table()
+    assert values_of(whole[list(meant)]) == values_of(meant)
+    with pytest.warns(UserWarning, match="own columns"):
+        assert study.attach(whole)["changes"]["changed"] == 0
 
 
 @pytest.mark.needs("soffice")
@@ -133,7 +137,10 @@ def test_a_column_is_corrected_and_a_sheet_undone_by_those_who_may(site, client)
     with pytest.warns(UserWarning, match="no number"):
         study.correct_columns("age", type="number")
     with pytest.warns(UserWarning, match="no number"):
-        assert study.table()["age"].sum() == 111
+        frame = study.table()
+    assert frame["age"].sum() == 111
+    with pytest.warns(UserWarning, match="values that stay|own columns|no number|as a word"):
+        assert study.attach(frame)["changes"]["changed"] == 0
     assert [row["age"] for row in table(site, "owned")] == ["61", ">89", "50"]
 
     before = attributes(site, "owned")
