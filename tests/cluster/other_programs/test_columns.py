@@ -144,8 +144,11 @@ def test_a_column_is_corrected_and_a_sheet_undone_by_those_who_may(site, client)
     assert [row["age"] for row in table(site, "owned")] == ["61", ">89", "50"]
 
     before = attributes(site, "owned")
-    with pytest.warns(UserWarning, match="slides without a row"):
+    with pytest.warns(UserWarning, match="slides without a row|earlier values") as warned:
         study.attach(pandas.Series({"a": "US", "b": None}, name="region"))
+    assert any("'EU' becomes 'US'" in str(warning.message) for warning in warned)
+    with pytest.raises(Exception, match="cannot compare two columns"):
+        client.select("region != age", space="owned").set_attributes({"region": None})
     assert "'US' becomes 'EU'" in site.run("materials", "unattach", "--space", "owned")
     assert attributes(site, "owned") == before
     assert "nothing to undo" in site.says("materials", "unattach", "--space", "owned")[1]

@@ -47,7 +47,8 @@ class Selection:
 
     def set_attributes(self, values: Mapping[str, object]) -> int:
         """Gives all files these attributes. None removes one. Returns the number of files that have changed."""
-        return set_attributes(self._transport, [material.id for material in self], values)
+        to_change = Selection(self._transport, {**self._query, "to_change": "true"})
+        return set_attributes(self._transport, [material.id for material in to_change], values)
 
     def set_pixel_size(self, microns: float | None) -> int:
         """Corrects the pixel size of all slides. None returns to the files' own. Returns how many have changed."""
@@ -113,7 +114,7 @@ class Selection:
         gaps = _describe(
             {"rows without a slide": report["unmatched"], "slides without a row": report["slides_without_row"]}
         )
-        _warn(doubts + gaps + report["notes"])
+        _warn(doubts + gaps + [_overwritten(column) for column in report.get("overwritten", [])] + report["notes"])
         return report
 
     def unattach(self, *, dry_run: bool = False) -> Json:
@@ -219,6 +220,11 @@ def _describe(findings: Mapping[str, Json]) -> list[str]:
     return [
         f"{title}: {found['count']}, such as {found['first'][0]}" for title, found in findings.items() if found["count"]
     ]
+
+
+def _overwritten(column: Json) -> str:
+    counts = f"{column['replaced']} replaced, {column['removed']} removed"
+    return f"earlier values of '{column['name']}': {counts}, such as {column['examples'][0]}. unattach() undoes that"
 
 
 def _texts(given: Iterable[object]) -> list[str]:
