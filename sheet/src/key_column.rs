@@ -77,6 +77,11 @@ impl KeyColumn {
         matches!(self.way.kind, MatchKind::Start | MatchKind::Attribute)
     }
 
+    /// A folder may be named after a kind of cancer, which any sheet can mention.
+    pub(crate) fn may_be_chance(self, table: &Table) -> bool {
+        self.way.kind == MatchKind::Folder && !titles::is_of_ids(&table.names[self.column])
+    }
+
     /// Returns `None` if no cell names a slide.
     pub(crate) fn find(table: &Table, slides: &Slides<'_>, options: &AttachOptions) -> Result<Option<Self>, String> {
         if options.attribute.is_some() || matches!(options.match_kind, Some(MatchKind::Start | MatchKind::Attribute)) {

@@ -51,6 +51,9 @@ impl Search<'_> {
             let first_name = &first.grid.name;
             let both =
                 format!("the sheets '{first_name}' and '{name}' both name slides: attach one at a time, with --sheet");
+            if first_key.may_be_chance(first) || key.may_be_chance(&table) {
+                return Err(both);
+            }
             // A sheet of slides goes before those of their patients.
             match (first_key.is_indirect(), key.is_indirect()) {
                 (false, false) => return Err(both),
@@ -102,5 +105,5 @@ impl Search<'_> {
 }
 
 fn about_subjects(sheet: &str) -> String {
-    format!("the sheet '{sheet}', which --sheet attaches")
+    format!("the sheet '{sheet}', which can be attached by itself")
 }

@@ -167,6 +167,14 @@ def test_results_are_filtered_only_by_those_who_may_read_them(site):
     assert (status, "a file arrives without it" in printed) == (4, True)
 
 
+def test_a_sheet_that_mentions_the_folder_does_not_win_over_that_of_the_patients(site):
+    store(site, "lihc", "P1_HE.svs")
+    with pandas.ExcelWriter(site.folder / "outcomes.xlsx") as book:
+        pandas.DataFrame({"patient": ["P1"], "days": [40]}).to_excel(book, sheet_name="Outcomes", index=False)
+        pandas.DataFrame({"Type": ["LIHC"], "n": [377]}).to_excel(book, sheet_name="Tests", index=False)
+    assert "both name slides" in site.says("materials", "attach", "outcomes.xlsx", "--space", "lihc")[1]
+
+
 def test_a_table_says_which_rows_are_no_slides(site):
     site.scan("scan.svs", "--space", "portal")
     site.write("download.log", b"done")
