@@ -1,12 +1,16 @@
 //! Chooses the columns that become attributes.
 
-use crate::{key_column::KeyColumn, returned_table, slides::Slides, table::Table};
+use crate::{key_column::KeyColumn, plan::Plan, returned_table, slides::Slides, table::Table};
 use microtome_proto::{
     attributes::comparable,
+    columns::is_sure_mark,
     limits::METADATA_ENTRIES_MAX,
     sheet::{AttachOptions, MatchKind},
 };
 use std::collections::BTreeMap;
+
+/// Released versions took sheets up to this width, and stored all their cells.
+const NARROW_MAX: usize = 200;
 
 /// Returns their positions.
 pub(crate) fn attached(
@@ -53,13 +57,36 @@ pub(crate) fn attached(
     if columns.is_empty() {
         return Err("the sheet has only the names of the slides: add a column with values".to_owned());
     }
-    if columns.len() > METADATA_ENTRIES_MAX {
+    Ok(columns)
+}
+
+/// Leaves out the columns of a wide sheet that say nothing about these slides, such as most of the GDC's.
+pub(crate) fn drop_unused(plan: &mut Plan, slides: &Slides<'_>) -> Result<(), String> {
+    let count = plan.columns.len();
+    if count <= NARROW_MAX || plan.assignments.is_empty() {
+        return Ok(());
+    }
+    let has_value = |column: usize| {
+        let mut cells = plan.assignments.iter().map(|it| plan.rows[it.row].cell(column));
+        cells.any(|cell| !cell.is_empty() && !is_sure_mark(cell, false))
+    };
+    let is_used = |at: &usize| has_value(plan.columns[*at].0) || slides.have_attribute(&plan.report.columns[*at]);
+    let used: Vec<_> = (0..count).filter(is_used).collect();
+    if used.len() > METADATA_ENTRIES_MAX {
         return Err(format!(
-            "it has {} columns, and a file takes {METADATA_ENTRIES_MAX} attributes: choose columns with --only",
-            columns.len()
+            "it has {} columns with values, and a file takes {METADATA_ENTRIES_MAX} attributes: choose columns with --only",
+            used.len()
         ));
     }
-    Ok(columns)
+    if used.len() < count {
+        plan.report
+            .notes
+            .push(format!("columns that have no value for these slides are left out: {}", count - used.len()));
+    }
+    plan.columns = used.iter().map(|at| plan.columns[*at]).collect();
+    plan.is_text = used.iter().map(|at| plan.is_text[*at]).collect();
+    plan.report.columns = used.iter().map(|at| plan.report.columns[*at].clone()).collect();
+    Ok(())
 }
 
 /// Whether the files have the key's column already.

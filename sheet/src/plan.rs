@@ -101,6 +101,7 @@ pub fn plan(
     let mut plan =
         Plan { report, assignments: Vec::new(), is_text, rows: table.grid.rows, columns, kept: HashMap::new() };
     plan.assign(&claims, key, targets)?;
+    columns::drop_unused(&mut plan, &slides)?;
     if has_returned {
         returned_table::keep_values(&mut plan, &slides);
     }

@@ -108,6 +108,8 @@ fn columns_of_a_wide_sheet_are_chosen() {
     (1..2_000).for_each(|number| write!(text, ",{number}").unwrap());
     check(&PATIENTS, &[], &text, "choose columns with --only");
     assert_eq!(shown(attach(&PATIENTS, &[], &text, |it| it.only = Some("GENE1999\ngene7".into()))), "2:P10|7|1999 ");
+    let sparse = text.replace("\nP10", "\nP10,'--,5,[Not Available]\nP7");
+    check(&PATIENTS, &[], &sparse, "2:P10|5 ");
 }
 
 #[test]
