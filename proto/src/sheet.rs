@@ -42,6 +42,8 @@ pub struct AttachOptions {
     pub omit: Option<String>,
     /// The columns that are attached, one on each line. By default all.
     pub only: Option<String>,
+    /// Takes only the rows that have this value in this column, written as `COLUMN=VALUE`.
+    pub rows: Option<String>,
     /// The encoding of a text file that is not Unicode, such as `windows-1251`.
     pub encoding: Option<String>,
     /// Only reports.

@@ -212,7 +212,7 @@ impl Plan {
             let names = &self.report.columns;
             let counts: Vec<_> = differing.iter().map(|(at, count)| format!("{} for {count}", names[*at])).collect();
             self.report.notes.push(format!(
-                "where rows with the same '{}' differ, their slides get no value: {}",
+                "where rows with the same '{}' differ, their slides get no value: {}. --rows can choose among them",
                 self.report.by,
                 counts.join(", ")
             ));

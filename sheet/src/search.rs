@@ -82,6 +82,9 @@ impl Search<'_> {
 
     fn in_grid(&self, grid: Grid) -> Result<(Table, KeyColumn), String> {
         let mut table = Table::new(grid, self.options)?;
+        if let Some(condition) = &self.options.rows {
+            table.keep_rows(condition)?;
+        }
         let mut options = self.options.clone();
         if let Some(attribute) = &self.options.lists {
             table = lists::unfolded(&table, attribute, &table.columns(options.omit.as_deref())?)?;

@@ -50,6 +50,19 @@ impl Table {
         })
     }
 
+    /// Takes `COLUMN=VALUE`.
+    pub(crate) fn keep_rows(&mut self, condition: &str) -> Result<(), String> {
+        let (name, value) = condition.split_once('=').ok_or("write --rows as COLUMN=VALUE, such as reader=A")?;
+        let column = self.column(name)?;
+        let count = self.grid.rows.len();
+        self.grid.rows.retain(|row| is_same_name(row.cell(column), value));
+        if self.grid.rows.is_empty() {
+            return Err(format!("no row has '{value:.60}' in '{name:.60}': correct --rows"));
+        }
+        self.grid.notes.push(format!("rows with another '{name:.60}' are left out: {}", count - self.grid.rows.len()));
+        Ok(())
+    }
+
     /// Finds the columns that an option lists.
     pub(crate) fn columns(&self, names: Option<&str>) -> Result<Vec<usize>, String> {
         names.unwrap_or_default().lines().map(|name| self.column(name)).collect()

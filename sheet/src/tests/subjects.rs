@@ -83,9 +83,17 @@ fn a_match_that_may_be_chance_is_a_question() {
 fn rows_of_one_patient_give_the_values_on_which_they_agree() {
     let text = "patient,age,drug\nP10,61,a\nP1-2,70,a\np10,,b\n";
     let plan = attach(&PATIENTS, &[], text, |_| {}).unwrap();
-    assert_eq!(plan.report.notes, ["where rows with the same 'patient' differ, their slides get no value: drug for 1"]);
+    assert_eq!(
+        plan.report.notes,
+        [
+            "where rows with the same 'patient' differ, their slides get no value: drug for 1. --rows can choose among them"
+        ]
+    );
     assert_eq!(plan.report.matched.count, 3);
     assert_eq!(shown(Ok(plan)), "2:P10|61| 3:P1-2|70|a ");
+    let chosen = attach(&PATIENTS, &[], text, |options| options.rows = Some("Drug = A".into()));
+    assert_eq!(shown(chosen), "2:P10|61|a 3:P1-2|70|a ");
+    assert!(shown(attach(&PATIENTS, &[], text, |it| it.rows = Some("drug=c".into()))).starts_with("no row has 'c'"));
     // These rows are about something else than the folder.
     let by_folder = attach(&PATIENTS, &[], "study,who\ndemo,x\ndemo,y", |_| {}).unwrap();
     assert_eq!((by_folder.report.ambiguous.count, by_folder.assignments.len()), (2, 0));

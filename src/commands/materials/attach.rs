@@ -61,6 +61,9 @@ pub(crate) struct AttachArgs {
     /// Attach only this column; can be repeated
     #[arg(long, value_name = "COLUMN")]
     only: Vec<String>,
+    /// Take only the rows with this value, such as those of one reader
+    #[arg(long, value_name = "COLUMN=VALUE")]
+    rows: Option<String>,
     /// The encoding of a text file that is not Unicode, such as windows-1250
     #[arg(long, value_name = "NAME")]
     encoding: Option<String>,
@@ -93,6 +96,10 @@ pub(super) async fn run(context: &Context, mut args: AttachArgs) -> anyhow::Resu
         report = args.send(context, false).await?;
     }
     let attached = report.changes.changed + report.changes.unchanged;
+    ensure!(
+        attached > 0 || report.ambiguous.count == 0,
+        "nothing was attached, because rows match twice: name each slide once, or choose rows with --rows"
+    );
     ensure!(attached > 0, "nothing was attached: no row has one slide that you may change. Check --by and your rights");
     ensure!(
         report.stored,
@@ -119,6 +126,7 @@ impl AttachArgs {
         options.text = Some(self.text.join("\n"));
         options.omit = Some(self.omit.join("\n"));
         options.only = Some(self.only.join("\n"));
+        options.rows.clone_from(&self.rows);
         options.encoding.clone_from(&self.encoding);
         options.dry_run = Some(is_dry_run);
         options.partial = Some(self.partial);

@@ -25,6 +25,7 @@ const TITLES: Query = {
   dates: "Dates",
   decimal: "Decimal sign",
   encoding: "Encoding",
+  rows: "Rows: column=value",
   text: "Keep as text",
   omit: "Leave out",
   only: "Attach only",
