@@ -7,9 +7,12 @@ use super::{
 };
 use microtome_proto::{
     attributes::{ATTACHED_MARK, comparable},
-    columns::ColumnDescription,
+    columns::{ColumnDescription, ValueType},
 };
-use std::collections::BTreeSet;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    ops::Bound,
+};
 
 #[derive(Debug)]
 pub(super) enum Logic {
@@ -90,6 +93,32 @@ impl Filter {
         None
     }
 
+    /// Names the texts that `=` or `in` asks for in vain, which are often slips.
+    pub(super) fn absent_values(&self, known: &KnownColumns, files: &[SelectedFile]) -> Vec<String> {
+        let mut notes = Vec::new();
+        for (name, test) in &self.conditions {
+            let Test::OneOf(values) = test else { continue };
+            let Some(column) = known.lookup(name).filter(|column| column.field.is_none()) else { continue };
+            if known.described.get(&column.form).is_none_or(|it| it.value_type != ValueType::Text) {
+                continue;
+            }
+            let texts = values.iter().map(|value| &value.text).filter(|text| !text.is_empty());
+            let mut absent: BTreeMap<_, _> = texts.map(|text| (comparable(text), text)).collect();
+            for cell in files.iter().filter_map(|file| file.attribute(&column.spellings)) {
+                if absent.is_empty() {
+                    break;
+                }
+                absent.remove(&comparable(cell));
+            }
+            let Some(first) = absent.values().next() else { continue };
+            let others =
+                if absent.len() > 1 { format!(" or {} more of the list", absent.len() - 1) } else { String::new() };
+            let advice = if first.contains(['&', '|']) { ". Conditions are joined by 'and' and 'or'" } else { "" };
+            notes.push(format!("no file has '{first:.60}'{others} as its '{name}'{advice}"));
+        }
+        notes
+    }
+
     pub(super) fn bind(&self, known: &KnownColumns, allows_unknown: bool) -> Result<BoundFilter<'_>, String> {
         let mut bound = BoundFilter { logic: &self.logic, conditions: Vec::new(), notes: BTreeSet::new() };
         for (name, test) in &self.conditions {
@@ -111,7 +140,14 @@ impl Filter {
                     .notes
                     .insert(format!("'{name}' is compared as text, because its range is not one of numbers or dates"));
             }
-            if let Some(described) = known.described.get(&column.form) {
+            let description = known.described.get(&column.form);
+            if has_percent_sign(test) && !description.is_some_and(|it| it.is_percent) {
+                bound.notes.insert(format!("'{name}' is compared with the number before %, so 20% is 20 and not 0.2"));
+            }
+            if let Some(described) = description {
+                if described.value_type == ValueType::Date && matches!(comparison, Comparison::Numbers(_)) {
+                    return Err(format!("'{name}' has dates: write the ends of its range like 2026-01-31"));
+                }
                 bound.notes.extend(impossible_value(name, test, described));
             }
             bound.conditions.push(BoundCondition {
@@ -125,6 +161,11 @@ impl Filter {
         }
         Ok(bound)
     }
+}
+
+fn has_percent_sign(test: &Test) -> bool {
+    let Test::Range(from, to) = test else { return false };
+    [from, to].iter().any(|end| matches!(end, Bound::Included(text) | Bound::Excluded(text) if text.ends_with('%')))
 }
 
 /// Says so if `=` or `in` asks for what a column of this type does not have.

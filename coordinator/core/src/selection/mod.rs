@@ -98,6 +98,9 @@ impl Selector {
         {
             return Err(bad_filter(reason));
         }
+        if mistaken_column.is_none() {
+            selected.notes.extend(self.filter.absent_values(&selected.columns, &selected.files));
+        }
         selected.files.retain(|file| filter.matches(file));
         selected.notes.extend(filter.notes());
         selected.notes.extend(mistaken_column);

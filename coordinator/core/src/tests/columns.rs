@@ -178,6 +178,22 @@ fn filters_and_sorting_read_a_column_as_it_is_described() {
 }
 
 #[test]
+fn a_slip_in_a_filter_is_named() {
+    let mut study = Study::new();
+    study.attach(&SHEET);
+    study.attach(&[("surgery", "2024-01-03|||")]);
+    for (filter, note) in [
+        ("region = EU & train", "no file has 'EU & train' as its 'region'. Conditions are joined by 'and' and 'or'"),
+        ("patient in (0098, 99, 100)", "no file has '100' or 1 more of the list as its 'patient'"),
+        ("days > 20%", "'days' is compared with the number before %, so 20% is 20 and not 0.2"),
+        ("region in (eu, NA) and ki67 > 20% and code is empty", ""),
+    ] {
+        assert_eq!(study.select(filter).notes.concat(), note);
+    }
+    assert!(study.select_as(&ADMIN, "surgery > 2023", None).err().unwrap().contains("has dates"));
+}
+
+#[test]
 fn a_column_has_its_type_and_position_whatever_rows_are_selected() {
     let mut study = Study::new();
     study.attach(&SHEET);
