@@ -14,7 +14,12 @@ use crate::{
 };
 use anyhow::Context as _;
 use clap::Args;
-use microtome_proto::{BatchId, audit::csv_field, selection::Selection, table::TableQuery};
+use microtome_proto::{
+    BatchId,
+    audit::{csv_field, is_formula},
+    selection::Selection,
+    table::TableQuery,
+};
 use serde_json::Value;
 use std::{
     fs::File,
@@ -112,18 +117,33 @@ fn save_csv(path: &Path, table: &SpooledTable) -> anyhow::Result<()> {
 fn write_csv(table: &SpooledTable, mut write_line: impl FnMut(&str) -> anyhow::Result<()>) -> anyhow::Result<()> {
     let titles: Vec<_> = table.columns.iter().map(|column| csv_field(&column.title)).collect();
     write_line(&titles.join(","))?;
+    let mut guarded = 0;
     for row in table.rows() {
-        let fields: Vec<_> = row?.into_iter().map(csv_value).collect();
+        let row = row?;
+        guarded += row.iter().filter(|value| value.as_str().is_some_and(needs_apostrophe)).count();
+        let fields: Vec<_> = row.into_iter().map(csv_value).collect();
         write_line(&fields.join(","))?;
     }
+    if guarded > 0 {
+        note(&format!(
+            "texts such as + that have an apostrophe in front, lest a spreadsheet run them: {guarded}. XLSX and Parquet have none"
+        ));
+    }
     Ok(())
+}
+
+fn is_negative_number(text: &str) -> bool {
+    text.starts_with('-') && text.parse::<serde_json::Number>().is_ok()
+}
+
+fn needs_apostrophe(text: &str) -> bool {
+    is_formula(text) && !is_negative_number(text)
 }
 
 fn csv_value(value: Value) -> String {
     match value {
         Value::Null => String::new(),
-        // A negative number is no formula.
-        Value::String(text) if text.starts_with('-') && text.parse::<serde_json::Number>().is_ok() => text,
+        Value::String(text) if is_negative_number(&text) => text,
         Value::String(text) => csv_field(&text),
         Value::Number(_) | Value::Bool(_) => value.to_string(),
         _ => csv_field(&value.to_string()),

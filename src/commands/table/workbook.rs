@@ -1,6 +1,6 @@
 //! Writes a table as XLSX. Unlike CSV, that tells a spreadsheet program which cells are text.
 
-use crate::commands::table::SpooledTable;
+use crate::{commands::table::SpooledTable, terminal::note};
 use anyhow::{Context as _, ensure};
 use microtome_proto::{
     columns::{moment, quantity, truth},
@@ -56,6 +56,9 @@ pub(super) fn write(path: &Path, table: &SpooledTable) -> anyhow::Result<()> {
                 format!("'{}' does not fit into row {}: write .parquet or .csv", column.title, line + 1)
             })?;
         }
+    }
+    if let Some(column) = table.columns.iter().find(|column| column.is_percent) {
+        note(&format!("a workbook keeps 12% as 0.12, as in '{}'. Filters, CSV and Parquet have 12", column.title));
     }
     Ok(book.save(path)?)
 }

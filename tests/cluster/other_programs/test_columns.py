@@ -114,8 +114,8 @@ def test_a_table_that_libreoffice_has_saved_changes_nothing(site):
         attach_random_sheet(site, random.Random(seed), seed)
     site.run("run", "tissue", "--space", "drawn", "--follow")
     before = attributes(site, "drawn"), site.json("materials", "columns", "--space", "drawn")
-    for name in ("table.xlsx", "table.csv"):
-        site.run("materials", "table", "--space", "drawn", "-o", name)
+    for name, note in ("table.xlsx", "keeps 12% as 0.12"), ("table.csv", "an apostrophe in front"):
+        assert note in site.says("materials", "table", "--space", "drawn", "-o", name)[1]
     profile = f"-env:UserInstallation={(site.folder / 'profile').as_uri()}"
     command = ["soffice", profile, "--headless", "--convert-to", "xlsx", "--outdir", "saved", "table.xlsx"]
     subprocess.run(command, cwd=site.folder, check=True, capture_output=True)
