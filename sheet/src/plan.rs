@@ -62,14 +62,14 @@ pub fn plan(
         .ok_or("no file is selected: upload the slides first")?;
     let slides = Slides::new(targets, attributes);
     let (mut table, key) = Search { slides: &slides, options, example: example.path }.in_file(file)?;
-    if options.lists.is_none() && options.by.is_none() {
-        lists::check(&table, key, &slides)?;
-    }
     if options.header_row.is_none() {
         doubts::check_header(&table, key, &slides)?;
     }
     doubts::check_quotes(&table, key, &slides)?;
     doubts::check_later_headers(&table, key, &slides)?;
+    if options.lists.is_none() && options.by.is_none() {
+        lists::check(&table, key, &slides)?;
+    }
     let mut report = AttachReport::default();
     report.sheet = std::mem::take(&mut table.grid.name);
     report.notes = std::mem::take(&mut table.grid.notes);

@@ -226,7 +226,7 @@ impl Columns {
             self.set(row, Section::Results(prefix.to_owned()), format!("{prefix}{name}"), value);
         }
         if run.state == RunState::Done {
-            let has_values = run.result.as_ref().is_some_and(|result| *result != json!({}));
+            let has_values = run.result.clone().is_some_and(|result| only_figures(result) != json!({}));
             *self.has_values.entry(prefix.to_owned()).or_default() |= has_values;
         }
         let Some(mut result) = run.result.clone() else { return };
