@@ -26,6 +26,8 @@ const SURE_MARKS: [&str; 19] = [
     "[Pending]",
     "[Completed]",
 ];
+/// Programs write these for any missing value. Among words they may still be words: `NA` is also North America.
+pub const MARKS_OF_PROGRAMS: [&str; 3] = ["NA", "NaN", "NULL"];
 /// For each of true and false, the words that a column of truth values may have.
 const TRUTH_WORDS: [(bool, [&str; 9]); 2] = [
     (true, ["true", "wahr", "vrai", "yes", "ja", "y", "t", "1", "1.0"]),

@@ -3,7 +3,7 @@
 use crate::{key_column::KeyColumn, plan::Plan, returned_table, slides::Slides, table::Table};
 use microtome_proto::{
     attributes::comparable,
-    columns::is_sure_mark,
+    columns::{MARKS_OF_PROGRAMS, is_sure_mark},
     limits::METADATA_ENTRIES_MAX,
     sheet::{AttachOptions, MatchKind},
 };
@@ -68,7 +68,7 @@ pub(crate) fn drop_unused(plan: &mut Plan, slides: &Slides<'_>) -> Result<(), St
     }
     let has_value = |column: usize| {
         let mut cells = plan.assignments.iter().map(|it| plan.rows[it.row].cell(column));
-        cells.any(|cell| !cell.is_empty() && !is_sure_mark(cell, false))
+        cells.any(|cell| !cell.is_empty() && !is_sure_mark(cell, false) && !MARKS_OF_PROGRAMS.contains(&cell))
     };
     let is_used = |at: &usize| has_value(plan.columns[*at].0) || slides.have_attribute(&plan.report.columns[*at]);
     let used: Vec<_> = (0..count).filter(is_used).collect();

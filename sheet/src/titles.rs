@@ -1,7 +1,7 @@
 //! What the title of a column says about its cells.
 
 const SLIDES: [&str; 7] = ["slide", "file", "image", "scan", "wsi", "svs", "path"];
-const SUBJECTS: [&str; 12] = [
+const SUBJECTS: [&str; 14] = [
     "patient",
     "animal",
     "mouse",
@@ -14,6 +14,8 @@ const SUBJECTS: [&str; 12] = [
     "specimen",
     "block",
     "pid",
+    "subjid",
+    "usubjid",
 ];
 const IDS: [&str; 8] = ["id", "identifier", "number", "no", "nr", "barcode", "uuid", "name"];
 

@@ -53,6 +53,7 @@ fn a_row_reaches_the_slides_whose_names_start_with_it() {
 fn a_row_reaches_the_slides_that_have_its_value() {
     check(&SCANS, ANIMALS, "animal id,sex,diet\nM-17,f,fat\nM-18,m,lean", "0:f|fat 1:f|fat 2:m|lean ");
     check(&SCANS, ANIMALS, "mouse,diet\nM-18,lean", "2:M-18|lean ");
+    check(&SCANS, &[("USUBJID", &["S-1", "S-1", "S-2"])], "USUBJID,dose\nS-2,5", "2:5 ");
     let by_sex = attach(&SCANS, ANIMALS, "sex,dose\nm,5", |options| options.by = Some("sex".into())).unwrap();
     assert_eq!((by_sex.report.match_kind, by_sex.report.attribute.as_deref()), (MatchKind::Attribute, Some("sex")));
     assert_eq!(
@@ -116,7 +117,7 @@ fn columns_of_a_wide_sheet_are_chosen() {
     (1..2_000).for_each(|number| write!(text, ",{number}").unwrap());
     check(&PATIENTS, &[], &text, "choose columns with --only");
     assert_eq!(shown(attach(&PATIENTS, &[], &text, |it| it.only = Some("GENE1999\ngene7".into()))), "2:P10|7|1999 ");
-    let sparse = text.replace("\nP10", "\nP10,'--,5,[Not Available]\nP7");
+    let sparse = text.replace("\nP10", "\nP10,'--,5,[Not Available],NA\nP7");
     check(&PATIENTS, &[], &sparse, "2:P10|5 ");
 }
 

@@ -2,12 +2,12 @@
 
 use crate::selection::values::number;
 use microtome_proto::{
-    columns::{ColumnDescription, ValueType, is_score, is_sure_mark, moment, quantity},
+    columns::{ColumnDescription, MARKS_OF_PROGRAMS, ValueType, is_score, is_sure_mark, moment, quantity},
     limits::COLUMN_MARKS_MAX,
 };
 use std::collections::{BTreeMap, HashMap};
 
-/// These are missing values among numbers, dates or truth values. Among words they may be words: `NA` is also North America.
+/// These are missing values among numbers, dates or truth values. Among words they are words.
 /// A single `-` and `none` are not here, because pathologists write them for zero.
 const LOOSE_MARKS: [&str; 17] = [
     "NA",
@@ -28,8 +28,6 @@ const LOOSE_MARKS: [&str; 17] = [
     "not done",
     "not evaluated",
 ];
-/// Programs write these for any missing value, so among words they are worth a note.
-const MARKS_OF_PROGRAMS: [&str; 3] = ["NA", "NaN", "NULL"];
 /// `yes` and `1` become truth values only if a person says so, because programs compare them with those very texts.
 const SURE_TRUTH_WORDS: [&str; 6] = ["true", "false", "wahr", "falsch", "vrai", "faux"];
 
@@ -71,8 +69,11 @@ pub(super) fn describe(column: &mut ColumnDescription, mut counts: Counts<'_>) -
     take_marks(column, &mut counts, &|text| is_sure_mark(text, has_scores));
     let is_loose = |text: &str| has(&LOOSE_MARKS, text);
     let usual = if column.is_chosen { Some(column.value_type) } else { usual_type(&counts, &is_loose) };
-    if usual != Some(ValueType::Text) {
-        take_marks(column, &mut counts, &is_loose);
+    match usual {
+        Some(ValueType::Text) => {}
+        Some(_) => take_marks(column, &mut counts, &is_loose),
+        // A column of statuses may have nothing but `NOT DONE`.
+        None => take_marks(column, &mut counts, &|text| has(&MARKS_OF_PROGRAMS, text)),
     }
     let usual = usual.unwrap_or_default();
     let mut doubts = Vec::new();
@@ -159,6 +160,7 @@ mod tests {
             ("2026-02-30|x", Text, "", vec![]),
             ("yes|no|unknown", Text, "", vec![]),
             ("NA", Text, "NA", vec![]),
+            ("NOT DONE", Text, "", vec![]),
             ("Stage I|--", Text, "--", vec![]),
             ("++|+|--", Text, "", vec![]),
             ("EU|NA|[Not Available]", Text, "[Not Available]", vec![Doubt::Word("NA")]),
