@@ -8,6 +8,7 @@ use super::{
 use microtome_proto::{
     attributes::{ATTACHED_MARK, comparable},
     columns::{ColumnDescription, ValueType},
+    search::MaterialKind,
 };
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -157,6 +158,7 @@ impl Filter {
                 unreadable: 0,
                 example: String::new(),
                 guessed: 0,
+                lacking: 0,
             });
         }
         Ok(bound)
@@ -190,6 +192,8 @@ struct BoundCondition<'a> {
     example: String,
     /// Files that meet it only by the stain in their name.
     guessed: u64,
+    /// Slides without a value, in a place that has the column. They may have arrived after the sheet.
+    lacking: u64,
 }
 
 impl BoundFilter<'_> {
@@ -207,7 +211,10 @@ impl BoundFilter<'_> {
     }
 
     pub(super) fn notes(mut self) -> Vec<String> {
-        for BoundCondition { name, comparison, unreadable, example, guessed, .. } in self.conditions {
+        for BoundCondition { name, comparison, unreadable, example, guessed, lacking, .. } in self.conditions {
+            if lacking > 0 {
+                self.notes.insert(format!("slides that have no '{name}': {lacking}"));
+            }
             if guessed > 0 {
                 self.notes.insert(format!(
                     "files that have this stain only by their name or label, and not in the sheet: {guessed}"
@@ -241,7 +248,11 @@ impl BoundCondition<'_> {
                 return true;
             }
             // `= NA` finds the files with that very mark.
-            return matches!(self.comparison, Comparison::OneOf(_)) && typed.is_some_and(holds_for);
+            if matches!(self.comparison, Comparison::OneOf(_)) && typed.is_some_and(holds_for) {
+                return true;
+            }
+            self.lacking += u64::from(file.kind == MaterialKind::Slide && self.column.description(file).is_some());
+            return false;
         }
         if let Some(holds) = self.comparison.holds(&cell, self.column.description(file)) {
             return holds;

@@ -171,7 +171,8 @@ fn filters_and_sorting_read_a_column_as_it_is_described() {
     ] {
         assert_eq!(study.keys(filter), keys, "{filter}");
     }
-    assert_eq!(study.select("days > 100").notes, [""; 0]);
+    assert_eq!(study.select("days != 40").notes, ["slides that have no 'days': 1"]);
+    assert_eq!(study.select("days is not empty").notes, [""; 0]);
     assert!(study.select("days = long").notes[0].contains("is no number"));
     assert_eq!(study.sorted("days"), "1032");
     assert_eq!(study.sorted("train"), "0123");
@@ -185,7 +186,7 @@ fn a_slip_in_a_filter_is_named() {
     for (filter, note) in [
         ("region = EU & train", "no file has 'EU & train' as its 'region'. Conditions are joined by 'and' and 'or'"),
         ("patient in (0098, 99, 100)", "no file has '100' or 1 more of the list as its 'patient'"),
-        ("days > 20%", "'days' is compared with the number before %, so 20% is 20 and not 0.2"),
+        ("days is not empty and days > 20%", "'days' is compared with the number before %, so 20% is 20 and not 0.2"),
         ("region in (eu, NA) and ki67 > 20% and code is empty", ""),
     ] {
         assert_eq!(study.select(filter).notes.concat(), note);
