@@ -13,6 +13,8 @@ pub struct Mark {
     pub name: Option<String>,
     /// Its class, if it has one.
     pub class: Option<String>,
+    /// Its comment, if it has one.
+    pub comment: Option<String>,
     /// All its areas as one valid shape, and then its lines and points.
     shapes: Vec<Shape>,
 }
@@ -52,7 +54,8 @@ impl Mark {
         shapes.extend(others);
         shapes.retain(|shape| shape.point_count() > 0);
         let name = properties["name"].as_str().map(str::to_owned);
-        Some(Self { name, class: Some(class_of(feature)).filter(|class| !class.is_empty()), shapes })
+        let comment = properties["metadata"]["ANNOTATION_DESCRIPTION"].as_str().map(str::to_owned);
+        Some(Self { name, comment, class: Some(class_of(feature)).filter(|class| !class.is_empty()), shapes })
     }
 
     /// `area`, `line` or `point`.

@@ -191,18 +191,18 @@ def test_marks_are_rows_with_their_size(site, client):
     shapes = {
         "area": ("Polygon", [[[0, 0], [40, 0], [40, 20], [0, 20], [0, 0]]], {"classification": {"name": "Tumour"}}),
         "cell": ("Point", [1, 1], {"objectType": "cell"}),
-        "line": ("LineString", [[0, 0], [12, 16]], {"name": "Depth"}),
+        "line": ("LineString", [[0, 0], [12, 16]], {"name": "Depth", "metadata": {"ANNOTATION_DESCRIPTION": "deep"}}),
     }
     changes = [
         {"id": id, "feature": {"type": "Feature", "geometry": {"type": kind, "coordinates": points}, "properties": more}}
         for id, (kind, points, more) in shapes.items()
     ]
     site.request(f"/v1/materials/{material}/annotations", "POST", json={"changes": changes}).raise_for_status()
-    names = ["group", "mark.class", "mark.name", "mark.area_um2", "mark.length_um"]
+    names = ["group", "mark.class", "mark.name", "mark.comment", "mark.area_um2", "mark.length_um"]
     rows = rows_of(site.run("materials", "table", "--space", "marks", "--marks"))
     assert [[row[name] for name in names] for row in rows] == [
-        ["treated", "Tumour", "", "50.0", ""],
-        ["treated", "", "Depth", "", "5.0"],
+        ["treated", "Tumour", "", "", "50.0", ""],
+        ["treated", "", "Depth", "deep", "", "5.0"],
     ]
     with pytest.warns(UserWarning, match="no row: 1"):
         assert client.select(space="marks").marks()["mark.author"].notna().all()

@@ -16,9 +16,10 @@ use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
 /// Each is behind `mark.`.
-pub(super) const COLUMNS: [&str; 15] = [
+pub(super) const COLUMNS: [&str; 16] = [
     "name",
     "class",
+    "comment",
     "shape",
     "author",
     "area_um2",
@@ -57,7 +58,7 @@ impl MarkRows {
         state: &impl SharedState,
         caller: &Subject,
         file: &SelectedFile,
-    ) -> Result<Vec<[Value; 15]>, StateError> {
+    ) -> Result<Vec<[Value; 16]>, StateError> {
         let pixel_size = self.pixel_sizes.remove(&file.id).flatten();
         let may_read = state.briefly(|view| match view.get_record::<Materials>(&file.id)? {
             Some(record) => caller.may(view, Action::ReadAnnotations, Resource::Material(&file.id, &record)),
@@ -79,7 +80,7 @@ impl MarkRows {
         Ok(rows)
     }
 
-    fn row(&mut self, record: &AnnotationRecord, pixel_size: PixelSize) -> Option<[Value; 15]> {
+    fn row(&mut self, record: &AnnotationRecord, pixel_size: PixelSize) -> Option<[Value; 16]> {
         let feature = serde_json::from_str(record.feature.as_deref()?).ok()?;
         let Some(mark) = Mark::of(&feature) else {
             self.detections += 1;
@@ -91,6 +92,7 @@ impl MarkRows {
         Some([
             json!(mark.name),
             json!(mark.class),
+            json!(mark.comment),
             json!(mark.kind()),
             json!(record.created_by),
             json!(in_microns.area),
