@@ -92,6 +92,11 @@ pub(super) async fn run(context: &Context, mut args: AttachArgs) -> anyhow::Resu
     }
     if asks {
         ensure!(context.terminal.goes_on()?, "nothing was attached");
+        let present = args.send(context, true).await?;
+        ensure!(
+            present.changes == report.changes && present.overwritten == report.overwritten,
+            "nothing was attached, because files have changed since this preview: repeat the command"
+        );
         args.partial = true;
         report = args.send(context, false).await?;
     }

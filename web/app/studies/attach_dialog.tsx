@@ -42,6 +42,7 @@ const CHOICES: Record<string, Query> = {
   dates: { dmy: "Day first (dmy)", mdy: "Month first (mdy)" },
   decimal: { point: "Point", comma: "Comma" },
 };
+const OVERTAKEN = "Files have changed since this preview, so nothing was attached. Check it again.";
 const LISTS = ["text", "omit", "only"];
 
 export function isSheet({ name }: File): boolean {
@@ -66,6 +67,7 @@ function AttachDialog({
 }): Child {
   const [options, setOptions] = useState<Query>({});
   const [done, setDone] = useState(0);
+  const [wasOvertaken, setWasOvertaken] = useState(false);
   const post = (how: Query): Promise<AttachReport> =>
     importFile(
       api,
@@ -76,6 +78,9 @@ function AttachDialog({
   const preview = useLoad(() => post({ dry_run: "true" }), [options]);
   const { isSending, error, send } = useSending();
   const attach = async (): Promise<void> => {
+    const hasChanged = effectOf(await post({ dry_run: "true" })) !== effectOf(preview.value);
+    setWasOvertaken(hasChanged);
+    if (hasChanged) return preview.reload();
     const report = await post({ partial: "true" });
     notices.show(`${file.name} is attached to ${plural(filesOf(report), "file")}.`);
     close();
@@ -88,7 +93,7 @@ function AttachDialog({
   const files = preview.value ? filesOf(preview.value) : 0;
   const footer = (
     <>
-      <ErrorText text={error} />
+      <ErrorText text={error ?? (wasOvertaken ? OVERTAKEN : undefined)} />
       <Button onClick={store} disabled={isSending}>
         Upload as a file
       </Button>
@@ -121,6 +126,10 @@ function AttachDialog({
       </Disclosure>
     </Dialog>
   );
+}
+
+function effectOf(report: AttachReport | undefined): string {
+  return JSON.stringify([report?.changes, report?.overwritten]);
 }
 
 function filesOf({ changes }: AttachReport): number {

@@ -76,6 +76,11 @@ test("a dropped sheet shows what matches, and becomes columns", async () => {
   assert.match(await page.getByRole("textbox", { name: "match twice" }).inputValue(), /row 8.*site-a.*site-b/);
   await assertAccessible(page);
   await screenshot(page, "study-attach");
+  const { items } = await cluster.call<{ items: { material: { id: string } }[] }>("GET", "/v1/selection?space=study");
+  await cluster.call("POST", "/v1/attributes", { materials: [items[0]?.material.id], values: { Sex: "corrected" } });
+  await press(page, "Attach to 4 files");
+  await page.getByText("Files have changed since this preview").waitFor();
+  await page.getByText("Values of “Sex” that change: 1").waitFor();
   await press(page, "Attach to 4 files");
   await page.getByRole("cell", { name: "2026-04-03" }).waitFor();
   await page.locator("tbody img").nth(3).waitFor();
