@@ -72,7 +72,10 @@ def random_filter(rng, frame, depth):
         (f"{name} in ({low}, {high})", column.isin(values)),
     ]
     if not name.startswith(("word", "id", "flag")):
-        choices += [(f"{name} < {high}", column < values[1]), (f"{name} between {low} and {high}", column.between(*values))]
+        choices += [
+            (f"{name} < {high}", column < values[1]),
+            (f"{name} between {low} and {high}", column.between(*values)),
+        ]
     return rng.choice(choices)
 
 
@@ -194,7 +197,10 @@ def test_marks_are_rows_with_their_size(site, client):
         "line": ("LineString", [[0, 0], [12, 16]], {"name": "Depth", "metadata": {"ANNOTATION_DESCRIPTION": "deep"}}),
     }
     changes = [
-        {"id": id, "feature": {"type": "Feature", "geometry": {"type": kind, "coordinates": points}, "properties": more}}
+        {
+            "id": id,
+            "feature": {"type": "Feature", "geometry": {"type": kind, "coordinates": points}, "properties": more},
+        }
         for id, (kind, points, more) in shapes.items()
     ]
     site.request(f"/v1/materials/{material}/annotations", "POST", json={"changes": changes}).raise_for_status()

@@ -190,7 +190,12 @@ function Report({ report }: { report: AttachReport }): Child {
 
 export function ChangedValues({ columns }: { columns: OverwrittenColumn[] }): Child {
   return columns.map(({ name, replaced, removed, examples }) => (
-    <FindingList key={name} title={`Values of “${name}” that change`} findings={{ count: replaced + removed, first: examples }} opens />
+    <FindingList
+      key={name}
+      title={`Values of “${name}” that change`}
+      findings={{ count: replaced + removed, first: examples }}
+      opens
+    />
   ));
 }
 
@@ -206,7 +211,12 @@ function FindingList({
   if (findings.count === 0) return null;
   return (
     <Disclosure title={`${title}: ${count(findings.count)}`} kind="findings" opens={opens}>
-      <textarea readOnly aria-label={title} rows={Math.min(findings.first.length, 6)} value={findings.first.join("\n")} />
+      <textarea
+        readOnly
+        aria-label={title}
+        rows={Math.min(findings.first.length, 6)}
+        value={findings.first.join("\n")}
+      />
     </Disclosure>
   );
 }

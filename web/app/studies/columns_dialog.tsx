@@ -22,7 +22,11 @@ function ColumnsDialog({ space, close }: { space: string; close: () => void }): 
   const loaded = useLoad(() => api.get<SelectionPage>(path), [path]);
   const columns = loaded.value?.descriptions ?? [];
   const correction = (column: ColumnDescription): Child => (
-    <ActionButton label="Correct" subject={column.name} run={() => correct(space, column, columns).then(loaded.reload)} />
+    <ActionButton
+      label="Correct"
+      subject={column.name}
+      run={() => correct(space, column, columns).then(loaded.reload)}
+    />
   );
   return (
     <Dialog title="Columns" kind="attach" close={close}>

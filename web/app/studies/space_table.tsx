@@ -40,7 +40,12 @@ export function SpaceTable({ folder, mayDelete, version }: Props): Child {
   const key = JSON.stringify(sorted);
   const [paging, setPaging] = useState({ key, cursors: [] as string[] });
   const cursors = paging.key === key ? paging.cursors : [];
-  const path = withQuery("/v1/selection", { ...sorted, described: "true", limit: String(PAGE_ROWS), cursor: cursors.at(-1) ?? "" });
+  const path = withQuery("/v1/selection", {
+    ...sorted,
+    described: "true",
+    limit: String(PAGE_ROWS),
+    cursor: cursors.at(-1) ?? "",
+  });
   const loaded = useLive(async () => ({ path, page: await api.get<SelectionPage>(path) }), [path, version]);
   // The rows of another filter must not stand under this one.
   const page = loaded.last?.path === path ? loaded.last.page : undefined;

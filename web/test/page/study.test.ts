@@ -136,8 +136,8 @@ test("results filter and sort like other columns, and reach a workbook", async (
   await showsRows("site-a/001", "site-b/001");
   await screenshot(page, "study-results");
   const parts = unzipSync(readFileSync(await download(page, "Download for Excel")));
-  assert.match(strFromU8(parts["xl/sharedStrings.xml"]!), /<t>00123<.*<t>=1\+1</s);
-  assert.match(strFromU8(parts["xl/worksheets/sheet1.xml"]!), /<v>10\.25</);
+  assert.match(strFromU8(parts["xl/sharedStrings.xml"] ?? new Uint8Array()), /<t>00123<.*<t>=1\+1</s);
+  assert.match(strFromU8(parts["xl/worksheets/sheet1.xml"] ?? new Uint8Array()), /<v>10\.25</);
 });
 
 test("a column is corrected, and the sheet is undone", async () => {
