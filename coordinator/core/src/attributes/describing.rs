@@ -23,7 +23,7 @@ use microtome_proto::{
 use serde::{Deserialize, Serialize};
 use std::{
     borrow::Cow,
-    collections::{BTreeMap, BTreeSet, HashMap},
+    collections::{BTreeMap, BTreeSet},
 };
 
 /// Columns that one note names.
@@ -49,7 +49,7 @@ pub(crate) fn apply(txn: &mut StateTransaction<'_>, command: &DescribeColumns) -
         leaving.extend(command.columns.iter().map(|column| comparable(&column.name)));
     }
     record.columns.retain(|column| !leaving.contains(&comparable(&column.name)));
-    let positions: HashMap<_, _> = record.columns.iter().map(|column| comparable(&column.name)).zip(0..).collect();
+    let positions: BTreeMap<_, _> = record.columns.iter().map(|column| comparable(&column.name)).zip(0..).collect();
     let mut added = Vec::new();
     for column in &command.columns {
         match positions.get(&comparable(&column.name)) {
@@ -81,7 +81,7 @@ pub(crate) fn forget(txn: &mut StateTransaction<'_>, place: &ColumnPlace) -> Res
 }
 
 /// The values that a sheet is about to give one column, by the sequence numbers of the files.
-pub type NewValues<'a> = HashMap<u64, Cow<'a, str>>;
+pub type NewValues<'a> = BTreeMap<u64, Cow<'a, str>>;
 
 /// One column in one place.
 pub(super) struct PlacedColumn<'a> {

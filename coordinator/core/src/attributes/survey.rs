@@ -5,7 +5,7 @@ use microtome_proto::{
     columns::{ColumnDescription, MARKS_OF_PROGRAMS, ValueType, is_score, is_sure_mark, moment, quantity},
     limits::COLUMN_MARKS_MAX,
 };
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
 
 /// These are missing values among numbers, dates or truth values. Among words they are words.
 /// A single `-` and `none` are not here, because pathologists write them for zero.
@@ -127,7 +127,7 @@ fn reason_for_text(usual: ValueType, counts: &Counts<'_>) -> Option<Doubt> {
     if let Some(other) = counts.keys().find(|text| type_of(text) != usual) {
         return Some(Doubt::Mixed(usual, (*other).to_owned()));
     }
-    let mut spellings = HashMap::new();
+    let mut spellings = BTreeMap::new();
     for text in counts.keys().filter(|text| text.contains('.')) {
         let Some(value) = number(text).filter(|value| value.fract() != 0.0) else { continue };
         if let Some(other) = spellings.insert(value.to_bits(), *text) {
