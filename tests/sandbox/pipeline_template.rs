@@ -33,9 +33,14 @@ fn region(query: &str) -> Vec<u8> {
     pixels.flat_map(|tissue| if tissue { [200, 100, 200] } else { [250, 240, 250] }).collect()
 }
 
-/// Calls a fifth of the slide tissue, which differs from its dark share.
 fn calibration() -> Value {
-    json!({"mask": {"width": 5, "height": 2, "runs": [[0, 4], [1, 2], [2, 4]]}, "warnings": ["There is ink."]})
+    json!({"fat": {}, "warnings": ["There is ink."]})
+}
+
+/// Calls a fifth of each tile row tissue, which differs from the slide's dark share.
+fn tissue_shares(query: &str) -> Value {
+    assert_eq!(query.split('&').next(), Some(format!("w={}", WIDTH * DOWNSAMPLE).as_str()));
+    json!(vec![[0.2]; 8])
 }
 
 /// Handles one request like a node, and forwards progress reports.
@@ -62,9 +67,10 @@ fn respond(mut stream: UnixStream, progress: &Sender<Value>) {
         Some(("/regions/m-1", query)) => ("200 OK", region(query)),
         Some(("/v1/materials/m-1/slide", "calibration=true")) => {
             let levels = [level(WIDTH * DOWNSAMPLE, HEIGHT * DOWNSAMPLE, 1.0), level(WIDTH, HEIGHT, DOWNSAMPLE as f64)];
-            let slide = json!({"width": WIDTH * DOWNSAMPLE, "height": HEIGHT * DOWNSAMPLE, "levels": levels, "calibration": calibration()});
+            let slide = json!({"id": "m-1", "width": WIDTH * DOWNSAMPLE, "height": HEIGHT * DOWNSAMPLE, "levels": levels, "calibration": calibration()});
             ("200 OK", slide.to_string().into_bytes())
         }
+        Some(("/v1/materials/m-1/tissue", query)) => ("200 OK", tissue_shares(query).to_string().into_bytes()),
         None if path == "/notify" => {
             progress.send(serde_json::from_slice(&body).unwrap()).unwrap();
             ("204 No Content", Vec::new())
