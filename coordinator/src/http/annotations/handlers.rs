@@ -124,7 +124,7 @@ fn validated(AnnotationChange { id, replaces, feature }: AnnotationChange) -> Re
     Ok(AnnotationEdit { id, replaces, feature: feature.map(|feature| Value::Object(feature).to_string()) })
 }
 
-pub(super) fn annotated_material(app: &App, id: &MaterialId) -> Result<MaterialRecord, Problem> {
+pub(in crate::http) fn annotated_material(app: &App, id: &MaterialId) -> Result<MaterialRecord, Problem> {
     let record = app
         .read_state(|view| view.get_record::<Materials>(id))?
         .filter(|record| !record.is_deleted() && !record.is_partial());

@@ -21,7 +21,8 @@ use crate::{
         state::reader::TableReader as _,
     },
     http::{
-        App, Shared, access::RequestActor, audit::clinical_data::Reader, openapi::handler_types::Created, validate,
+        App, Shared, access::RequestActor, annotations::handlers::annotated_material, audit::clinical_data::Reader,
+        openapi::handler_types::Created, validate,
     },
 };
 use axum::{
@@ -74,6 +75,7 @@ pub(crate) async fn results(
     Extension(subject): Extension<Subject>,
     Path(id): Path<MaterialId>,
 ) -> Result<axum::Json<Page<SlideResult>>, Problem> {
+    annotated_material(&app, &id)?;
     let items = app.read(|snapshot| snapshot.results_of(&subject, &id)).await?;
     reader.got_runs(items.iter().map(|result| &result.run));
     Ok(axum::Json(Page { items, next_cursor: None }))
