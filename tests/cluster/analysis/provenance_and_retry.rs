@@ -45,9 +45,10 @@ async fn a_batch_is_retried_tabulated_downloaded_and_keeps_its_provenance() {
         format!(r#""{short}","a.txt","{run}","done",,5,"#),
         format!(r#""{long}","b.txt","#),
         "microtome: not every row has a result: state has 1 done, 1 error".to_owned(),
+        "microtome: texts such as + that have an apostrophe".to_owned(),
     ];
     assert!(
-        table.lines().count() == 4 && table.lines().zip(expected).all(|(line, start)| line.starts_with(&start)),
+        table.lines().count() == 5 && table.lines().zip(expected).all(|(line, start)| line.starts_with(&start)),
         "{table}"
     );
     assert!(table.contains(r#""'=1+1""#) && table.contains(",-1"), "{table}");
