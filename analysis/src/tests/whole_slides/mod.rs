@@ -84,7 +84,12 @@ impl Figures {
         };
         // A piece of less than a square millimetre has little of some things. There, a few nuclei are over 2 %.
         let mm2 = pieces.iter().map(|piece| piece.in_patches).sum::<f64>();
+        let has_eosin = pieces.iter().any(|piece| piece.results["ihc"]["warnings"].to_string().contains("like H&E"));
         for (analysis, pointer) in AMOUNTS {
+            // Many nuclei of an H&E lie at the threshold of DAB, where JPEG's blocks decide. `ihc` warns of that score.
+            if has_eosin && pointer == "/positive" {
+                continue;
+            }
             let expected: f64 = pieces.iter().map(|piece| piece.number(analysis, pointer)).sum();
             let least = if pointer.ends_with("mm2") { RIM_MM2.max(0.01 * mm2) } else { 3.0 };
             let what = format!("{}{pointer}", analysis.name());
