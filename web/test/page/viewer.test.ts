@@ -140,7 +140,11 @@ test("a jump cancels the old tiles, skips the levels between, and is followed by
 });
 
 test("tiles fail over to another node without a reload", async () => {
-  const [served] = [...tiles.tiles.values()].slice(-1);
+  // Each row of tiles has its node, so the view below must have a row of the one that fails.
+  await goTo(0.25, 0.55, 1);
+  const sameRows = await tilesInView(page, slide);
+  await tiles.waitFor(page, sameRows);
+  const served = tiles.tiles.get(sameRows[Math.floor(sameRows.length / 2)] ?? "");
   assert.ok(served);
   lost = served;
   await collectNotices(page);
