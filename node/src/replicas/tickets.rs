@@ -27,6 +27,10 @@ impl Tickets {
         }
     }
 
+    pub(crate) async fn forget(&self, transfer: Transfer, material: &MaterialId) {
+        self.cache.invalidate(&TicketRequest { material: material.clone(), transfer }).await;
+    }
+
     pub(crate) fn clear(&self) {
         self.cache.invalidate_all();
     }

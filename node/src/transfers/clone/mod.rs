@@ -27,6 +27,7 @@ use durable_ranges::DurableRanges;
 use microtome_proto::{
     Generation, MaterialId,
     internal::{self, ReplicaReport},
+    token::Transfer,
 };
 use microtome_server::traces::SPANS;
 use parking_lot::Mutex;
@@ -197,6 +198,8 @@ impl Clones {
             Err(ref error @ CloneError::Sources(ref cause)) => {
                 let is_repeated = cloning.backoff.lock().is_some();
                 cloning.back_off();
+                // A coordinator whose clock was ahead gives a ticket that is not valid yet.
+                transfers.store.tickets.forget(Transfer::Fetch, &id).await;
                 let is_restore = sources.iter().any(|source| source.starts_with(internal::ARCHIVE_SOURCE_PREFIX));
                 *cloning.restore_error.lock() = is_restore.then(|| cause.clone());
                 // A material that was just deleted has no source either, but its order is not repeated.
