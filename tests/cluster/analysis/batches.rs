@@ -101,7 +101,10 @@ async fn the_event_stream_reports_materials_runs_and_batches() {
     wait_for_end(&cluster, &id).await;
     let mut text = String::new();
     let mut events = Vec::<(String, Value)>::new();
-    while !events.iter().any(|(event, data)| event == "batch" && data["state"] == "done") {
+    // Changes that come close together are sent in any order.
+    while !events.iter().any(|(event, data)| event == "batch" && data["state"] == "done")
+        || !events.iter().any(|(event, data)| event == "material" && data["id"] == slide.id.as_str())
+    {
         text.push_str(std::str::from_utf8(&stream.next().await.expect("the stream stays open").unwrap()).unwrap());
         while let Some((event, rest)) = text.split_once("\n\n") {
             let line = |name: &str| event.lines().find_map(|line| line.strip_prefix(name)).map(str::trim);
