@@ -5,13 +5,19 @@ use microtome_slide::is_zarr_metadata;
 use std::{ffi::OsStr, path::Path, str::FromStr};
 
 /// Patterns that are ignored by default.
-const DEFAULTS: [&str; 17] = [
+const DEFAULTS: [&str; 23] = [
     "$RECYCLE.BIN",
     "System Volume Information",
     "#recycle",
     "#snapshot",
+    "~snapshot",
+    "@GMT-*",
+    "@Recently-Snapshot",
     "@eaDir",
     "@Recycle",
+    "DfsrPrivate",
+    "lost+found",
+    "RECYCLER",
     "Thumbs.db",
     "desktop.ini",
     "~$*",
@@ -114,6 +120,9 @@ mod tests {
             ["Thumbs.db", "monday/THUMBS.DB", "~$report.docx", "a.svs.partial", ".DS_Store", "x.TMP", "a.crdownload"]
         {
             assert!(defaults.contains(Path::new(name)), "{name}");
+        }
+        for folder in ["~snapshot", "x/@Recently-Snapshot", "@GMT-2026.12.01-01.00.00", "DfsrPrivate", "lost+found"] {
+            assert!(defaults.contains(Path::new(folder)), "{folder}");
         }
         for name in ["a.svs", "monday", "partial.svs", "thumbs.db.svs"] {
             assert!(!defaults.contains(Path::new(name)), "{name}");
