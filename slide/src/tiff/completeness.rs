@@ -8,6 +8,11 @@ use std::io;
 const CHUNK_LEN: u64 = 16_384;
 /// Directories can share a table, so the file's length does not limit the work.
 const TILES_MAX: u64 = 1 << 28;
+/// So many zeros at the end suggest that a program has set the size first, and is still filling the file.
+const BLANK_END_LEN: usize = 4096;
+/// No compressed tile begins with so many zeros.
+const BLANK_START_LEN: u64 = 16;
+const UNCOMPRESSED: u64 = 1;
 
 /// Returns whether a file has all the directories, values, strips and tiles that it refers to. Returns `None` if it is
 /// not a TIFF, or its structure does not tell.
@@ -28,6 +33,9 @@ fn check(source: &dyn ReadAt) -> Result<Option<bool>> {
     if header::read(source)?.1 == 0 {
         return Ok(Some(false));
     }
+    if is_blank(source, source.len().saturating_sub(BLANK_END_LEN as u64), BLANK_END_LEN as u64)? && is_unfilled(source)? {
+        return Ok(Some(false));
+    }
     let (tiff, mut tiles) = (Tiff::open(source)?, 0);
     for directory in &tiff.directories {
         if !has_data(&tiff, directory, &mut tiles)? {
@@ -41,6 +49,39 @@ fn check(source: &dyn ReadAt) -> Result<Option<bool>> {
     }
     // NDPI keeps the upper halves of its offsets elsewhere.
     Ok((tiff.layout.width == header::OffsetWidth::Big || source.len() <= u32::MAX.into()).then_some(true))
+}
+
+fn is_blank(source: &dyn ReadAt, at: u64, len: u64) -> io::Result<bool> {
+    if at.saturating_add(len) > source.len() {
+        return Ok(false);
+    }
+    let mut bytes = vec![0; len as usize];
+    source.read_exact_at(&mut bytes, at)?;
+    Ok(bytes.iter().all(|byte| *byte == 0))
+}
+
+/// Whether a directory, or the last compressed tile of one, lies in the zeros. Padding and black pixels do not count.
+fn is_unfilled(source: &dyn ReadAt) -> Result<bool> {
+    let tiff = match Tiff::open(source) {
+        Err(SlideError::Damaged(_)) => return Ok(true),
+        opened => opened?,
+    };
+    for directory in &tiff.directories {
+        if directory.fields().is_empty() {
+            return Ok(true);
+        }
+        if tiff.uint(directory, tags::COMPRESSION)?.unwrap_or(UNCOMPRESSED) == UNCOMPRESSED {
+            continue;
+        }
+        let Some(offsets) = tiff.table(directory, tags::TILE_OFFSETS)? else { continue };
+        let last = offsets.count.saturating_sub(1)..offsets.count;
+        if let [at] = offsets.get_all(source, &last)?[..]
+            && is_blank(source, at, BLANK_START_LEN)?
+        {
+            return Ok(true);
+        }
+    }
+    Ok(false)
 }
 
 fn has_data(tiff: &Tiff<'_>, directory: &Directory, tiles: &mut u64) -> Result<bool> {
@@ -103,6 +144,11 @@ mod tests {
         for missing in [1, 100, whole.len() / 2, whole.len() - 16] {
             assert_eq!(is_complete(&whole[..whole.len() - missing]), Some(false), "{missing}");
         }
+        let mut sized_first = whole[..whole.len() / 2].to_vec();
+        sized_first.resize(whole.len(), 0);
+        assert_eq!(is_complete(&sized_first), Some(false));
+        let padded = [whole.clone(), vec![0; 2 * BLANK_END_LEN]].concat();
+        assert_eq!(is_complete(&padded), Some(true));
         assert_eq!(is_complete(b"II*\0\0\0\0\0 the first tiles"), Some(false));
         assert_eq!(is_complete(b"no TIFF, and long enough to be one"), None);
     }
