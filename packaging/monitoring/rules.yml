@@ -46,6 +46,14 @@ groups:
           summary: "Node {{ $labels.name }} is down"
           description: "Start it, or remove it with 'microtome nodes rm {{ $labels.node }}'."
 
+      - alert: MicrotomeOwnAlerts
+        expr: max by (job) (microtome_alerts) > 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "Problems that {{ $labels.job }} has found itself: {{ $value }}"
+          description: "'microtome status' names them, such as a source that cannot be read, and says what to do."
+
       - alert: MicrotomeClocksApart
         expr: >-
           max by (job) (abs(microtome_clock_offset_ms)) > 10000

@@ -29,6 +29,16 @@ tests:
           - { labels: '{alertname="MicrotomeScrapeFailing", instance="c1"}', value: 1 }
           - { labels: '{alertname="MicrotomeNoLeader"}', value: 1 }
 
+  - name: a source cannot be read
+    interval: 1m
+    input_series:
+      - { series: 'microtome_alerts{job="microtome", instance="c1"}', values: 0 1x20 }
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 20m
+        exp_samples:
+          - { labels: '{alertname="MicrotomeOwnAlerts"}', value: 1 }
+
   - name: one coordinator fails, then a second
     interval: 1m
     input_series:
