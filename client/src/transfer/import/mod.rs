@@ -3,7 +3,8 @@
 mod checksum;
 mod remote;
 mod remote_file;
-mod s3;
+#[doc(hidden)]
+pub mod s3;
 mod swift;
 pub(crate) mod tusd;
 mod urls;

@@ -6,7 +6,7 @@ use reqwest::{
     Client, Request, Response, StatusCode, Url,
     header::{ACCEPT_ENCODING, HeaderMap, HeaderValue, RANGE, RETRY_AFTER},
 };
-use std::time::Duration;
+use std::{fmt, time::Duration};
 
 /// Maximum number of attempts per request.
 pub(super) const ATTEMPTS_MAX: u32 = 6;
@@ -31,6 +31,46 @@ pub(super) trait RemoteServer: Send + Sync {
     /// Whether the ETag of this response is the file's MD5.
     fn has_md5_etag(&self, headers: &HeaderMap) -> bool;
 }
+
+/// An error response.
+#[derive(Debug)]
+pub(super) struct Refusal {
+    pub(super) status: StatusCode,
+    /// The code and the message of an S3 error document.
+    pub(super) document: Option<(String, String)>,
+    /// Where the bucket is, if that may be the cause.
+    pub(super) region: Option<String>,
+}
+
+impl Refusal {
+    /// Says what the server has answered, without advice.
+    pub(super) fn answer(&self) -> String {
+        match &self.document {
+            Some((code, message)) if message.is_empty() => format!("the server returned {} ({code})", self.status),
+            Some((code, message)) => format!("the server returned {} ({code}: {message})", self.status),
+            None => format!("the server returned {}", self.status),
+        }
+    }
+
+    pub(super) fn is_about_credentials(&self) -> bool {
+        matches!(self.status, StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN)
+    }
+}
+
+impl fmt::Display for Refusal {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.answer())?;
+        if let Some(region) = &self.region {
+            write!(f, ": the bucket is in the region {region}, set AWS_REGION={region}")
+        } else if self.is_about_credentials() {
+            f.write_str(": check the credentials ('microtome help materials import' lists the environment variables)")
+        } else {
+            Ok(())
+        }
+    }
+}
+
+impl std::error::Error for Refusal {}
 
 /// Builds the HTTP client for external servers.
 pub(super) fn client() -> anyhow::Result<Client> {
@@ -67,12 +107,23 @@ impl RemoteServer for WebServer {
 
 /// Sends a GET request and retries temporary failures.
 pub(super) async fn get(server: &dyn RemoteServer, url: &Url, from: u64) -> anyhow::Result<Response> {
+    let range = (from > 0).then(|| format!("bytes={from}-"));
+    get_range(server, url, range.as_deref(), ATTEMPTS_MAX).await
+}
+
+/// Like [`get`], with the value of the header `Range`.
+pub(super) async fn get_range(
+    server: &dyn RemoteServer,
+    url: &Url,
+    range: Option<&str>,
+    attempts_max: u32,
+) -> anyhow::Result<Response> {
     let (mut attempts, mut renewed) = (0, false);
     loop {
         attempts += 1;
         let mut request = server.client().get(url.clone()).header(ACCEPT_ENCODING, "identity").build()?;
-        if from > 0 {
-            request.headers_mut().insert(RANGE, HeaderValue::try_from(format!("bytes={from}-"))?);
+        if let Some(range) = range {
+            request.headers_mut().insert(RANGE, HeaderValue::try_from(range)?);
         }
         server.sign(&mut request).await?;
         let (failure, wait) = match server.client().execute(request).await {
@@ -95,7 +146,7 @@ pub(super) async fn get(server: &dyn RemoteServer, url: &Url, from: u64) -> anyh
             }
             Err(error) => (transport_error(error), None),
         };
-        if attempts == ATTEMPTS_MAX {
+        if attempts == attempts_max {
             return Err(failure);
         }
         let wait = wait.unwrap_or(Duration::from_millis(250) * 2_u32.pow(attempts)).min(RETRY_DELAY_MAX);
@@ -123,19 +174,11 @@ async fn response_error(mut response: Response) -> anyhow::Error {
         let (_, rest) = text.split_once(&format!("<{name}>"))?;
         rest.split_once("</").map(|(value, _)| value.to_owned())
     };
-    let reason = match (element("Code"), element("Message")) {
-        (Some(code), message) => format!(" ({code}: {})", message.unwrap_or_default()),
-        _ => String::new(),
-    };
-    let region = headers.get("x-amz-bucket-region").and_then(|region| region.to_str().ok());
-    let hint = match status {
-        _ if region.is_some() && status != StatusCode::NOT_FOUND && status != StatusCode::FORBIDDEN => {
-            format!(": the bucket is in the region {0}, set AWS_REGION={0}", region.unwrap_or_default())
-        }
-        StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN => {
-            ": check the credentials ('microtome help materials import' lists the environment variables)".to_owned()
-        }
-        _ => String::new(),
-    };
-    anyhow::anyhow!("the server returned {status}{reason}{hint}")
+    let document = element("Code").map(|code| (code, element("Message").unwrap_or_default()));
+    let mut region = None;
+    if status != StatusCode::NOT_FOUND && status != StatusCode::FORBIDDEN && !status.is_server_error() {
+        let stated = headers.get("x-amz-bucket-region").and_then(|region| region.to_str().ok());
+        region = stated.map(str::to_owned).or_else(|| element("Region"));
+    }
+    Refusal { status, document, region }.into()
 }
