@@ -53,6 +53,6 @@ pub use sources::SourcesConfig;
 pub use start::run;
 pub use storage::{
     hard_link_import::DataFolder,
-    outside::{OutsideLocation, S3Bucket},
+    outside::{OutsideLocation, S3Bucket, S3Key},
 };
 pub use transfers::upload_check::CheckConfig;

@@ -3,7 +3,7 @@
 use super::{ConfigError, ConfigLayers, file::ConfigValue, systemd_credentials};
 use crate::user_input::values::ConfigDuration;
 use microtome_coordinator::ArchivePolicy;
-use microtome_node::{ArchiveConfig, OutsideLocation, S3Bucket};
+use microtome_node::{ArchiveConfig, OutsideLocation, S3Bucket, S3Key};
 use microtome_proto::internal::ArchiveLayout;
 use serde::Deserialize;
 use std::{collections::BTreeMap, path::Path};
@@ -31,12 +31,13 @@ pub(crate) struct ArchiveSection {
 
 /// What an archive and a source say alike.
 pub(super) struct LocationKeys<'a> {
-    pub(super) kind: &'a str,
+    pub(super) is_source: bool,
     pub(super) location: &'a Spanned<String>,
     pub(super) endpoint: &'a ConfigValue<String>,
     pub(super) region: &'a Option<String>,
     pub(super) access_key_id: &'a Option<String>,
     pub(super) secret_key_file: &'a ConfigValue<String>,
+    pub(super) credentials_file: &'a ConfigValue<String>,
     pub(super) checksums: Option<bool>,
 }
 
@@ -118,12 +119,13 @@ impl ConfigLayers {
     fn archive_location(&self, section: &ArchiveSection) -> Result<OutsideLocation, ConfigError> {
         let ArchiveSection { location, endpoint, region, access_key_id, secret_key_file, .. } = section;
         self.outside_location(&LocationKeys {
-            kind: "archive",
+            is_source: false,
             location,
             endpoint,
             region,
             access_key_id,
             secret_key_file,
+            credentials_file: &None,
             checksums: section.checksums,
         })
     }
@@ -139,8 +141,19 @@ impl ConfigLayers {
             path.map(|(_, path)| path.split_once('/').unwrap_or((path, ""))).filter(|(bucket, _)| !bucket.is_empty());
         let (bucket, prefix) =
             path.ok_or_else(|| invalid("location must be an absolute path or s3://BUCKET/FOLDER"))?;
-        let (Some(access_key_id), Some(secret_key_file)) = (&section.access_key_id, &section.secret_key_file) else {
-            return Err(invalid(&format!("an S3 {} needs 'access_key_id' and 'secret_key_file'", section.kind)));
+        let key = match (section.access_key_id, section.secret_key_file, section.credentials_file) {
+            (Some(id), Some(file), None) => {
+                S3Key::Fixed { id: id.trim().to_owned(), secret_file: systemd_credentials::resolve(file.get_ref()) }
+            }
+            (None, None, Some(file)) => S3Key::File(file.get_ref().into()),
+            (None, None, None) if section.is_source => S3Key::None,
+            _ if section.is_source => {
+                return Err(invalid(
+                    "an S3 source needs both 'access_key_id' and 'secret_key_file', or only 'credentials_file', or none \
+                     of them if the bucket is public",
+                ));
+            }
+            _ => return Err(invalid("an S3 archive needs 'access_key_id' and 'secret_key_file'")),
         };
         let is_url = |text: &str| reqwest::Url::parse(text).is_ok_and(|url| matches!(url.scheme(), "http" | "https"));
         if let Some(endpoint) = section.endpoint.as_ref().filter(|endpoint| !is_url(endpoint.get_ref())) {
@@ -151,8 +164,7 @@ impl ConfigLayers {
             prefix: prefix.to_owned(),
             endpoint: section.endpoint.as_ref().map(|url| url.get_ref().trim_end_matches('/').to_owned()),
             region: section.region.clone().unwrap_or_else(|| "us-east-1".to_owned()),
-            access_key_id: access_key_id.trim().to_owned(),
-            secret_key_file: systemd_credentials::resolve(secret_key_file.get_ref()),
+            key,
             sends_checksums: section.checksums.unwrap_or(true),
         }))
     }

@@ -67,7 +67,7 @@ fn without_secrets(file: &ConfigFile) -> SavedConfiguration {
                 &login.device_client_secret_file,
             ])
             .chain(archives.values().flat_map(ArchiveSection::secret_files))
-            .chain(sources.values().map(|source| &source.secret_key_file))
+            .chain(sources.values().flat_map(|source| [&source.secret_key_file, &source.credentials_file]))
             .flatten()
             .map(|file| format!("the file {}", file.get_ref())),
     );

@@ -40,11 +40,27 @@ impl From<object_store::Error> for ArchiveError {
     fn from(error: object_store::Error) -> Self {
         match error {
             object_store::Error::NotFound { path, .. } => Self::Missing(path),
-            error => {
-                Self::Failed(error.to_string().replace(char::is_control, " ").chars().take(ERROR_LEN_MAX).collect())
-            }
+            error => Self::Failed(explain(&error)),
         }
     }
+}
+
+/// The library has the server's answer only in its message, and the cause of a failed connection only in its sources.
+fn explain(error: &object_store::Error) -> String {
+    let mut causes = std::iter::successors(Some(error as &dyn std::error::Error), |error| error.source());
+    if causes.any(|cause| cause.to_string().contains("certificate")) {
+        return "the S3 server's certificate is not trusted: name the file with its authority in the node's SSL_CERT_FILE"
+            .to_owned();
+    }
+    let text = error.to_string();
+    if text.contains("InvalidObjectState") {
+        return "an object is in an archival storage class, such as Glacier: restore it, and end the lifecycle rule"
+            .to_owned();
+    }
+    if text.contains("redirect without LOCATION") {
+        return "the bucket is in another region: set 'region'".to_owned();
+    }
+    text.replace(char::is_control, " ").chars().take(ERROR_LEN_MAX).collect()
 }
 
 impl From<io::Error> for ArchiveError {

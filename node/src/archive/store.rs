@@ -18,13 +18,14 @@ use futures_util::{
     future::join_all,
     stream::{self, BoxStream},
 };
+use microtome_client::transfer::import::s3::S3Credentials;
 use microtome_proto::{
     MaterialId,
     archive::{ArchiveListing, Preview},
     internal::{ARCHIVE_SOURCE_PREFIX, ArchiveDeletion, ExpectedArchive, VersionedManifest},
 };
 use microtome_server::mount_check::missing_mount;
-use object_store::{local::LocalFileSystem, prefix::PrefixStore};
+use object_store::{ObjectStore as _, aws::AmazonS3, local::LocalFileSystem, path::Path, prefix::PrefixStore};
 use parking_lot::Mutex;
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -41,7 +42,7 @@ pub(crate) struct Archives {
     pub(super) store: Arc<ReplicaStore>,
     configs: BTreeMap<String, ArchiveConfig>,
     /// S3 clients with their secret keys, kept for their connections.
-    clients: Mutex<BTreeMap<(String, usize), (String, Location)>>,
+    clients: Mutex<BTreeMap<(String, usize), (S3Credentials, Location)>>,
     /// Held during a probe, so that a mount that hangs takes only one thread.
     pub(super) probing: BTreeMap<String, Arc<tokio::sync::Mutex<()>>>,
     pub(super) scrub: ScrubSettings,
@@ -85,15 +86,16 @@ impl Archives {
     }
 
     fn open_bucket(&self, key: (String, usize), bucket: &S3Bucket) -> Result<Location, ArchiveError> {
-        let secret = bucket.secret()?;
-        let mut clients = self.clients.lock();
-        if let Some((_, location)) = clients.get(&key).filter(|(used, _)| *used == secret) {
+        let credentials = bucket.credentials()?.ok_or_else(|| ArchiveError::Failed("it has no key".to_owned()))?;
+        if let Some((_, location)) = self.clients.lock().get(&key).filter(|(used, _)| *used == credentials) {
             return Ok(location.clone());
         }
-        let objects = Arc::new(PrefixStore::new(bucket.client(&secret)?, bucket.prefix.as_str()));
+        let client = bucket.client(&credentials)?;
+        let folder = folder_in(&client, &bucket.prefix)?;
+        let objects = Arc::new(PrefixStore::new(client, folder));
         let address = format!("s3://{}/{}", bucket.bucket, bucket.prefix).trim_end_matches('/').to_owned();
         let location = Location { address, storage: Storage::Bucket(objects.clone()), objects, keys: None };
-        clients.insert(key, (secret, location.clone()));
+        self.clients.lock().insert(key, (credentials, location.clone()));
         Ok(location)
     }
 
@@ -228,6 +230,18 @@ impl Archives {
         }
         Ok(())
     }
+}
+
+/// Returns the folder as it is written. Up to version 0.8.0, `Präparate` became `Pr%C3%A4parate`, so that stays in use if
+/// it has objects. Blocks.
+fn folder_in(client: &AmazonS3, prefix: &str) -> Result<Path, ArchiveError> {
+    let encoded = Path::from(prefix);
+    let Ok(written) = Path::parse(prefix) else { return Ok(encoded) };
+    if written == encoded {
+        return Ok(written);
+    }
+    let first = tokio::runtime::Handle::current().block_on(client.list(Some(&encoded)).next()).transpose()?;
+    Ok(if first.is_some() { encoded } else { written })
 }
 
 /// The folder is never created: without its mount, the only copies would go to this node's system disk.

@@ -33,7 +33,9 @@ fn check(source: &dyn ReadAt) -> Result<Option<bool>> {
     if header::read(source)?.1 == 0 {
         return Ok(Some(false));
     }
-    if is_blank(source, source.len().saturating_sub(BLANK_END_LEN as u64), BLANK_END_LEN as u64)? && is_unfilled(source)? {
+    if is_blank(source, source.len().saturating_sub(BLANK_END_LEN as u64), BLANK_END_LEN as u64)?
+        && is_unfilled(source)?
+    {
         return Ok(Some(false));
     }
     let (tiff, mut tiles) = (Tiff::open(source)?, 0);
@@ -147,7 +149,7 @@ mod tests {
         let mut sized_first = whole[..whole.len() / 2].to_vec();
         sized_first.resize(whole.len(), 0);
         assert_eq!(is_complete(&sized_first), Some(false));
-        let padded = [whole.clone(), vec![0; 2 * BLANK_END_LEN]].concat();
+        let padded = [&whole[..], &[0; 2 * BLANK_END_LEN]].concat();
         assert_eq!(is_complete(&padded), Some(true));
         assert_eq!(is_complete(b"II*\0\0\0\0\0 the first tiles"), Some(false));
         assert_eq!(is_complete(b"no TIFF, and long enough to be one"), None);

@@ -61,7 +61,7 @@ pub struct ImportOptions {
 pub async fn run(context: &Context, options: ImportOptions) -> anyhow::Result<TransferReport> {
     Ok(match options.source.to_str() {
         Some(source) if source.starts_with("s3://") => {
-            let bucket = s3::Bucket::open(source, options.endpoint.clone())?;
+            let bucket = s3::Bucket::open(source, options.endpoint.as_ref())?;
             let (server, prefix) = (Arc::new(bucket.server), bucket.prefix);
             let pages = || s3::list(Arc::clone(&server), prefix.clone());
             Box::pin(import_store(context, &options, Arc::clone(&server) as _, pages, &prefix)).await?

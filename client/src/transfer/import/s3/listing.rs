@@ -117,7 +117,8 @@ mod tests {
 
     #[test]
     fn a_truncated_listing_without_a_token_goes_on_after_its_last_key_or_fails() {
-        let truncated = |rest: &str| format!("<ListBucketResult><IsTruncated>true</IsTruncated>{rest}</ListBucketResult>");
+        let truncated =
+            |rest: &str| format!("<ListBucketResult><IsTruncated>true</IsTruncated>{rest}</ListBucketResult>");
         let page = truncated("<NextContinuationToken/><Contents><Key>a b</Key></Contents>");
         let next = parse(&page, &PagePosition::Start).unwrap().next.unwrap();
         assert_eq!(next.query("a", None), "encoding-type=url&marker=a%20b&prefix=a");

@@ -56,7 +56,7 @@ pub struct ObjectPart {
 }
 
 impl Bucket {
-    pub(super) fn open(source: &str, endpoint: Option<Url>) -> anyhow::Result<Self> {
+    pub(super) fn open(source: &str, endpoint: Option<&Url>) -> anyhow::Result<Self> {
         let (bucket, prefix) = split_bucket(source, "s3://", EXAMPLE)?;
         let variable = |name: &str| env::var(name).ok().filter(|value| !value.is_empty());
         let region = variable("AWS_REGION").or_else(|| variable("AWS_DEFAULT_REGION"));
@@ -65,7 +65,7 @@ impl Bucket {
             (Some(id), Some(secret)) => Some(S3Credentials { id, secret, session: variable("AWS_SESSION_TOKEN") }),
             _ => None,
         };
-        let server = S3::new(bucket, endpoint.as_ref().map(Url::as_str), &region, credentials)?;
+        let server = S3::new(bucket, endpoint.map(Url::as_str), &region, credentials)?;
         Ok(Self { server: S3 { attempts_max: ATTEMPTS_MAX, ..server }, prefix: prefix.to_owned() })
     }
 }
@@ -137,16 +137,18 @@ impl S3 {
         let Some(refusal) = error.downcast_ref::<Refusal>() else {
             let cause = format!("{error:#}");
             if cause.contains("certificate") {
-                return io::Error::other(format!("{cause}: name the file with its authority in the node's SSL_CERT_FILE"));
+                return io::Error::other(format!(
+                    "{cause}: name the file with its authority in the node's SSL_CERT_FILE"
+                ));
             }
             return io::Error::other(cause);
         };
         let answer = refusal.answer();
         let code = refusal.document.as_ref().map_or("", |(code, _)| code);
         match refusal.status {
-            _ if code == "InvalidObjectState" => {
-                io::Error::other("it is in an archival storage class, such as Glacier: restore the object in the bucket")
-            }
+            _ if code == "InvalidObjectState" => io::Error::other(
+                "it is in an archival storage class, such as Glacier: restore the object in the bucket",
+            ),
             StatusCode::NOT_FOUND if code != "NoSuchBucket" => io::Error::new(io::ErrorKind::NotFound, answer),
             StatusCode::RANGE_NOT_SATISFIABLE => io::Error::new(io::ErrorKind::UnexpectedEof, answer),
             _ => io::Error::other(format!("{answer}{}", self.advice_on(refusal))),
