@@ -10,7 +10,7 @@ use microtome_proto::{
     limits::{AUDIT_MAX, COORDINATORS_MAX, NAME_LEN_MAX, PASSWORD_LEN_MAX, PASSWORD_LEN_MIN, POPULATION_MAX},
     proxy, tls, token,
 };
-use microtome_server::{Auth, Tls, mount_check::RequireMount, traces::TraceSettings};
+use microtome_server::{Auth, Reloadable, Tls, mount_check::RequireMount, traces::TraceSettings};
 use std::{
     collections::BTreeMap,
     net::{SocketAddr, ToSocketAddrs as _},
@@ -66,7 +66,7 @@ pub struct Config {
     /// The same on every coordinator.
     pub raft: RaftSettings,
     /// The configuration to include in backups.
-    pub configuration: SavedConfiguration,
+    pub configuration: Reloadable<SavedConfiguration>,
     /// Interval between node heartbeats, in milliseconds.
     pub heartbeat_ms: u64,
     /// Milliseconds without a heartbeat after which no new data is placed on a node.
@@ -97,7 +97,7 @@ pub struct Config {
     /// Which materials go to which archive.
     pub archives: Vec<ArchivePolicy>,
     /// Where sources may lie.
-    pub source_roots: Vec<SourceRoot>,
+    pub source_roots: Reloadable<Vec<SourceRoot>>,
 }
 
 /// Settings for e-mail and webhook notifications.
@@ -147,7 +147,7 @@ impl Default for Config {
             first_password: None,
             require_mount: None,
             raft: RaftSettings::default(),
-            configuration: SavedConfiguration::default(),
+            configuration: Reloadable::default(),
             heartbeat_ms: 1_000,
             unreachable_after_ms: 3_000,
             down_after_ms: 10_000,
@@ -162,7 +162,7 @@ impl Default for Config {
             accounts: AccountSettings::default(),
             alerts: AlertSettings::default(),
             archives: Vec::new(),
-            source_roots: Vec::new(),
+            source_roots: Reloadable::default(),
         }
     }
 }

@@ -40,7 +40,7 @@ pub use microtome_core as core;
 pub use microtome_core::sources::roots::SourceRoot;
 pub use microtome_server::tls::{check_own_certificate, host_of};
 pub use microtome_server::{
-    Tls, join,
+    Reloadable, Tls, join,
     private_folders::set_private_umask,
     tls::{Peer, authority_pem},
     traces::{SPANS, TraceLayer, TraceSettings},

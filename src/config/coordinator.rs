@@ -3,10 +3,7 @@
 use super::{
     ConfigError, ConfigFlags, ConfigLayers, Setting, SettingOrigin, env_and_flags::comma_list, setting_validation,
 };
-use microtome_coordinator::{
-    Config as CoordinatorConfig, RaftSettings,
-    backup::{RestoreTarget, SavedConfiguration},
-};
+use microtome_coordinator::{Config as CoordinatorConfig, RaftSettings, Reloadable, backup::RestoreTarget};
 use microtome_proto::CoordinatorId;
 use std::{collections::BTreeMap, path::PathBuf};
 
@@ -106,7 +103,7 @@ impl ConfigLayers {
             relay: self.get_or(&cluster.relay, None, "CLUSTER_RELAY", false)?.value,
             require_mount: require_mount.map(|setting| setting.value.into()),
             raft: RaftSettings::from_timeout(election_timeout.map(|setting| setting.value)),
-            configuration: SavedConfiguration::default(),
+            configuration: Reloadable::default(),
             heartbeat_ms: heartbeat.value,
             unreachable_after_ms: unreachable.value,
             down_after_ms: down.value,
@@ -121,7 +118,7 @@ impl ConfigLayers {
             accounts: self.accounts()?,
             alerts: self.alerts()?,
             archives: self.archive_policies()?,
-            source_roots: self.source_roots()?,
+            source_roots: Reloadable::new(self.source_roots()?),
         })
     }
 

@@ -2,10 +2,12 @@
 
 use super::{ConfigError, ConfigLayers, archives::LocationKeys, file::ConfigValue};
 use crate::user_input::values::Size;
+use microtome_coordinator::Reloadable;
 use microtome_coordinator::SourceRoot;
-use microtome_node::SourcesConfig;
+use microtome_node::{OutsideLocation, SourcesConfig};
 use microtome_proto::limits::NAME_LEN_MAX;
 use serde::Deserialize;
+use std::collections::BTreeMap;
 use toml::Spanned;
 use unicode_normalization::UnicodeNormalization as _;
 
@@ -20,6 +22,7 @@ pub(crate) struct SourceSection {
     region: Option<String>,
     access_key_id: Option<String>,
     pub(super) secret_key_file: ConfigValue<String>,
+    pub(super) credentials_file: ConfigValue<String>,
 }
 
 impl ConfigLayers {
@@ -48,21 +51,25 @@ impl ConfigLayers {
 
     pub(super) fn sources(&self) -> Result<SourcesConfig, ConfigError> {
         let cache = self.get_or(&self.file.node.source_cache, None, "NODE_SOURCE_CACHE", Size(CACHE_BYTES))?;
-        let mut config = SourcesConfig { cache_bytes: cache.value.0, ..SourcesConfig::default() };
-        for (name, SourceSection { location, endpoint, region, access_key_id, secret_key_file, .. }) in
-            &self.file.sources
-        {
+        Ok(SourcesConfig { roots: Reloadable::new(self.source_locations()?), cache_bytes: cache.value.0 })
+    }
+
+    /// The nodes' part of the roots, by name.
+    pub(crate) fn source_locations(&self) -> Result<BTreeMap<String, OutsideLocation>, ConfigError> {
+        let mut locations = BTreeMap::new();
+        for (name, section) in &self.file.sources {
             let keys = LocationKeys {
-                kind: "source",
-                location,
-                endpoint,
-                region,
-                access_key_id,
-                secret_key_file,
+                is_source: true,
+                location: &section.location,
+                endpoint: &section.endpoint,
+                region: &section.region,
+                access_key_id: &section.access_key_id,
+                secret_key_file: &section.secret_key_file,
+                credentials_file: &section.credentials_file,
                 checksums: None,
             };
-            config.roots.insert(name.clone(), self.outside_location(&keys)?);
+            locations.insert(name.clone(), self.outside_location(&keys)?);
         }
-        Ok(config)
+        Ok(locations)
     }
 }

@@ -83,7 +83,7 @@ impl App {
         let meta = self.read_state(|view| view.get_record::<Meta>(&()))?.unwrap_or_default();
         let protocol = meta.protocol();
         let cluster = meta.cluster.ok_or_else(not_initialised)?;
-        let saved = self.config.configuration.clone();
+        let saved = self.config.configuration.get().as_ref().clone();
         Ok(BackupHeader::new(cluster, meta.name, self.group.id(), protocol, saved.text, saved.left_out))
     }
 }

@@ -84,7 +84,7 @@ async fn grant(
         secret,
         admission_key,
         cluster_name: app.config.cluster_name.clone(),
-        configuration: app.config.configuration.text.clone(),
+        configuration: app.config.configuration.get().text.clone(),
         coordinators: app.group.coordinators().into_iter().map(|one| (one.id, one.url)).collect(),
     }))
 }

@@ -166,7 +166,7 @@ impl Clones {
             Err(error) => return report_failure(transfers.store.failure_guard(&id), generation, &error),
         };
         // A node that reads the file in a source is among them.
-        let may_serve = |url: &&String| **url != transfers.store.url || !transfers.store.sources.roots.is_empty();
+        let may_serve = |url: &&String| **url != transfers.store.url || !transfers.store.sources.roots.get().is_empty();
         cloning.sources.offer(transfers.archives.with_second_copies(sources).iter().filter(may_serve));
         let Ok(_busy) = cloning.busy.try_lock() else { return };
         if cloning.is_backing_off() {
