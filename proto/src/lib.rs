@@ -66,6 +66,7 @@ pub mod sheet;
 pub mod site;
 pub mod slide;
 pub mod source;
+pub mod source_findings;
 pub mod space;
 #[doc(hidden)]
 pub mod standby;

@@ -208,6 +208,12 @@ pub const fn full_read_timeout(size: u64) -> std::time::Duration {
 pub const SLIDE_PARTS_MAX: usize = 2_000;
 /// Files that the report of a scan names of each kind.
 pub const SCAN_EXAMPLES_MAX: usize = 20;
+/// Files of one source that are listed by name as left out. The others are counted.
+pub const SOURCE_FINDINGS_MAX: usize = 100_000;
+/// Findings that one request answers.
+pub const SOURCE_ANSWERS_MAX: usize = 200;
+/// Patterns that a source excludes.
+pub const SOURCE_PATTERNS_MAX: usize = 100;
 /// Files in one source. A scan keeps their paths in memory.
 pub const SOURCE_FILES_MAX: usize = 5_000_000;
 /// Longest filter, in bytes. Percent-encoded, it fits into a request's head.

@@ -1,6 +1,9 @@
 //! Sources: folders and S3 buckets whose files are served where they are.
 
-use crate::{MaterialId, NodeId, Timestamp, limits::SCAN_EXAMPLES_MAX};
+use crate::{
+    MaterialId, NodeId, Timestamp,
+    limits::{POPULATION_MAX, SCAN_EXAMPLES_MAX, SOURCE_PATTERNS_MAX},
+};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -23,6 +26,17 @@ pub struct AttachSource {
     /// The nodes that may read it. If empty, all that reach it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub nodes: Option<Vec<NodeId>>,
+    /// Patterns of files and folders to leave out, such as `*.log` or `old/*`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = SOURCE_PATTERNS_MAX))]
+    pub exclude: Option<Vec<String>>,
+    /// Whether symbolic links that stay within the root are followed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub follow_links: Option<bool>,
+    /// The replicas that each file gets when it is first verified. By default none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(max = POPULATION_MAX))]
+    pub population: Option<u32>,
 }
 
 /// `POST /v1/sources/{space}/scans`.
@@ -61,6 +75,29 @@ pub struct Source {
     /// The last scan that has changed anything.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_changes: Option<SourceScan>,
+    /// The files that wait for a person's answer. At most 1,000 are counted.
+    #[serde(default)]
+    pub questions: ScannedFiles,
+    /// The materials whose last read has failed. At most 1,000 are counted.
+    #[serde(default)]
+    pub failed_reads: ScannedFiles,
+    /// Patterns of files and folders that are left out.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub exclude: Vec<String>,
+    /// Whether symbolic links that stay within the root are followed.
+    #[serde(default)]
+    pub follows_links: bool,
+    /// The replicas that each file gets when it is first verified.
+    #[serde(default)]
+    pub population: u32,
+}
+
+/// Returns the path from one location to another that is the same or lies within it.
+pub fn path_within(outer: &str, inner: &str) -> Option<String> {
+    let names = |location: &str| -> Vec<String> {
+        location.split('/').filter(|name| !matches!(*name, "" | ".")).map(str::to_owned).collect()
+    };
+    Some(names(inner).strip_prefix(&names(outer)[..])?.join("/"))
 }
 
 /// Counts the materials of a source.
@@ -113,6 +150,12 @@ pub struct SourceScan {
     pub left_out: ScannedFiles,
     /// Folders whose files are separate materials, although they look like the parts of slides.
     pub ungrouped: ScannedFiles,
+    /// Those of `left_out` that may be slides, such as links and lone parts.
+    #[serde(default, skip_serializing_if = "ScannedFiles::is_empty")]
+    pub overlooked: ScannedFiles,
+    /// Files that lie beside a slide of their name, and may have its annotations.
+    #[serde(default, skip_serializing_if = "ScannedFiles::is_empty")]
+    pub annotation_files: ScannedFiles,
 }
 
 impl SourceScan {
@@ -149,6 +192,11 @@ pub struct ScannedFiles {
 }
 
 impl ScannedFiles {
+    /// Whether there is none.
+    pub const fn is_empty(&self) -> bool {
+        self.count == 0
+    }
+
     /// Counts one more.
     pub fn add(&mut self, example: impl std::fmt::Display) {
         self.count += 1;
@@ -198,4 +246,23 @@ pub struct InSource {
     /// The material that this path had before its bytes changed. It keeps its annotations.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub earlier: Option<MaterialId>,
+    /// Why its last read has failed. It goes when a read succeeds.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub failure: Option<String>,
+}
+
+/// Returns the path of the slide whose annotations a file of ImageScope, ASAP, NDP.view or QuPath has, if `has_slide` knows one.
+pub fn annotated_slide(path: &str, has_slide: impl Fn(&str) -> bool) -> Option<String> {
+    let (stem, ending) = path.rsplit_once('.')?;
+    if !["xml", "ndpa", "geojson"].iter().any(|known| ending.eq_ignore_ascii_case(known)) {
+        return None;
+    }
+    let endings = ["svs", "ndpi", "tif", "tiff", "ome.tif", "ome.tiff", "scn", "bif", "czi", "qptiff", "mrxs", "vsi"];
+    let mut slides = vec![stem.to_owned()];
+    for ending in endings {
+        slides.extend([format!("{stem}.{ending}"), format!("{stem}.{}", ending.to_uppercase())]);
+    }
+    slides.retain(|slide| has_slide(slide));
+    // With `a.svs` and `a.tif`, nobody knows whose `a.xml` is.
+    if slides.len() == 1 { slides.pop() } else { None }
 }

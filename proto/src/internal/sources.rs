@@ -9,6 +9,7 @@ use crate::{
     intake::ScanReport,
     recovery::MaterialDescription,
     source::{SourceFileState, SourceScan},
+    source_findings::FindingKind,
 };
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeMap, ops::Not};
@@ -23,6 +24,8 @@ pub enum SourceCall {
     Open(MaterialId),
     /// A read has found that the file is not as it was listed.
     Doubt(MaterialId),
+    /// Why a read has failed, or that one has succeeded since.
+    Read(MaterialId, Option<String>),
     /// From the keeper of this space's source.
     Upkeep(String, Upkeep),
 }
@@ -47,12 +50,37 @@ pub enum Upkeep {
         scan: Box<SourceScan>,
         landmarks: Vec<String>,
     },
+    /// Returns a list of paths with their [`ScanNote`], which is empty at the end.
+    Notes {
+        after: Option<String>,
+    },
     /// Returns a list of [`CheckPosition`] with [`SourceMaterial`].
+    Due {
+        task: FileTask,
+        after: Option<CheckPosition>,
+    },
+    /// [`Self::Due`], as nodes of protocol 9 ask it.
     Unchecked {
         are_wanted: bool,
         after: Option<CheckPosition>,
     },
     Checked(Vec<CheckedFile>),
+    Sampled(Vec<SampledFile>),
+}
+
+/// What the keeper does with single files. No task waits for another.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum FileTask {
+    Sample,
+    /// Those that somebody uses or has worked on.
+    HashWanted,
+    /// The other unverified ones, and those whose last check is too old.
+    Hash,
+    /// Judges the quality of the scan.
+    Judge,
+    /// Reads those again whose last read has failed.
+    Retry,
 }
 
 /// Orders the files that wait to be hashed.
@@ -83,6 +111,31 @@ pub struct SourceOrder {
     pub landmarks: Vec<String>,
     /// Whether this node scans and hashes.
     pub is_keeper: bool,
+    /// Absent before protocol 10, whose requests the leader would not understand.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rules: Option<ListingRules>,
+}
+
+/// What belongs to a source.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ListingRules {
+    pub exclude: Vec<String>,
+    pub follows_links: bool,
+    /// The folders that other spaces serve, with those spaces.
+    pub nested: BTreeMap<String, String>,
+}
+
+/// What a scan has found at a path that is no material's.
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct ScanNote {
+    pub kind: FindingKind,
+    pub reason: String,
+}
+
+impl ScanNote {
+    pub fn new(kind: FindingKind, reason: impl Into<String>) -> Self {
+        Self { kind, reason: reason.into() }
+    }
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -91,6 +144,9 @@ pub struct ScanOrder {
     /// Changes with the known files, so that nothing is recorded from an outdated comparison.
     pub revision: String,
     pub accepts_missing: bool,
+    /// Counts the changes that no scan has made. A listing that was compared before the last one must be compared again.
+    #[serde(default)]
+    pub outside_changes: u64,
 }
 
 /// What a listing says about a file, or about all files of a slide. Times are in nanoseconds.
@@ -103,6 +159,40 @@ pub struct Stamp {
     pub changed: i64,
     /// In a bucket, a digest of the ETag.
     pub inode: u64,
+}
+
+impl Stamp {
+    /// Whether one file seems to have become the other without being written to.
+    pub const fn has_inode_of(&self, other: &Self) -> bool {
+        self.inode == other.inode && self.size == other.size && self.modified == other.modified
+    }
+}
+
+/// Stands for the empty name in a key such as `a//b`. No key has these bytes, because keys are UTF-8.
+pub const EMPTY_NAME: &[u8] = b"\xff\xfe\xff";
+
+/// Returns the bytes of a [path](ListedItem::path).
+pub fn path_bytes(path: &str) -> Vec<u8> {
+    let mut pieces = path.split('%');
+    let mut bytes = pieces.next().unwrap_or_default().as_bytes().to_vec();
+    for piece in pieces {
+        let (digits, rest) = piece.split_at_checked(2).unwrap_or(("", piece));
+        bytes.extend(u8::from_str_radix(digits, 16));
+        bytes.extend(rest.as_bytes());
+    }
+    bytes
+}
+
+/// Like [`path_bytes`], with the empty names as they are in the key.
+pub fn plain_path_bytes(path: &str) -> Vec<u8> {
+    let bytes = path_bytes(path);
+    let names = bytes.split(|byte| *byte == b'/').map(|name| if name == EMPTY_NAME { &[] } else { name });
+    names.collect::<Vec<_>>().join(&b'/')
+}
+
+/// Returns a [path](ListedItem::path) for people.
+pub fn shown_path(path: &str) -> String {
+    String::from_utf8_lossy(&plain_path_bytes(path)).into_owned()
 }
 
 /// A file, or a slide of several.
@@ -132,11 +222,15 @@ pub struct KnownFile {
     pub state: SourceFileState,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub blake3: Option<String>,
+    /// See [`SampledFile::sample`].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub sample: Option<String>,
     /// The number of the scan that listed it first.
     pub found_in: u64,
     /// Whether anybody has added to its material, moved it or deleted it.
     #[serde(default, skip_serializing_if = "Not::not")]
     pub has_work: bool,
+    /// Only nodes of protocol 9 read it.
     #[serde(default, skip_serializing_if = "Not::not")]
     pub is_annotated: bool,
     #[serde(default, skip_serializing_if = "Not::not")]
@@ -149,27 +243,45 @@ pub struct KnownFile {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum FileChange {
-    New {
-        item: ListedItem,
-        key: String,
-        size: u64,
-        earlier: Option<MaterialId>,
-    },
+    New(NewFile),
     Found {
         material: MaterialId,
         item: ListedItem,
         key: String,
         /// Whether its hash has yet to be compared.
         is_unsure: bool,
-        /// The material that the file became when it was copied, before its original was removed.
+        /// In protocol 9, the material that the file became when it was copied, before its original was removed.
         copy: Option<MaterialId>,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        sample: Option<String>,
     },
-    /// New bytes in the place of a withdrawn file. They count as deleted.
+    /// New bytes in the place of a withdrawn file. They are not listed before a person has answered.
+    Doubted(NewFile),
+    /// The same in protocol 9, without a question.
     Withheld(ListedItem),
     Gone {
         material: MaterialId,
         state: SourceFileState,
+        /// Whether nobody expects it back, so that only work keeps its material.
+        #[serde(default, skip_serializing_if = "Not::not")]
+        is_spent: bool,
     },
+    /// Sets or removes the note on a path.
+    Note(String, Option<ScanNote>),
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct NewFile {
+    pub item: ListedItem,
+    pub key: String,
+    pub size: u64,
+    /// The material that has last had its path.
+    pub earlier: Option<MaterialId>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub sample: Option<String>,
+    /// Width and height of level 0, if a question may follow.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub picture: Option<[u64; 2]>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -179,6 +291,11 @@ pub struct SourceMaterial {
     pub size: u64,
     pub blake3: Option<String>,
     pub description: MaterialDescription,
+    #[serde(default)]
+    pub has_sample: bool,
+    /// Whether its last read has failed.
+    #[serde(default)]
+    pub has_failed: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -198,4 +315,17 @@ pub struct CheckedFile {
     pub blake3: String,
     pub inspection: Option<Inspection>,
     pub scan: Option<ScanReport>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub sample: Option<String>,
+    /// Width and height of level 0.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub picture: Option<[u64; 2]>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SampledFile {
+    pub material: MaterialId,
+    pub stamp: Stamp,
+    /// A digest of its size, both its ends and two pieces between them. It does not depend on any name.
+    pub sample: String,
 }
