@@ -15,13 +15,12 @@ use crate::{
         accounts::{
             commands::AccountCommand,
             records::{Invitations, Revoked, SessionsByExpiry, Users},
+            users::{free_name, lacks_first_administrator},
         },
         background::records::Job,
-        cluster::{
-            create_or_restore::{founding, had_users},
-            records::Meta,
-        },
+        cluster::records::Meta,
         command::Command,
+        compat::since,
         outcome::Outcome,
         state::reader::{StateError, StateReader, TableReader as _},
     },
@@ -29,7 +28,7 @@ use crate::{
     raft::RaftGroup,
     store::folder::DataFolder,
 };
-use microtome_proto::{Timestamp, UserId, limits::PASSWORD_LEN_MIN, protocol, token::Secret};
+use microtome_proto::{Timestamp, limits::PASSWORD_LEN_MIN, protocol, token::Secret};
 use microtome_server::{Auth, auth::ISSUED_BEFORE, durable_fs};
 use std::{fs, io, path::Path, sync::Arc, time::Duration};
 use tokio::time::{MissedTickBehavior, interval, sleep};
@@ -46,7 +45,7 @@ const PASSWORD_ALPHABET: &[u8] = b"23456789abcdefghjkmnpqrstuvwxyz";
 /// 24 characters from an alphabet of 31 give 118 bits.
 const PASSWORD_LEN: usize = 24;
 
-/// Creates the first administrator if authentication is on and the cluster never had a user. The current leader retries
+/// Creates the first administrator if authentication is on and the cluster has none. The current leader retries
 /// until it succeeds, and saves the password in its data folder before proposing it.
 pub(crate) async fn ensure_first_user(
     group: Arc<RaftGroup>,
@@ -67,15 +66,17 @@ pub(crate) async fn ensure_first_user(
             () = stop.cancelled() => return,
             _ = tick.tick() => {}
         }
-        match group.read(had_users) {
-            Ok(true) => break,
-            Ok(false) if group.leads_in_term().is_some() && group.protocol() >= protocol::OLDEST_SUPPORTED => {
+        match group.read(lacks_first_administrator) {
+            // An earlier version has created none if there were other users.
+            Ok(false) if group.protocol() < since::LATE_ADMINISTRATOR => {}
+            Ok(false) => break,
+            Ok(true) if group.leads_in_term().is_some() && group.protocol() >= protocol::OLDEST_SUPPORTED => {
                 if let Err(error) = create_first_user(&group, &path, configured.as_ref(), &passwords).await {
                     tracing::warn!(error, "cannot create the first user yet");
                     sleep(POLL_INTERVAL).await;
                 }
             }
-            Ok(false) => {}
+            Ok(true) => {}
             Err(error) => tracing::error!(%error, "cannot read the state"),
         }
     }
@@ -92,7 +93,7 @@ async fn create_first_user(
 ) -> Result<(), String> {
     // Ensures that a user created by the previous leader has been applied here.
     group.linearize().await.map_err(|error| error.to_string())?;
-    if group.read(had_users).map_err(|error| error.to_string())? {
+    if !group.read(lacks_first_administrator).map_err(|error| error.to_string())? {
         return Ok(());
     }
     let password = match configured {
@@ -104,15 +105,16 @@ async fn create_first_user(
         }
     };
     let password = passwords.hash(&password).await.map_err(|problem| problem.to_string())?;
-    let command = Command::Account(AccountCommand::FirstUser { name: FIRST_USER_NAME.to_owned(), password });
+    let name = group.read(|view| free_name(view, FIRST_USER_NAME)).map_err(|error| error.to_string())?;
+    let command = Command::Account(AccountCommand::FirstUser { name: name.clone(), password });
     match group.propose(command).await.map_err(|error| error.to_string())? {
         Outcome::Rejected { detail, .. } => Err(detail),
         _ if configured.is_some() => {
-            tracing::info!(user = FIRST_USER_NAME, "created the first user with the password in 'first_password_file'");
+            tracing::info!(user = name, "created the first user with the password in 'first_password_file'");
             Ok(())
         }
         _ => {
-            tracing::info!(user = FIRST_USER_NAME, password_in = %path.display(), "created the first user");
+            tracing::info!(user = name, password_in = %path.display(), "created the first user");
             Ok(())
         }
     }
@@ -145,8 +147,9 @@ async fn remove_stale_password_file(group: &RaftGroup, path: &Path, passwords: &
         Err(error) => return tracing::warn!(%error, path = %path.display(), "the first password cannot be read"),
     };
     let first = group.read(|view| {
-        let first = UserId::from_counter(founding(view)?.users_skipped + 1);
-        view.get_record::<Users>(&first)
+        let mut administrators = view.scan_records::<Users>(&[], None).collect::<Result<Vec<_>, _>>()?;
+        administrators.retain(|(_, user)| user.administrator && !user.service);
+        Ok::<_, StateError>(administrators.into_iter().map(|(_, user)| user).min_by_key(|user| user.created_at))
     });
     let Ok(hash) = first.map(|first| first.and_then(|first| first.password)) else { return };
     if passwords.check(&saved, hash.as_ref()).await.is_ok_and(|verdict| !verdict.is_correct) {

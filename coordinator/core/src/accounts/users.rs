@@ -12,13 +12,14 @@ use crate::{
         id_allocation::{meta, next_counter},
         records::Meta,
     },
+    compat::since,
     grants,
     idempotency::{RequestRecord, Requests, key_reused, previous_request},
     outcome::Outcome,
     schedules,
     spaces::records::owner_text,
     state::{
-        reader::{StateError, TableReader as _},
+        reader::{StateError, StateReader, TableReader as _},
         transaction::StateTransaction,
     },
 };
@@ -45,7 +46,7 @@ pub(crate) fn create_first(
     name: &str,
     password: &StoredPasswordHash,
 ) -> ApplyResult {
-    if had_users(txn)? {
+    if !lacks_first_administrator(txn)? {
         return reject(Code::Conflict, "the first user has already been created");
     }
     let params =
@@ -162,6 +163,35 @@ pub(crate) fn delete(txn: &mut StateTransaction<'_>, at: Timestamp, user: &UserI
     }
     txn.remove::<Users>(user);
     Ok(Outcome::Done)
+}
+
+/// Whether logins would have no administrator. Users can be added before logins are turned on, and the last administrator cannot
+/// be removed.
+pub fn lacks_first_administrator(view: &dyn StateReader) -> Result<bool, StateError> {
+    if !had_users(view)? {
+        return Ok(true);
+    }
+    if view.get_record::<Meta>(&())?.unwrap_or_default().protocol() < since::LATE_ADMINISTRATOR {
+        return Ok(false);
+    }
+    for entry in view.scan_records::<Users>(&[], None) {
+        let (_, user) = entry?;
+        if user.administrator && !user.service {
+            return Ok(false);
+        }
+    }
+    Ok(true)
+}
+
+/// Returns `name`, or with a number if somebody has it.
+pub fn free_name(view: &dyn StateReader, name: &str) -> Result<String, StateError> {
+    let mut free = name.to_owned();
+    let mut number = 1;
+    while view.get_record::<UsersByName>(&free)?.is_some() {
+        number += 1;
+        free = format!("{name}-{number}");
+    }
+    Ok(free)
 }
 
 /// Rejects the command if this is the last administrator who can log in.
