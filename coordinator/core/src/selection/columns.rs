@@ -30,9 +30,11 @@ pub enum Field {
     Verdict,
     Barcode,
     Created,
+    Modified,
+    Offline,
 }
 
-pub const FIELDS: [(&str, Field); 9] = [
+pub const FIELDS: [(&str, Field); 11] = [
     ("path", Field::Path),
     ("name", Field::Name),
     ("space", Field::Space),
@@ -42,6 +44,9 @@ pub const FIELDS: [(&str, Field); 9] = [
     ("verdict", Field::Verdict),
     ("barcode", Field::Barcode),
     ("created", Field::Created),
+    // Without the prefix, they would take the names of people's attributes.
+    ("file.modified", Field::Modified),
+    ("file.offline", Field::Offline),
 ];
 
 impl Field {
@@ -68,6 +73,8 @@ impl Field {
             },
             Self::Barcode => file.barcodes.first().map_or("", String::as_str),
             Self::Created => return Cow::Owned(file.created_at.to_string()),
+            Self::Modified => return file.modified_at.map(|at| at.to_string().into()).unwrap_or_default(),
+            Self::Offline => file.offline,
         })
     }
 }
@@ -207,7 +214,8 @@ impl KnownColumns {
     pub(super) fn lookup(&self, name: &str) -> Option<Column> {
         let attribute = name.strip_prefix(ATTRIBUTE_PREFIX).unwrap_or(name);
         let column = Column { spellings: self.spellings(attribute), form: comparable(attribute), ..Column::default() };
-        let field = Field::named(comparable(name).trim_start_matches(FIELD_PREFIX));
+        let form = comparable(name);
+        let field = Field::named(&form).or_else(|| Field::named(form.trim_start_matches(FIELD_PREFIX)));
         if field == Some(Field::Stain) {
             Some(Column { field, ..column })
         } else if Field::named(name).is_none() && !column.spellings.is_empty() {
@@ -222,6 +230,7 @@ impl KnownColumns {
     pub(super) fn find(&self, name: &str) -> Result<Column, String> {
         self.lookup(name).ok_or_else(|| {
             let mut names: Vec<_> = FIELDS.iter().map(|(own, _)| (*own).to_owned()).collect();
+            names.retain(|own| !own.starts_with(FIELD_PREFIX) || self.fields.contains(&own.as_str()));
             names.extend(self.names().into_iter().filter(|own| Field::named(own).is_none()));
             unknown(name, names)
         })

@@ -63,6 +63,10 @@ impl Filter {
         })
     }
 
+    pub(super) fn names_column(&self, column: &str) -> bool {
+        self.conditions.iter().any(|(name, _)| name.eq_ignore_ascii_case(column))
+    }
+
     /// Says so if a value seems to mean another column, as in `er != pr`. In `stain = ER` it does not, if a file has that stain.
     pub(super) fn mistaken_column(&self, known: &KnownColumns, files: &[SelectedFile]) -> Option<String> {
         if self.bare_words.is_empty() {

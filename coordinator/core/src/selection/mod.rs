@@ -114,12 +114,17 @@ impl Selector {
 
     /// Leaves out the files that no filter can choose.
     fn keep_candidates(&self, selected: &mut Selected) {
+        // An earlier version of a source's file has lost its key, but can be asked for.
+        let takes_offline = self.filter.names_column("file.offline");
         selected.files.retain(|file| {
             let key: &str = if file.has_key { &file.path } else { "" };
             if !key.starts_with(&self.prefix) {
                 return false;
             }
-            if self.among == Among::Current && file.standing != Standing::Current {
+            if self.among == Among::Current
+                && file.standing != Standing::Current
+                && (file.offline.is_empty() || !takes_offline)
+            {
                 selected.uploading += u32::from(file.standing == Standing::Uploading);
                 return false;
             }

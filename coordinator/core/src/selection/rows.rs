@@ -44,6 +44,10 @@ pub struct Row {
     pub kind: MaterialKind,
     pub(super) verdict: Option<Verdict>,
     pub(super) created_at: Timestamp,
+    /// Of a file in a source.
+    pub(super) modified_at: Option<Timestamp>,
+    /// `missing` or `changed`, for a file of a source that has no other copy.
+    pub(super) offline: &'static str,
     pub(super) standing: Standing,
     /// For each attribute, the position of its name in the block and the end of its value.
     cells: Vec<(u32, u32)>,
@@ -122,6 +126,8 @@ impl RowBlock {
             kind: record.kind(),
             verdict: record.scan().and_then(|scan| scan.verdict),
             created_at: record.created_at,
+            modified_at: record.source.as_ref().and_then(|file| file.modified_at()),
+            offline: record.offline_state(),
             name: record.spec.name,
             space: record.spec.terms.space.unwrap_or_default(),
             case_id: record.spec.terms.case,

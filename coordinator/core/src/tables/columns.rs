@@ -158,7 +158,7 @@ impl Columns {
     fn add_cells(&mut self, row: &mut TableRow, file: &SelectedFile) {
         for (name, value) in file.cells() {
             if Field::named(&name).is_some() {
-                let column = file.description_of_cell(&name).filter(|_| self.described.is_some());
+                let column = if self.described.is_some() { file.description_of_cell(&name) } else { None };
                 if !column.is_some_and(|column| column.is_missing(&value)) {
                     self.set_label(row, &name, value.into());
                 }
