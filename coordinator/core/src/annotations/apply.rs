@@ -60,6 +60,7 @@ pub(crate) fn edit(txn: &mut StateTransaction<'_>, at: Timestamp, command: &Anno
     }
     prune_history(txn, material, &mut totals)?;
     txn.put::<AnnotationTotals>(material, &totals)?;
+    crate::sources::work::want(txn, at, material)?;
     Ok(Outcome::Annotated { versions })
 }
 

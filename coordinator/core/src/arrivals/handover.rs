@@ -19,7 +19,7 @@ use crate::{
 use microtome_proto::{MaterialId, share::ShareTarget};
 use std::slice;
 
-pub(super) fn hand_over_work(
+pub(crate) fn hand_over_work(
     txn: &mut StateTransaction<'_>,
     from: &MaterialId,
     to: &MaterialId,

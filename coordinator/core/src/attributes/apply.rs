@@ -53,6 +53,10 @@ pub(crate) fn set(
         if !names.is_empty() {
             undo::remember(txn, id, &before.spec.terms.metadata, &names, table.sheet)?;
             store(txn, at, by, id, &before, metadata, names)?;
+            // A sheet would put a whole source ahead of the slide for which somebody waits.
+            if table.sheet.is_none() && before.source.is_some() {
+                crate::sources::work::want(txn, at, id)?;
+            }
         }
     }
     Ok(Outcome::Done)

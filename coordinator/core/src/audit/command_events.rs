@@ -474,7 +474,13 @@ fn of_source<'a>(space: &'a str, command: &'a SourceCommand) -> Coverage<'a> {
             Entry(AuditEvent::new("request_scan", space).with(serde_json::json!(request).to_string()))
         }
         SourceCommand::Record { .. } | SourceCommand::EndScan { .. } => OwnEntries,
-        SourceCommand::Checked(_) | SourceCommand::Doubt(_) => {
+        SourceCommand::Answer { finding, answer, .. } => {
+            // A path may name a patient.
+            let file = if finding.parse::<MaterialId>().is_ok() { finding } else { "a path" };
+            let detail = format!("{file}: {}", serde_json::json!(answer).as_str().unwrap_or_default());
+            Entry(AuditEvent::new("answer_scan", space).with(detail))
+        }
+        SourceCommand::Checked(_) | SourceCommand::Doubt(_) | SourceCommand::Sampled(_) | SourceCommand::Read(..) => {
             Exempt("the next scan has an entry if a file has changed")
         }
     }

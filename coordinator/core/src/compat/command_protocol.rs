@@ -47,6 +47,7 @@ impl Command {
             {
                 UNDO
             }
+            Self::Source { step, .. } if step.needs_findings() => UNDO,
             Self::SetAttributes(table) if table.sheet.is_some() => UNDO,
             Self::Account(AccountCommand::CreateCase(new)) if new.identity.is_some() => ARRIVALS,
             Self::CreateMaterial(new) if !is_default(&new.spec.lineage) => ARRIVALS,

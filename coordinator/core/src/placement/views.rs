@@ -47,8 +47,14 @@ impl ClusterSnapshot<'_> {
         let domains = FailureDomain::ALL.into_iter().filter(|domain| has_zones || *domain != FailureDomain::Zone);
         let just_left = self.unreachable_holder(&statuses)?;
         let is_known = totals.is_complete && just_left.is_none();
+        let mut in_sources = Vec::new();
+        for (readers, count) in self.files_only_in_sources(&statuses)? {
+            in_sources.push((room.layout.spread_over(|node| readers.contains(node)), count));
+        }
         let impact = |of| {
-            let at_risk = totals.by_spread.sum(|spread| spread.in_domain(of) < 2);
+            let with_one_reader = in_sources.iter().filter(|(readers, _)| readers.in_domain(of) < 2);
+            let at_risk = totals.by_spread.sum(|spread| spread.in_domain(of) < 2)
+                + with_one_reader.map(|(_, count)| count).sum::<u64>();
             LossImpact { of, is_survived: is_known && at_risk == 0 && running.in_domain(of) > 1, at_risk }
         };
         let losses: Vec<_> = domains.map(impact).collect();

@@ -148,6 +148,42 @@ pub(crate) fn keep_in_folder_runs(
     Ok(())
 }
 
+/// Gives the runs on one slide to another record of the same slide.
+pub(crate) fn pass_runs_on(
+    txn: &mut StateTransaction<'_>,
+    from: &MaterialId,
+    record: &MaterialRecord,
+    to: &MaterialId,
+) -> Result<(), ApplyError> {
+    keep_in_folder_runs(txn, from, record, false)?;
+    let mut runs = dependents::runs_on(txn, from)?;
+    while let Some(id) = runs.pop() {
+        let Some(before) = txn.get_record::<Runs>(&id)? else { continue };
+        runs.extend_from_slice(before.shards());
+        let mut after = before.clone();
+        for input in after.inputs.iter_mut().chain(&mut after.moved_inputs).filter(|input| *input == from) {
+            input.clone_from(to);
+        }
+        if let Some(size) = after.pixel_sizes.remove(from) {
+            after.pixel_sizes.insert(to.clone(), size);
+        }
+        scope_index::index_run(txn, &id, Some(&before), Some(&after))?;
+        store_run(txn, &id, Some(&before), &after)?;
+    }
+    Ok(())
+}
+
+/// Puts the results of a file where it is.
+pub(crate) fn gather(txn: &mut StateTransaction<'_>, at: Timestamp, id: &MaterialId) -> Result<(), ApplyError> {
+    let Some(record) = txn.get_record::<Materials>(id)? else { return Ok(()) };
+    let Dependents { runs, mut files, .. } = Dependents::with_kept(txn, id, &record)?;
+    for (_, run) in runs {
+        let results = run.outputs.iter().filter_map(|output| files.remove_entry(&output.material)).collect();
+        move_to_first_input(txn, at, &run, results)?;
+    }
+    Ok(())
+}
+
 fn move_to_first_input(
     txn: &mut StateTransaction<'_>,
     at: Timestamp,

@@ -77,7 +77,7 @@ pub(crate) fn runs_on(view: &dyn StateReader, id: &MaterialId) -> Result<Vec<Run
 }
 
 /// Returns the runs on a folder that had this file while they ran.
-pub(super) fn runs_on_folder_of(
+pub(crate) fn runs_on_folder_of(
     view: &dyn StateReader,
     file: &MaterialRecord,
 ) -> Result<Vec<(RunId, RunRecord)>, StateError> {

@@ -3,11 +3,14 @@
 use super::{
     commands::SourceCommand,
     files::FileWriter,
-    records::{Scans, SourceFiles, SourceRecord, Sources},
+    findings::prune_questions,
+    records::{ScanNotes, Scans, SourceFiles, SourceQuestions, SourceRecord, SourceSettings, Sources},
 };
 use crate::{
     apply_error::{ApplyError, ApplyResult, reject},
     audit::{events::AuditEvent, log::append_automatic},
+    cluster::id_allocation::meta,
+    compat::since,
     outcome::Outcome,
     spaces::{self, commands::SpaceCommand, records::Spaces},
     standby::records::is_standby,
@@ -17,7 +20,13 @@ use crate::{
         transaction::StateTransaction,
     },
 };
-use microtome_proto::{Code, MaterialId, Timestamp, source::SourceScan, space::PatchSpace};
+use microtome_proto::{
+    Code, MaterialId, Timestamp,
+    internal::sources::KnownFile,
+    limits::SCAN_EXAMPLES_MAX,
+    source::{SourceScan, path_within},
+    space::PatchSpace,
+};
 
 pub(crate) fn apply(
     txn: &mut StateTransaction<'_>,
@@ -32,6 +41,7 @@ pub(crate) fn apply(
         (earlier, SourceCommand::Attach(settings)) => SourceRecord {
             settings: settings.clone(),
             is_detached: false,
+            nested: nested_in(txn, space, settings, earlier.as_ref())?,
             scans: earlier.map(|source| source.scans).unwrap_or_default(),
         },
         (None, _) => return reject(Code::NotFound, format!("the space '{space}' has no source")),
@@ -55,7 +65,7 @@ pub(crate) fn apply(
         SourceCommand::RequestScan(request) => {
             scans.requested += 1;
             if request.restore_deleted {
-                forget_deleted(txn, space)?;
+                forget_deleted(txn, space, |_| true)?;
                 scans.begin_anew(at);
             }
             if request.accept_missing {
@@ -67,17 +77,17 @@ pub(crate) fn apply(
                 return reject(Code::StaleGeneration, "the known files have changed during the scan");
             }
             for (nth, change) in changes.iter().enumerate() {
-                let random = blake3::hash(format!("{next} {nth}").as_bytes());
-                let bits = u128::from_le_bytes(random.as_bytes().as_chunks().0[0]);
-                files.change(change, &MaterialId::from_random(at, bits))?;
+                files.change(change, &new_id(at, next, nth), &mut scans.moved_by_copying)?;
             }
             scans.revision.clone_from(next);
         }
         SourceCommand::EndScan { scan, landmarks } => {
+            let scan = scans.with_moves_by_copying(SourceScan::clone(scan));
             if scan.has_changes() {
                 append_automatic(txn, at, AuditEvent::new("scan_source", space).with(scan.summary()))?;
             }
-            scans.end(at, SourceScan::clone(scan), landmarks);
+            scans.end(at, scan, landmarks);
+            prune_questions(txn, space)?;
         }
         SourceCommand::Checked(checked) => {
             for file in checked {
@@ -90,9 +100,52 @@ pub(crate) fn apply(
             files.doubt(material)?;
             scans.requested += 1;
         }
+        SourceCommand::Sampled(sampled) => sampled.iter().try_for_each(|file| files.note_sample(file))?,
+        SourceCommand::Read(material, failure) => files.note_read(material, failure.clone())?,
+        SourceCommand::Answer { finding, answer, seed } => {
+            files.answer(finding, *answer, &new_id(at, seed, 0))?;
+            scans.begin_anew(at);
+        }
+    }
+    // A join counts itself in the stored record.
+    if let Some(stored) = txn.get_record::<Sources>(space)? {
+        source.scans.outside_changes = stored.scans.outside_changes;
     }
     txn.put::<Sources>(space, &source)?;
     Ok(Outcome::Done)
+}
+
+fn new_id(at: Timestamp, seed: &str, nth: usize) -> MaterialId {
+    let random = blake3::hash(format!("{seed} {nth}").as_bytes());
+    MaterialId::from_random(at, u128::from_le_bytes(random.as_bytes().as_chunks().0[0]))
+}
+
+/// A source that is attached around others leaves their folders to them, so that each slide has one record.
+fn nested_in(
+    txn: &StateTransaction<'_>,
+    space: &str,
+    settings: &SourceSettings,
+    earlier: Option<&SourceRecord>,
+) -> Result<Vec<String>, StateError> {
+    let mut nested = earlier.map(|source| source.nested.clone()).unwrap_or_default();
+    if meta(txn)?.protocol() < since::FINDINGS {
+        return Ok(nested);
+    }
+    for entry in txn.scan_records::<Sources>(&[], None) {
+        let (other, source) = entry?;
+        let lies_within =
+            |outer: &str| path_within(outer, &source.settings.location).is_some_and(|folder| !folder.is_empty());
+        let did_before = earlier.is_some_and(|earlier| lies_within(&earlier.settings.location));
+        if other != space
+            && !source.is_detached
+            && lies_within(&settings.location)
+            && !did_before
+            && !nested.contains(&other)
+        {
+            nested.push(other);
+        }
+    }
+    Ok(nested)
 }
 
 impl Scans {
@@ -100,6 +153,17 @@ impl Scans {
     fn begin_anew(&mut self, at: Timestamp) {
         self.requested += 1;
         self.revision = format!("{} {at}", self.requested);
+    }
+
+    /// The keeper has counted these files as missing.
+    fn with_moves_by_copying(&mut self, mut scan: SourceScan) -> SourceScan {
+        let moved = std::mem::take(&mut self.moved_by_copying);
+        scan.missing.count = scan.missing.count.saturating_sub(moved.count);
+        scan.missing.examples.retain(|path| !moved.examples.iter().any(|it| it.starts_with(&format!("{path} → "))));
+        scan.moved.count += moved.count;
+        scan.moved.examples.extend(moved.examples);
+        scan.moved.examples.truncate(SCAN_EXAMPLES_MAX);
+        scan
     }
 
     fn end(&mut self, at: Timestamp, mut scan: SourceScan, landmarks: &[String]) {
@@ -115,10 +179,17 @@ impl Scans {
     }
 }
 
-fn forget_deleted(txn: &mut StateTransaction<'_>, space: &str) -> Result<(), StateError> {
+/// Has the next scan list these deleted files again.
+pub(super) fn forget_deleted(
+    txn: &mut StateTransaction<'_>,
+    space: &str,
+    is_meant: impl Fn(&KnownFile) -> bool,
+) -> Result<(), StateError> {
     let mut deleted = Vec::new();
     for entry in txn.scan_records::<SourceFiles>(&key_encoding::text(space), None) {
-        if let (key, Some(_)) = entry? {
+        if let (key, Some(file)) = entry?
+            && is_meant(&file)
+        {
             deleted.push(key);
         }
     }
@@ -131,7 +202,13 @@ pub(crate) fn remove(txn: &mut StateTransaction<'_>, space: &String) -> Result<(
     if txn.get_record::<Sources>(space)?.is_none() {
         return Ok(());
     }
-    forget_deleted(txn, space)?;
+    forget_deleted(txn, space, |_| true)?;
+    for key in txn.scan_keys::<ScanNotes>(&key_encoding::text(space), None).collect::<Result<Vec<_>, _>>()? {
+        txn.remove::<ScanNotes>(&key);
+    }
+    for key in txn.scan_keys::<SourceQuestions>(&key_encoding::text(space), None).collect::<Result<Vec<_>, _>>()? {
+        txn.remove::<SourceQuestions>(&key);
+    }
     if let Some((_, id)) = txn.scan_keys::<SourceFiles>(&key_encoding::text(space), None).next().transpose()? {
         return reject(
             Code::Conflict,

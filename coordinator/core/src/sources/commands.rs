@@ -3,8 +3,9 @@
 use super::records::SourceSettings;
 use microtome_proto::{
     MaterialId,
-    internal::sources::{CheckedFile, FileChange},
+    internal::sources::{CheckedFile, FileChange, SampledFile},
     source::{RequestScan, SourceScan},
+    source_findings::FindingAnswer,
 };
 use serde::{Deserialize, Serialize};
 
@@ -29,4 +30,24 @@ pub enum SourceCommand {
     Checked(Vec<CheckedFile>),
     /// Has a file hashed again, and the source scanned.
     Doubt(MaterialId),
+    Sampled(Vec<SampledFile>),
+    /// Records why a read has failed, or that one has succeeded since.
+    Read(MaterialId, Option<String>),
+    /// `seed` is random, and the id of a new material is derived from it.
+    Answer {
+        finding: String,
+        answer: FindingAnswer,
+        seed: String,
+    },
+}
+
+impl SourceCommand {
+    /// Nodes send their other news only once the leader has told them that all coordinators understand it.
+    pub(crate) fn needs_findings(&self) -> bool {
+        match self {
+            Self::Attach(settings) => !settings.exclude.is_empty() || settings.follows_links || settings.population > 0,
+            Self::Sampled(_) | Self::Read(..) | Self::Answer { .. } => true,
+            _ => false,
+        }
+    }
 }

@@ -1,8 +1,10 @@
 //! Records what scans and hashes have found out about single files.
 
 use super::{
-    records::{SourceFile, SourceFiles},
-    upkeep::has_work,
+    joining::{Served, follow_bytes},
+    merging,
+    records::{Question, ScanNotes, SourceFile, SourceFiles, SourceQuestions, Sources},
+    work::{has_handwork, has_links, has_work_or_links, is_filed, is_untouched, name_in},
 };
 use crate::{
     apply_error::{ApplyError, reject},
@@ -11,6 +13,8 @@ use crate::{
         repeats::{remember_id, second_key},
     },
     audit::{events::AuditEvent, log::append_automatic},
+    cluster::id_allocation::meta,
+    compat::since,
     materials::{
         apply::next_material,
         lineage::Lineage,
@@ -19,7 +23,7 @@ use crate::{
         spec::MaterialSpec,
         write_record::{discard, release_key, store_material},
     },
-    results, schedules,
+    results, schedules, shares,
     spaces::{admit_and_publish::publish, records::FilesByKey},
     state::{
         reader::{StateError, TableReader as _},
@@ -28,11 +32,12 @@ use crate::{
 };
 use microtome_proto::{
     Code, MaterialId, Timestamp,
-    internal::sources::{CheckedFile, FileChange, KnownFile, ListedItem, Stamp},
-    limits::NAME_LEN_MAX,
-    material::StorageOptions,
+    internal::sources::{CheckedFile, FileChange, KnownFile, ListedItem, NewFile, SampledFile, Stamp, shown_path},
+    material::{Content, StorageOptions},
     media_type,
-    source::SourceFileState,
+    share::ShareTarget,
+    source::{ScannedFiles, SourceFileState},
+    source_findings::FindingKind,
 };
 
 pub(super) struct FileWriter<'w, 't> {
@@ -44,18 +49,114 @@ pub(super) struct FileWriter<'w, 't> {
 }
 
 impl FileWriter<'_, '_> {
-    pub(super) fn change(&mut self, change: &FileChange, new_id: &MaterialId) -> Result<(), ApplyError> {
+    /// Adds a missing file to `moved` if a copy in this source takes its place.
+    pub(super) fn change(
+        &mut self,
+        change: &FileChange,
+        new_id: &MaterialId,
+        moved: &mut ScannedFiles,
+    ) -> Result<(), ApplyError> {
         match change {
-            FileChange::New { item, key, size, earlier } => self.add(new_id, item, key, *size, earlier.clone()),
-            FileChange::Found { material, item, key, is_unsure, copy } => {
+            FileChange::New(new) => {
+                self.add(new_id, new)?;
+                self.ask_if_replaced(new_id, new)
+            }
+            FileChange::Found { material, item, key, is_unsure, copy, sample } => {
                 if let Some(copy) = copy {
                     self.absorb(material, copy)?;
                 }
-                self.find(material, item, key, *is_unsure)
+                self.find(material, item, key, *is_unsure, sample.as_ref())
             }
-            FileChange::Withheld(item) => Ok(self.withhold(new_id, item)?),
-            FileChange::Gone { material, state } => self.lose(material, *state),
+            FileChange::Doubted(new) => {
+                self.withhold(new_id, &new.item, new.sample.clone())?;
+                Ok(self.ask_about_withheld(new_id, new)?)
+            }
+            FileChange::Withheld(item) => Ok(self.withhold(new_id, item, None)?),
+            FileChange::Gone { material, state, is_spent } => {
+                let before = self.load(material)?;
+                self.lose(material, *state)?;
+                let Some((_, before)) = before else { return Ok(()) };
+                if let Some(copy) = follow_bytes(self.txn, self.at, material)?
+                    && copy.space == *self.space
+                    && (before.state, *state) == (SourceFileState::Present, SourceFileState::Missing)
+                {
+                    moved.add(format_args!("{} → {}", shown_path(&before.item.path), shown_path(&copy.item.path)));
+                }
+                if *is_spent { self.remove_if_idle(material) } else { Ok(()) }
+            }
+            FileChange::Note(path, note) => {
+                let key = (self.space.clone(), path.clone());
+                if self.txn.get_record::<ScanNotes>(&key)?.is_some_and(|stored| stored.kind == FindingKind::Ignored) {
+                    return Ok(());
+                }
+                match note {
+                    Some(note) => self.txn.put::<ScanNotes>(&key, note)?,
+                    None => self.txn.remove::<ScanNotes>(&key),
+                }
+                Ok(())
+            }
         }
+    }
+
+    /// An earlier version is kept for its work or its replicas, and for nothing else.
+    fn remove_if_idle(&mut self, id: &MaterialId) -> Result<(), ApplyError> {
+        if let Some(served) = Served::load(self.txn, id)?
+            && served.is_gone
+            && served.record.is_only_in_source()
+            && !has_work_or_links(self.txn, id, &served.record)?
+        {
+            merging::remove(self.txn, self.at, &served)?;
+        }
+        Ok(())
+    }
+
+    /// A file that is replaced twice is still compared with the slide that has the work.
+    fn question_about(&self, id: &MaterialId) -> Result<Option<Question>, StateError> {
+        self.txn.get_record::<SourceQuestions>(&(self.space.clone(), id.clone()))
+    }
+
+    fn ask_if_replaced(&mut self, id: &MaterialId, new: &NewFile) -> Result<(), ApplyError> {
+        let Some(mut earlier) = new.earlier.clone() else { return Ok(()) };
+        if meta(self.txn)?.protocol() < since::FINDINGS {
+            return Ok(());
+        }
+        let Some(replaced) = Served::load(self.txn, &earlier)? else { return Ok(()) };
+        if !has_handwork(self.txn, &earlier, &replaced.record)?
+            && !has_links(self.txn, &ShareTarget::Material(earlier.clone()))?
+        {
+            let Some(open) = self.question_about(&earlier)? else { return Ok(()) };
+            earlier = open.earlier;
+        }
+        let reason = "it has replaced a slide that somebody has worked on".to_owned();
+        let question = Question { earlier, reason, picture: new.picture, withheld: None };
+        Ok(self.txn.put::<SourceQuestions>(&(self.space.clone(), id.clone()), &question)?)
+    }
+
+    fn ask_about_withheld(&mut self, id: &MaterialId, new: &NewFile) -> Result<(), StateError> {
+        let Some(mut earlier) = new.earlier.clone() else { return Ok(()) };
+        if Served::load(self.txn, &earlier)?.is_none()
+            && let Some(open) = self.question_about(&earlier)?
+            && open.withheld.is_some()
+        {
+            earlier = open.earlier;
+        }
+        let fate = if Served::load(self.txn, &earlier)?.is_some() { "moved to a case" } else { "deleted" };
+        let reason = format!("it has replaced a slide that was {fate}, and is not listed yet");
+        let question = Question { earlier, reason, picture: new.picture, withheld: Some(new.clone()) };
+        self.txn.put::<SourceQuestions>(&(self.space.clone(), id.clone()), &question)
+    }
+
+    /// Returns the version to which a new file links. One that is about to be removed passes on its own link.
+    fn earlier_version(&self, new: &NewFile) -> Result<Option<MaterialId>, StateError> {
+        if let Some(id) = &new.earlier
+            && meta(self.txn)?.protocol() >= since::FINDINGS
+            && let Some(Served { record, file, .. }) = Served::load(self.txn, id)?
+            && record.is_only_in_source()
+            && !has_work_or_links(self.txn, id, &record)?
+        {
+            return Ok(file.earlier);
+        }
+        Ok(new.earlier.clone())
     }
 
     /// Returns a material of this source, with a copy of its file.
@@ -70,14 +171,8 @@ impl FileWriter<'_, '_> {
         Ok(None)
     }
 
-    fn add(
-        &mut self,
-        id: &MaterialId,
-        item: &ListedItem,
-        key: &str,
-        size: u64,
-        earlier: Option<MaterialId>,
-    ) -> Result<(), ApplyError> {
+    pub(super) fn add(&mut self, id: &MaterialId, new: &NewFile) -> Result<(), ApplyError> {
+        let NewFile { item, key, size, .. } = new;
         let (sequence, _) = next_material(self.txn, Some(id))?;
         let name = name_in(key);
         let parts = item.parts.as_ref().map(|parts| parts.archived_as.clone()).unwrap_or_default();
@@ -96,20 +191,30 @@ impl FileWriter<'_, '_> {
             state: SourceFileState::Present,
             found_in: self.scan,
             verified_at: None,
-            earlier,
+            earlier: self.earlier_version(new)?,
+            sample: new.sample.clone(),
+            picture: None,
+            failure: None,
+            is_wanted: false,
+            awaits_verdict: false,
+            differs_from: None,
         };
-        let mut record =
-            MaterialRecord { size, source: Some(file.into()), ..MaterialRecord::new(spec, sequence, self.at, None) };
+        let mut record = MaterialRecord {
+            size: *size,
+            source: Some(file.into()),
+            ..MaterialRecord::new(spec, sequence, self.at, None)
+        };
         self.take_key(id, &mut record, item, key)?;
         store_material(self.txn, self.at, id, None, record)
     }
 
-    fn withhold(&mut self, id: &MaterialId, item: &ListedItem) -> Result<(), StateError> {
+    fn withhold(&mut self, id: &MaterialId, item: &ListedItem, sample: Option<String>) -> Result<(), StateError> {
         let file = KnownFile {
             material: id.clone(),
             item: item.clone(),
             state: SourceFileState::Present,
             blake3: None,
+            sample,
             found_in: self.scan,
             has_work: true,
             is_annotated: false,
@@ -119,31 +224,78 @@ impl FileWriter<'_, '_> {
         self.txn.put::<SourceFiles>(&(self.space.clone(), id.clone()), &Some(file))
     }
 
-    fn find(&mut self, id: &MaterialId, item: &ListedItem, key: &str, is_unsure: bool) -> Result<(), ApplyError> {
+    fn find(
+        &mut self,
+        id: &MaterialId,
+        item: &ListedItem,
+        key: &str,
+        is_unsure: bool,
+        sample: Option<&String>,
+    ) -> Result<(), ApplyError> {
         let Some((before, mut file)) = self.load(id)? else {
             return self.follow_deleted(id, Some(item), SourceFileState::Present);
         };
         let mut after = before.clone();
-        let has_moved = file.item.path != item.path;
-        if let Some(old_key) = &before.spec.terms.key
-            && (has_moved || file.state == SourceFileState::Changed)
-        {
-            results::apply::keep_in_folder_runs(self.txn, id, &before, false)?;
-            schedules::owed::add(self.txn, id, &before.spec.terms)?;
-            release_key(self.txn, id, &before)?;
-            // A name that a person has given stays.
-            if before.spec.name == name_in(old_key) {
-                name_in(key).clone_into(&mut after.spec.name);
-            }
-            self.take_key(id, &mut after, item, key)?;
+        if file.item.path != item.path || file.state == SourceFileState::Changed {
+            self.change_key(id, &before, &mut after, item, key)?;
         }
         file.item = item.clone();
         file.state = SourceFileState::Present;
         if is_unsure {
             file.verified_at = None;
+        } else if sample.is_some() {
+            file.sample = sample.cloned();
         }
         after.source = Some(file.into());
         store_material(self.txn, self.at, id, Some(&before), after)
+    }
+
+    fn change_key(
+        &mut self,
+        id: &MaterialId,
+        before: &MaterialRecord,
+        after: &mut MaterialRecord,
+        item: &ListedItem,
+        key: &str,
+    ) -> Result<(), ApplyError> {
+        let Some(old_key) = &before.spec.terms.key else { return Ok(()) };
+        results::apply::keep_in_folder_runs(self.txn, id, before, false)?;
+        schedules::owed::add(self.txn, id, &before.spec.terms)?;
+        release_key(self.txn, id, before)?;
+        // A name that a person has given stays.
+        if after.spec.name == name_in(old_key) {
+            name_in(key).clone_into(&mut after.spec.name);
+        }
+        self.take_key(id, after, item, key)
+    }
+
+    /// Gives a material the file of its copy, which may be in another source. The caller stores it.
+    pub(super) fn take_over(
+        &mut self,
+        id: &MaterialId,
+        before: &MaterialRecord,
+        after: &mut MaterialRecord,
+        copy: &Served,
+    ) -> Result<(), ApplyError> {
+        if !is_filed(before)
+            && let Some(key) = &copy.record.spec.terms.key
+        {
+            if before.spec.terms.space.as_ref() != Some(self.space) {
+                shares::apply::keep_policies(self.txn, id, before)?;
+                after.spec.terms.space = Some(self.space.clone());
+            }
+            self.change_key(id, before, after, &copy.file.item, key)?;
+        }
+        after.size = copy.record.size;
+        after.spec.lineage.parts.clone_from(&copy.record.spec.lineage.parts);
+        if let Some(file) = &mut after.source {
+            file.space.clone_from(self.space);
+            file.item = copy.file.item.clone();
+            file.state = SourceFileState::Present;
+            file.failure.clone_from(&copy.file.failure);
+            file.verified_at = before.blake3.as_ref().and(copy.file.verified_at);
+        }
+        Ok(())
     }
 
     /// An upload keeps its key, so the file gets another then.
@@ -195,11 +347,11 @@ impl FileWriter<'_, '_> {
         Ok(())
     }
 
-    /// Ends a move that was made by copying. The copy's id and links lead to the original.
+    /// Removes an untouched copy, whose id and links then lead to the original.
     fn absorb(&mut self, id: &MaterialId, copy: &MaterialId) -> Result<(), ApplyError> {
         if let Some((before, _)) = self.load(id)?
             && let Some((record, _)) = self.load(copy)?
-            && !has_work(self.txn, copy, &record)?
+            && is_untouched(self.txn, copy, &record)?
         {
             discard(self.txn, self.at, copy)?;
             self.txn.remove::<SourceFiles>(&(self.space.clone(), copy.clone()));
@@ -226,7 +378,18 @@ impl FileWriter<'_, '_> {
         let mut after = before.clone();
         let is_same = *after.blake3.get_or_insert_with(|| checked.blake3.clone()) == checked.blake3;
         if is_same {
-            file.verified_at = Some(self.at);
+            // A verdict comes later, and without another hash.
+            if checked.scan.is_none() || checked.inspection.is_some() {
+                file.verified_at = Some(self.at);
+                file.failure = None;
+            }
+            file.sample = checked.sample.clone().or(file.sample);
+            file.picture = checked.picture.or(file.picture);
+            if checked.scan.is_some() {
+                file.awaits_verdict = false;
+            } else if let Some(found) = &checked.inspection {
+                file.awaits_verdict = found.content != Content::Other;
+            }
         } else {
             // From now on, only its hash identifies it.
             file.item.stamp = Stamp { size: checked.stamp.size, ..Stamp::default() };
@@ -248,8 +411,46 @@ impl FileWriter<'_, '_> {
                 dicom.as_slice(),
             )?;
             self.join_recovered(id)?;
+            follow_bytes(self.txn, self.at, id)?;
+            self.give_population(id)?;
         }
         Ok(is_same)
+    }
+
+    fn give_population(&mut self, id: &MaterialId) -> Result<(), ApplyError> {
+        let population = self.txn.get_record::<Sources>(self.space)?.map_or(0, |source| source.settings.population);
+        if population > 0
+            && let Some((before, _)) = self.load(id)?
+            && before.spec.population < population
+        {
+            let mut after = before.clone();
+            after.spec.population = population;
+            store_material(self.txn, self.at, id, Some(&before), after)?;
+        }
+        Ok(())
+    }
+
+    pub(super) fn note_sample(&mut self, sampled: &SampledFile) -> Result<(), ApplyError> {
+        let id = &sampled.material;
+        let Some((before, file)) = self.load(id)? else { return Ok(()) };
+        // One that has a hash, but is not verified, may have other bytes by now.
+        let is_in_doubt = before.blake3.is_some() && file.verified_at.is_none();
+        if file.item.stamp != sampled.stamp
+            || file.state != SourceFileState::Present
+            || file.sample.is_some()
+            || is_in_doubt
+        {
+            return Ok(());
+        }
+        let source = Some(SourceFile { sample: Some(sampled.sample.clone()), ..file }.into());
+        store_material(self.txn, self.at, id, Some(&before), MaterialRecord { source, ..before.clone() })?;
+        follow_bytes(self.txn, self.at, id).map(drop)
+    }
+
+    pub(super) fn note_read(&mut self, id: &MaterialId, failure: Option<String>) -> Result<(), ApplyError> {
+        let Some((before, file)) = self.load(id)? else { return Ok(()) };
+        let source = Some(SourceFile { failure, ..file }.into());
+        store_material(self.txn, self.at, id, Some(&before), MaterialRecord { source, ..before.clone() })
     }
 
     /// A material that was recovered from its replicas does not know its source, so a scan lists its file once more.
@@ -262,7 +463,7 @@ impl FileWriter<'_, '_> {
             && before.spec.owner.is_none()
             && before.origin.is_none()
             && before.blake3 == listed.blake3
-            && !has_work(self.txn, id, &listed)?
+            && is_untouched(self.txn, id, &listed)?
         {
             store_material(
                 self.txn,
@@ -281,9 +482,4 @@ impl FileWriter<'_, '_> {
         let source = Some(SourceFile { verified_at: None, ..file }.into());
         store_material(self.txn, self.at, id, Some(&before), MaterialRecord { source, ..before.clone() })
     }
-}
-
-fn name_in(key: &str) -> &str {
-    let name = key.rsplit('/').next().unwrap_or(key);
-    &name[..name.floor_char_boundary(NAME_LEN_MAX)]
 }

@@ -1,6 +1,6 @@
 //! Keeps the tables of sources in step with their materials.
 
-use super::records::{SourceChecks, SourceFile, SourceFiles, Sources, TotalsOfSources};
+use super::records::{SourceChecks, SourceFile, SourceFiles, SourceSamples, Sources, TotalsOfSources};
 use crate::{
     apply_error::{ApplyError, reject},
     materials::records::MaterialRecord,
@@ -20,16 +20,27 @@ use microtome_proto::{
 pub(super) const WANTED: u64 = 0;
 /// The turn of the other unverified files. That of a verified one is its time.
 pub(super) const UNVERIFIED: u64 = 1;
+/// The turn of a verified file without its verdict.
+pub(super) const UNJUDGED: u64 = 2;
+/// The turn of a file whose last read has failed.
+pub(super) const FAILED: u64 = 3;
 
 pub(crate) fn add_to_index(
     index: &mut IndexEntries,
     id: &MaterialId,
     record: &MaterialRecord,
 ) -> Result<(), StateError> {
+    if let Some(sample) = record.source.as_ref().and_then(|file| file.sample.clone())
+        && !record.is_deleted()
+    {
+        index.add::<SourceSamples>(&(sample, id.clone()), &())?;
+    }
     let Some(file) = record.present_source() else { return Ok(()) };
     let turn = match file.verified_at {
+        _ if file.failure.is_some() => FAILED,
+        Some(_) if file.awaits_verdict => UNJUDGED,
         Some(at) => at.as_millis().unsigned_abs(),
-        None if record.accessed_at.is_some() || record.spec.population > 0 => WANTED,
+        None if file.is_wanted || record.accessed_at.is_some() || record.spec.population > 0 => WANTED,
         None => UNVERIFIED,
     };
     index.add::<SourceChecks>(&(file.space.clone(), (turn, id.clone())), &())
@@ -45,6 +56,12 @@ pub(crate) fn update(
     let Some(record) = after.or(before) else { return Ok(()) };
     let Some(file) = &record.source else { return Ok(()) };
     let key = (file.space.clone(), id.clone());
+    if let Some(former) = before.and_then(|before| before.source.as_ref()).filter(|former| former.space != file.space) {
+        txn.remove::<SourceFiles>(&(former.space.clone(), id.clone()));
+        txn.put::<SourceFiles>(&key, &None)?;
+        update_totals(txn, &former.space, before, None)?;
+        return update_totals(txn, &file.space, None, after);
+    }
     if before.is_none_or(|before| before.source.is_none()) {
         txn.put::<SourceFiles>(&key, &None)?;
     } else if after.is_none() {
@@ -56,20 +73,29 @@ pub(crate) fn update(
             txn.put::<Sources>(&file.space, &source)?;
         }
     }
+    update_totals(txn, &file.space, before, after)
+}
+
+fn update_totals(
+    txn: &mut StateTransaction<'_>,
+    space: &String,
+    before: Option<&MaterialRecord>,
+    after: Option<&MaterialRecord>,
+) -> Result<(), StateError> {
     let [old, new] = [before, after].map(contribution);
     if old == new {
         return Ok(());
     }
-    let mut totals = txn.get_record::<TotalsOfSources>(&file.space)?.unwrap_or_default();
+    let mut totals = txn.get_record::<TotalsOfSources>(space)?.unwrap_or_default();
     let SourceTotals { files, bytes, only_in_source, unverified, unverified_bytes, offline, .. } = &mut totals;
     for (nth, total) in [files, bytes, only_in_source, unverified, unverified_bytes, offline].into_iter().enumerate() {
         *total = total.saturating_add(new[nth]).saturating_sub(old[nth]);
     }
     if totals == SourceTotals::default() {
-        txn.remove::<TotalsOfSources>(&file.space);
+        txn.remove::<TotalsOfSources>(space);
         return Ok(());
     }
-    txn.put::<TotalsOfSources>(&file.space, &totals)
+    txn.put::<TotalsOfSources>(space, &totals)
 }
 
 /// Returns what scans have found since a material was deleted, unless they have forgotten it.
@@ -130,6 +156,7 @@ pub(super) fn known(id: &MaterialId, record: &MaterialRecord, file: &SourceFile)
         item: file.item.clone(),
         state: file.state,
         blake3: record.blake3.clone(),
+        sample: file.sample.clone(),
         found_in: file.found_in,
         has_work: false,
         is_annotated: false,

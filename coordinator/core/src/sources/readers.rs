@@ -1,8 +1,9 @@
 //! Which nodes reach a source. Like heartbeats, this is only in the leader's memory.
 
-use super::records::{SourceRecord, Sources};
+use super::records::{SourceRecord, Sources, TotalsOfSources};
 use crate::{
-    cluster::records::awaits_review,
+    cluster::records::{Meta, awaits_review},
+    compat::since,
     materials::records::MaterialRecord,
     nodes::{
         observations::Observations,
@@ -14,7 +15,8 @@ use crate::{
 };
 use microtome_proto::{
     NodeId,
-    internal::sources::{Reach, SourceOrder},
+    internal::sources::{ListingRules, Reach, SourceOrder},
+    source::path_within,
 };
 use std::collections::BTreeMap;
 
@@ -87,6 +89,11 @@ impl ClusterSnapshot<'_> {
         Ok(readers.filter_map(|node| Some((node.clone(), statuses.get(node)?.record.url.clone()))).collect())
     }
 
+    pub fn reaches_source(&self, node: &NodeId, space: &str) -> Result<bool, StateError> {
+        let Some(reach) = self.observations.sources.get(space) else { return Ok(false) };
+        Ok(reach.readers(&self.statuses()?).contains(&node))
+    }
+
     /// There is none at a standby, nor before a restore is reviewed, when files with replicas may still be recovered.
     pub fn keeper(&self, space: &str) -> Result<Option<NodeId>, StateError> {
         let Some(reach) = self.observations.sources.get(space) else { return Ok(None) };
@@ -97,6 +104,37 @@ impl ClusterSnapshot<'_> {
         Ok(reach.candidates(&statuses).first().map(|(node, _)| NodeId::clone(node)))
     }
 
+    fn listing_rules(&self, source: &SourceRecord) -> Result<Option<ListingRules>, StateError> {
+        if self.view.get_record::<Meta>(&())?.unwrap_or_default().protocol() < since::FINDINGS {
+            return Ok(None);
+        }
+        let mut nested = BTreeMap::new();
+        for space in &source.nested {
+            if let Some(other) = self.view.get_record::<Sources>(space)?
+                && !other.is_detached
+                && let Some(folder) = path_within(&source.settings.location, &other.settings.location)
+            {
+                nested.insert(folder, space.clone());
+            }
+        }
+        let settings = &source.settings;
+        Ok(Some(ListingRules { exclude: settings.exclude.clone(), follows_links: settings.follows_links, nested }))
+    }
+
+    /// Returns, for each source, its readers and the number of files that only they can read.
+    pub(crate) fn files_only_in_sources(
+        &self,
+        statuses: &NodeStatuses<'_>,
+    ) -> Result<Vec<(Vec<NodeId>, u64)>, StateError> {
+        let mut all = Vec::new();
+        for entry in self.view.scan_records::<TotalsOfSources>(&[], None) {
+            let (space, totals) = entry?;
+            let readers = self.observations.sources.get(&space).map(|reach| reach.readers(statuses));
+            all.push((readers.into_iter().flatten().cloned().collect(), totals.only_in_source));
+        }
+        Ok(all)
+    }
+
     pub fn source_orders(&self, node: &NodeId) -> Result<Vec<SourceOrder>, StateError> {
         let mut orders = Vec::new();
         for entry in self.view.scan_records::<Sources>(&[], None) {
@@ -104,6 +142,7 @@ impl ClusterSnapshot<'_> {
             if source.admits(node) {
                 orders.push(SourceOrder {
                     is_keeper: self.keeper(&space)?.as_ref() == Some(node),
+                    rules: self.listing_rules(&source)?,
                     landmarks: if source.scans.accepts_missing() { Vec::new() } else { source.scans.landmarks },
                     place: source.settings.place,
                     space,

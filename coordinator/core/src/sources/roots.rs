@@ -26,6 +26,9 @@ impl SourceRoot {
             scan_every_s: if is_folder { FOLDER_SCAN_S } else { BUCKET_SCAN_S },
             verify_every_s: if is_folder { FOLDER_VERIFY_S } else { 0 },
             nodes: Vec::new(),
+            exclude: Vec::new(),
+            follows_links: false,
+            population: 0,
         }
     }
 }
@@ -50,6 +53,9 @@ pub fn resolve(
         scan_every_s: request.scan_every_s.unwrap_or(before.scan_every_s),
         verify_every_s: request.verify_every_s.unwrap_or(before.verify_every_s),
         nodes: request.nodes.unwrap_or(before.nodes),
+        exclude: request.exclude.unwrap_or(before.exclude),
+        follows_links: request.follow_links.unwrap_or(before.follows_links),
+        population: request.population.unwrap_or(before.population),
         ..new
     })
 }

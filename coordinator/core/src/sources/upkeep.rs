@@ -1,23 +1,22 @@
 //! Tells the keeper of a source when to scan, what is known, and what to hash.
 
 use super::{
-    index::{UNVERIFIED, WANTED, known},
-    records::{SourceChecks, SourceFiles, SourceRecord},
+    index::{FAILED, UNJUDGED, UNVERIFIED, WANTED, known},
+    records::{ScanNotes, SourceChecks, SourceFiles, SourceRecord},
+    work::{has_work, is_annotated},
 };
 use crate::{
-    annotations::records::AnnotationTotals,
-    listing::records::{InScope, ListScope},
     materials::records::{MaterialRecord, Materials},
     state::{
         key_encoding,
         reader::{StateError, StateReader, TableReader as _},
     },
-    worklist::records::{Notes, Topic},
 };
 use microtome_proto::{
     MaterialId, Timestamp,
-    internal::sources::{CheckPosition, KnownFile, ScanOrder, SourceMaterial},
+    internal::sources::{CheckPosition, FileTask, KnownFile, ScanNote, ScanOrder, SourceMaterial},
 };
+use std::ops::RangeInclusive;
 
 const KNOWN_PER_PAGE: usize = 1_000;
 const CHECKS_PER_PAGE: usize = 64;
@@ -25,6 +24,8 @@ const CHECKS_PER_PAGE: usize = 64;
 const RETRY_MS: u64 = 3_000;
 /// Scans that nobody has asked for pause this many times as long as they take.
 const PAUSE_FACTOR: u64 = 5;
+/// The year 3000, which no id has reached.
+const LAST_MS: i64 = 32_503_680_000_000;
 
 impl SourceRecord {
     /// `is_first` is set by a keeper that has just started, or found the source again.
@@ -46,52 +47,106 @@ impl SourceRecord {
             request: scans.requested,
             revision: scans.revision.clone(),
             accepts_missing: scans.accepts_missing(),
+            outside_changes: scans.outside_changes,
         })
     }
 
-    /// Returns the next files to hash: those that somebody uses, or else the others and those whose last check is too old.
-    pub fn unchecked(
+    /// Returns the next files for a task.
+    pub fn due(
         &self,
         view: &dyn StateReader,
         space: &str,
         at: Timestamp,
-        are_wanted: bool,
+        task: FileTask,
         after: Option<CheckPosition>,
-    ) -> Result<Vec<(CheckPosition, SourceMaterial)>, StateError> {
-        let turns = match self.settings.verify_every_s {
-            _ if are_wanted => WANTED..=WANTED,
-            0 => UNVERIFIED..=UNVERIFIED,
-            seconds => {
-                UNVERIFIED..=at.as_millis().unsigned_abs().saturating_sub(u64::from(seconds) * 1_000).max(UNVERIFIED)
-            }
+    ) -> Result<Vec<DueFile>, StateError> {
+        let turn = match task {
+            FileTask::Sample => return unsampled(view, space, after),
+            FileTask::HashWanted => WANTED,
+            FileTask::Hash => UNVERIFIED,
+            FileTask::Judge => UNJUDGED,
+            FileTask::Retry => FAILED,
         };
-        let after = after.map(|after| (space.to_owned(), after));
-        let mut files = Vec::new();
-        for key in view.scan_keys::<SourceChecks>(&key_encoding::text(space), after.as_ref()) {
-            let (_, (turn, id)) = key?;
-            if turn > *turns.end() || files.len() == CHECKS_PER_PAGE {
-                break;
-            }
-            if turns.contains(&turn)
-                && let Some(record) = view.get_record::<Materials>(&id)?
-            {
-                files.extend(record.for_reader(&id).map(|file| ((turn, id), file)));
-            }
+        let files = in_turns(view, space, turn..=turn, after.clone())?;
+        if task != FileTask::Hash || !files.is_empty() || self.settings.verify_every_s == 0 {
+            return Ok(files);
         }
-        Ok(files)
+        let too_old = at.as_millis().unsigned_abs().saturating_sub(u64::from(self.settings.verify_every_s) * 1_000);
+        in_turns(view, space, FAILED + 1..=too_old, after)
     }
+}
+
+type DueFile = (CheckPosition, SourceMaterial);
+
+fn in_turns(
+    view: &dyn StateReader,
+    space: &str,
+    turns: RangeInclusive<u64>,
+    after: Option<CheckPosition>,
+) -> Result<Vec<DueFile>, StateError> {
+    let turn_before = turns.start().checked_sub(1);
+    let last_possible = MaterialId::from_random(Timestamp::from_millis(LAST_MS), u128::MAX);
+    let after = after.filter(|(turn, _)| turn >= turns.start()).or(turn_before.map(|turn| (turn, last_possible)));
+    let after = after.map(|after| (space.to_owned(), after));
+    let mut files = Vec::new();
+    for key in view.scan_keys::<SourceChecks>(&key_encoding::text(space), after.as_ref()) {
+        let (_, (turn, id)) = key?;
+        if turn > *turns.end() || files.len() == CHECKS_PER_PAGE {
+            break;
+        }
+        if turns.contains(&turn)
+            && let Some(record) = view.get_record::<Materials>(&id)?
+        {
+            files.extend(record.for_reader(&id).map(|file| ((turn, id), file)));
+        }
+    }
+    Ok(files)
+}
+
+/// In the order of their ids, which is that of their listing. The keeper goes on after the last one that it has seen.
+fn unsampled(view: &dyn StateReader, space: &str, after: Option<CheckPosition>) -> Result<Vec<DueFile>, StateError> {
+    let after = after.map(|(_, id)| (space.to_owned(), id));
+    let mut files = Vec::new();
+    for key in view.scan_keys::<SourceFiles>(&key_encoding::text(space), after.as_ref()) {
+        let (_, id) = key?;
+        if let Some(record) = view.get_record::<Materials>(&id)?
+            && let Some(file) = record.for_reader(&id)
+            && !file.has_sample
+            && !file.has_failed
+        {
+            files.push(((0, id), file));
+        }
+        if files.len() == CHECKS_PER_PAGE {
+            break;
+        }
+    }
+    Ok(files)
 }
 
 impl MaterialRecord {
     pub fn for_reader(&self, id: &MaterialId) -> Option<SourceMaterial> {
+        let file = self.present_source()?;
         Some(SourceMaterial {
             material: id.clone(),
-            item: self.present_source()?.item.clone(),
+            item: file.item.clone(),
             size: self.size,
             blake3: self.blake3.clone(),
             description: self.description(),
+            has_sample: file.sample.is_some(),
+            has_failed: file.failure.is_some(),
         })
     }
+}
+
+pub fn scan_notes(
+    view: &dyn StateReader,
+    space: &str,
+    after: Option<String>,
+) -> Result<Vec<(String, ScanNote)>, StateError> {
+    let after = after.map(|after| (space.to_owned(), after));
+    let prefix = key_encoding::text(space);
+    let entries = view.scan_records::<ScanNotes>(&prefix, after.as_ref()).take(KNOWN_PER_PAGE);
+    entries.map(|entry| entry.map(|((_, path), note)| (path, note))).collect()
 }
 
 pub fn known_files(
@@ -116,18 +171,4 @@ pub fn known_files(
         }
     }
     Ok(files)
-}
-
-fn is_annotated(view: &dyn StateReader, id: &MaterialId) -> Result<bool, StateError> {
-    Ok(view.get_record::<AnnotationTotals>(id)?.is_some())
-}
-
-pub(super) fn has_work(view: &dyn StateReader, id: &MaterialId, record: &MaterialRecord) -> Result<bool, StateError> {
-    // Its name, place, population and holds are parts of its description.
-    Ok(!record.part_versions.is_empty()
-        || !record.spec.lineage.claims.is_empty()
-        || !record.spec.terms.metadata.is_empty()
-        || is_annotated(view, id)?
-        || view.scan_keys::<Notes>(&Topic::Material(id.clone()).prefix(), None).next().is_some()
-        || view.scan_keys::<InScope>(&key_encoding::text(&ListScope::RunsOn(id).text()), None).next().is_some())
 }

@@ -1,6 +1,9 @@
 //! API representations of sources and their files.
 
-use super::records::{SourceRecord, Sources, TotalsOfSources};
+use super::{
+    findings::{count_failed_reads, count_questions},
+    records::{SourceRecord, Sources, TotalsOfSources},
+};
 use crate::{
     cluster::records::awaits_review,
     materials::records::MaterialRecord,
@@ -39,6 +42,11 @@ impl ClusterSnapshot<'_> {
         }
         source.problem = source.problem.or_else(|| record.scans.failure().cloned());
         source.totals = self.view.get_record::<TotalsOfSources>(&space)?.unwrap_or_default();
+        source.questions = count_questions(self.view, &space)?;
+        source.failed_reads = count_failed_reads(self.view, &space)?;
+        source.exclude = record.settings.exclude;
+        source.follows_links = record.settings.follows_links;
+        source.population = record.settings.population;
         source.space = space;
         source.location = record.settings.location;
         source.is_detached = record.is_detached;
@@ -79,6 +87,7 @@ pub(crate) fn in_source(
     shown.is_only_copy = record.is_only_in_source();
     shown.readers = readers.filter_map(|node| Some(statuses.get(node)?.record.url.clone())).collect();
     shown.earlier.clone_from(&file.earlier);
+    shown.failure.clone_from(&file.failure);
     Some(shown)
 }
 

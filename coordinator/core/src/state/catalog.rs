@@ -70,7 +70,7 @@ catalog! {
     second_sites::conflicts { Conflicts }
     second_sites::records { Sites, Ties }
     shares::records { Shares }
-    sources::records { Sources, SourceFiles, SourceChecks, TotalsOfSources }
+    sources::records { Sources, SourceFiles, SourceChecks, TotalsOfSources, SourceSamples, ScanNotes, SourceQuestions }
     spaces::records { Spaces, FormerAddresses, SpaceTotals, OwnerTotals, MaterialsBySpace, FilesByKey, MaterialsByHash
         }
     standby::records { SiteRole, CommonRecords }

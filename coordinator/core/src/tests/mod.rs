@@ -50,6 +50,7 @@ mod run_placement;
 mod runs;
 mod simulated_cluster;
 mod slips;
+mod sources;
 mod spaces;
 mod stored_format;
 mod surplus_replicas;

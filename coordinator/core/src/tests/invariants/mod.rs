@@ -125,7 +125,7 @@ pub(super) fn check_site(view: &MemoryState, is_mirrored: bool) {
         assert!(receiving <= 1 && (verified + damaged == 0 || material.blake3.is_some()), "{id}: {material:?}");
         assert!(!deleted || count(ReplicaState::Dropping) == material.replicas.len(), "{id}: {material:?}");
         let waits = receiving == 1 || material.pending_parts().is_some();
-        assert!(deleted || material.blake3.is_some() || waits, "{id} waits for nothing: {material:?}");
+        assert!(deleted || material.is_complete() || waits, "{id} waits for nothing: {material:?}");
         let population = if material.is_archived() { 0 } else { material.spec.population as usize };
         assert!(!material.is_archived() || material.verified_archive().is_some(), "{id}: {material:?}");
         if deleted || verified != population || material.replicas.len() != population {

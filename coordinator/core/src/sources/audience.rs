@@ -1,0 +1,43 @@
+//! Whether work would reach other people in another place.
+
+use super::work::has_links;
+use crate::{
+    spaces::records::{CaseOrSpace, space_or_default},
+    state::reader::{StateError, StateReader},
+};
+use microtome_proto::{
+    share::ShareTarget,
+    space::{SpaceRole, Visibility},
+};
+
+/// `None` stands for an uploader's own files. Where it is hard to tell, the answer is yes.
+pub(super) fn has_new_readers(
+    view: &dyn StateReader,
+    from: Option<&CaseOrSpace>,
+    to: Option<&CaseOrSpace>,
+) -> Result<bool, StateError> {
+    if from == to {
+        return Ok(false);
+    }
+    let (Some(CaseOrSpace::Space(from)), Some(CaseOrSpace::Space(to))) = (from, to) else { return Ok(true) };
+    if has_links(view, &ShareTarget::Space(to.clone()))? {
+        return Ok(true);
+    }
+    let from = space_or_default(view, from)?.settings;
+    let to = space_or_default(view, to)?.settings;
+    if !from.hide.is_nothing() || !from.hide_from.is_empty() {
+        let is_alike = from.visibility == to.visibility
+            && from.members == to.members
+            && from.hide == to.hide
+            && from.hide_from == to.hide_from;
+        return Ok(!is_alike);
+    }
+    Ok(match (from.visibility, to.visibility) {
+        (Visibility::Anonymous, _) | (Visibility::Public, Visibility::Public | Visibility::Private) => false,
+        (Visibility::Private, Visibility::Private) => {
+            let reads = |role: &SpaceRole| *role != SpaceRole::Dropper;
+            to.members.iter().any(|(member, role)| reads(role) && !from.members.get(member).is_some_and(reads))
+        }
+        _ => true,
+    })
+}

@@ -1,0 +1,152 @@
+//! Notices that a slide which has gone is still served as another material, in any source, and joins the two or asks.
+
+use super::{
+    audience::has_new_readers,
+    merging::Pair,
+    records::{Question, SourceFile, SourceQuestions, SourceSamples, Sources},
+    work::{has_links, has_work_or_links, is_annotated, want},
+};
+use crate::{
+    apply_error::ApplyError,
+    materials::records::{MaterialRecord, Materials},
+    spaces::records::CaseOrSpace,
+    state::{
+        key_encoding,
+        reader::{StateError, StateReader, TableReader as _},
+        transaction::StateTransaction,
+    },
+};
+use microtome_proto::{MaterialId, Timestamp, share::ShareTarget, source::SourceFileState};
+
+/// Of the files with one sample. A source may have thousands of equal small files.
+const TWINS_MAX: usize = 32;
+
+/// A material with its file in a source.
+#[derive(Debug, Clone)]
+pub(super) struct Served {
+    pub(super) id: MaterialId,
+    pub(super) record: MaterialRecord,
+    pub(super) file: SourceFile,
+    /// Whether its file is missing, has changed, or is in a detached source.
+    pub(super) is_gone: bool,
+}
+
+impl Served {
+    /// Leaves out what is deleted or in the trash.
+    pub(super) fn load(view: &dyn StateReader, id: &MaterialId) -> Result<Option<Self>, StateError> {
+        let Some(record) = view.get_record::<Materials>(id)? else { return Ok(None) };
+        let Some(file) = record.source.as_deref().cloned() else { return Ok(None) };
+        if record.is_deleted() || record.trashed_until.is_some() {
+            return Ok(None);
+        }
+        let is_detached = view.get_record::<Sources>(&file.space)?.is_none_or(|source| source.is_detached);
+        let is_gone = is_detached || file.state != SourceFileState::Present;
+        Ok(Some(Self { id: id.clone(), record, file, is_gone }))
+    }
+
+    pub(super) fn place(&self) -> Option<CaseOrSpace> {
+        CaseOrSpace::of(&self.record.spec.terms)
+    }
+}
+
+/// What is known about two files with the same sample.
+#[derive(PartialEq, Eq)]
+enum Likeness {
+    Same,
+    Likely,
+    /// The hash of the copy will tell.
+    Pending,
+    Other,
+}
+
+fn likeness(Pair { original, copy }: &Pair) -> Likeness {
+    let (one, other) = (&original.file.item, &copy.file.item);
+    match (&original.record.blake3, &copy.record.blake3) {
+        (Some(_), None) => Likeness::Pending,
+        (Some(known), Some(found)) if known == found => Likeness::Same,
+        // The hash of a slide of several files depends on their names.
+        (Some(_), Some(_)) if one.parts.is_some() => Likeness::Likely,
+        (Some(_), Some(_)) => Likeness::Other,
+        (None, _) if one.path == other.path || one.stamp.has_inode_of(&other.stamp) => Likeness::Same,
+        (None, _) => Likeness::Likely,
+    }
+}
+
+/// Returns why a person must decide, if one must.
+fn doubt(view: &dyn StateReader, pair: &Pair) -> Result<Option<String>, StateError> {
+    let Pair { original, copy } = pair;
+    let place = pair.place(view)?;
+    let original_has_work = has_work_or_links(view, &original.id, &original.record)?;
+    if original_has_work {
+        if likeness(pair) == Likeness::Likely {
+            return Ok(Some("it seems to have the bytes of a slide that has gone, but no hash proves that".to_owned()));
+        }
+        let has_guests = original.place() != copy.place() && has_links(view, &ShareTarget::Material(copy.id.clone()))?;
+        if has_guests || has_new_readers(view, original.place().as_ref(), place.as_ref())? {
+            return Ok(Some(
+                "it has the bytes of a slide that has gone, whose work would reach other people here".to_owned(),
+            ));
+        }
+    }
+    if has_work_or_links(view, &copy.id, &copy.record)? && has_new_readers(view, copy.place().as_ref(), place.as_ref())?
+    {
+        return Ok(Some(
+            "it has the bytes of a slide that has gone, where its own work would reach other people".to_owned(),
+        ));
+    }
+    if is_annotated(view, &original.id)? && is_annotated(view, &copy.id)? {
+        return Ok(Some("it has the bytes of a slide that has gone, and both have annotations".to_owned()));
+    }
+    Ok(pair.conflict(view)?.map(|conflict| format!("it has the bytes of a slide that has gone, but {conflict}")))
+}
+
+/// Returns the pairs that a file may form, those within one source first.
+fn pairs_of(view: &dyn StateReader, own: &Served) -> Result<Vec<Pair>, StateError> {
+    let Some(sample) = &own.file.sample else { return Ok(Vec::new()) };
+    let mut pairs = Vec::new();
+    for key in view.scan_keys::<SourceSamples>(&key_encoding::text(sample), None).take(TWINS_MAX) {
+        let (_, id) = key?;
+        if id != own.id
+            && let Some(twin) = Served::load(view, &id)?
+            && twin.is_gone != own.is_gone
+        {
+            let (original, copy) = if own.is_gone { (own.clone(), twin) } else { (twin, own.clone()) };
+            pairs.push(Pair { original, copy });
+        }
+    }
+    pairs.retain(|pair| {
+        pair.copy.file.differs_from.as_ref() != Some(&pair.original.id) && likeness(pair) != Likeness::Other
+    });
+    pairs.sort_by_key(|pair| pair.original.file.space != pair.copy.file.space);
+    Ok(pairs)
+}
+
+/// Looks for the twins of a file that has gone, or whose content has become known. Returns the file with which a gone one was joined.
+pub(super) fn follow_bytes(
+    txn: &mut StateTransaction<'_>,
+    at: Timestamp,
+    id: &MaterialId,
+) -> Result<Option<SourceFile>, ApplyError> {
+    let Some(own) = Served::load(txn, id)? else { return Ok(None) };
+    let mut question = None;
+    for pair in pairs_of(txn, &own)? {
+        if likeness(&pair) == Likeness::Pending {
+            if has_work_or_links(txn, &pair.original.id, &pair.original.record)? {
+                want(txn, at, &pair.copy.id)?;
+                return Ok(None);
+            }
+        } else if let Some(reason) = doubt(txn, &pair)? {
+            question.get_or_insert((pair, reason));
+        } else {
+            let survivor = pair.merge(txn, at)?;
+            // Several duplicates may have gone.
+            follow_bytes(txn, at, &survivor)?;
+            return Ok(own.is_gone.then_some(pair.copy.file));
+        }
+    }
+    if let Some((Pair { original, copy }, reason)) = question {
+        let question = Question { earlier: original.id, reason, picture: copy.file.picture, withheld: None };
+        txn.put::<SourceQuestions>(&(copy.file.space, copy.id), &question)?;
+    }
+    Ok(None)
+}
