@@ -580,3 +580,8 @@ pub(crate) fn create_user_token(id: impl Display, body: &impl Serialize) -> Resu
 
 /// Shows the secret that signs the webhooks to an address.
 pub(crate) fn show_webhook_secret(body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::POST, "/v1/webhook-secrets").json(body) }
+
+/// x
+pub(crate) fn list_findings(space: impl Display) -> Call { Call::new(Method::GET, format!("/v1/sources/{space}/findings", space = segment(space))) }
+/// x
+pub(crate) fn answer_findings(space: impl Display, body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::POST, format!("/v1/sources/{space}/answers", space = segment(space))).json(body) }

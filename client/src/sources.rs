@@ -4,7 +4,9 @@ use crate::{ByteStream, Client, ClientError, generated_requests, transport::Call
 use microtome_proto::{
     MaterialId, NodeId,
     internal::sources::SourceCall,
+    page::{Page, PageQuery},
     source::{AttachSource, RequestScan, Source},
+    source_findings::{AnswerFindings, AnsweredFindings, Finding},
 };
 use serde::de::DeserializeOwned;
 
@@ -39,6 +41,26 @@ impl Client {
     /// `forbidden` for all but administrators.
     pub async fn scan_source(&self, space: &str, request: &RequestScan) -> Result<Source, ClientError> {
         self.send_json(&generated_requests::scan_source(space, request)?).await
+    }
+
+    /// `GET /v1/sources/{space}/findings`.
+    ///
+    /// # Errors
+    /// `forbidden` for all but administrators.
+    pub async fn findings(&self, space: &str, page: &PageQuery) -> Result<Page<Finding>, ClientError> {
+        self.page(generated_requests::list_findings(space), page).await
+    }
+
+    /// `POST /v1/sources/{space}/answers`.
+    ///
+    /// # Errors
+    /// `forbidden` for all but administrators.
+    pub async fn answer_findings(
+        &self,
+        space: &str,
+        request: &AnswerFindings,
+    ) -> Result<AnsweredFindings, ClientError> {
+        self.send_json(&generated_requests::answer_findings(space, request)?).await
     }
 
     /// `POST /v1/sources/{space}/detach`.

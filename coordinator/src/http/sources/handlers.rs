@@ -16,7 +16,7 @@ use crate::{
 use axum::{Extension, extract::State};
 use microtome_proto::{
     Code, Problem,
-    limits::FILE_KEY_LEN_MAX,
+    limits::{FILE_KEY_LEN_MAX, POPULATION_MAX, SOURCE_PATTERNS_MAX},
     source::{AttachSource, RequestScan, Source},
 };
 use microtome_server::{
@@ -47,13 +47,21 @@ pub(super) async fn attach(
     if request.location.len() > FILE_KEY_LEN_MAX {
         return Err(validate::bad_request(format!("location has more than {FILE_KEY_LEN_MAX} bytes")));
     }
+    let patterns = request.exclude.as_deref().unwrap_or_default();
+    if patterns.len() > SOURCE_PATTERNS_MAX || patterns.iter().any(|it| !(1..=FILE_KEY_LEN_MAX).contains(&it.len())) {
+        let limit = format!("exclude takes up to {SOURCE_PATTERNS_MAX} patterns of 1 to {FILE_KEY_LEN_MAX} bytes");
+        return Err(validate::bad_request(limit));
+    }
+    if request.population > Some(POPULATION_MAX) {
+        return Err(validate::bad_request(format!("population must be at most {POPULATION_MAX}")));
+    }
     for node in request.nodes.iter().flatten() {
         if app.read_state(|view| view.get_record::<Nodes>(node))?.is_none() {
             return Err(Problem::new(Code::NotFound, format!("there is no node {node}")));
         }
     }
     let earlier = app.read(|snapshot| snapshot.view.get_record::<Sources>(&space)).await?;
-    let settings = roots::resolve(&app.config.source_roots, request, earlier.map(|source| source.settings))?;
+    let settings = roots::resolve(&app.config.source_roots.get(), request, earlier.map(|source| source.settings))?;
     app.administer_source(by, space, SourceCommand::Attach(settings)).await
 }
 
@@ -88,9 +96,17 @@ impl App {
     }
 
     async fn administer_source(&self, by: Option<Actor>, space: String, step: SourceCommand) -> Shown {
-        let is_scan = matches!(step, SourceCommand::RequestScan(_));
+        let keeps_its_place = match &step {
+            SourceCommand::Attach(settings) => {
+                let earlier = self.read_state(|view| view.get_record::<Sources>(&space))?;
+                earlier.is_some_and(|it| {
+                    (it.settings.place, it.settings.nodes) == (settings.place.clone(), settings.nodes.clone())
+                })
+            }
+            step => *step != SourceCommand::Detach,
+        };
         self.change_source(by, &space, step).await?;
-        if !is_scan {
+        if !keeps_its_place {
             self.control.observe(|observed| observed.sources.remove(&space));
         }
         self.control.notify_nodes(self.control.nodes_up()?.iter().map(|(node, _)| node));

@@ -1,5 +1,6 @@
 //! Sources.
 
+mod findings;
 mod handlers;
 mod holds;
 pub(super) mod node_calls;

@@ -7,7 +7,7 @@ use crate::{
         sources::{
             commands::SourceCommand,
             records::{SourceRecord, SourceSettings, Sources},
-            upkeep::known_files,
+            upkeep::{known_files, scan_notes},
             views::offline,
         },
         standby::records::is_standby,
@@ -22,11 +22,14 @@ use axum::{
 use microtome_proto::{
     Code, MaterialId, NodeId, Problem, Timestamp,
     account::Confidential,
-    internal::sources::{FileChange, OpenOrder, Reach, SourceCall, SourceOrder, Upkeep},
+    internal::sources::{FileChange, FileTask, NewFile, OpenOrder, Reach, SourceCall, SourceOrder, Upkeep},
     token::{Pass, Transfer},
 };
 use microtome_server::extract::{Json, Path};
 use std::collections::BTreeMap;
+
+/// Of the cause of a failed read.
+const CAUSE_CHARS_MAX: usize = 400;
 
 /// `POST /internal/v1/nodes/{id}/sources`.
 pub(in crate::http) async fn answer(
@@ -44,6 +47,7 @@ pub(in crate::http) async fn answer(
             }
             Ok(json(()))
         }
+        SourceCall::Read(id, failure) => note_read(&app, &node, id, failure).await.map(json),
         SourceCall::Upkeep(space, step) => {
             if app.read_local(|snapshot| snapshot.keeper(&space))?.as_ref() != Some(&node) {
                 return Err(Problem::new(
@@ -56,13 +60,25 @@ pub(in crate::http) async fn answer(
     }
 }
 
+async fn note_read(app: &App, node: &NodeId, id: MaterialId, failure: Option<String>) -> Result<(), Problem> {
+    let record = app.read_state(|view| view.get_record::<Materials>(&id))?;
+    let Some(file) = record.and_then(|record| record.source) else { return Ok(()) };
+    let failure = failure.map(|cause| cause.chars().take(CAUSE_CHARS_MAX).collect());
+    // Many readers may report one failure.
+    if file.failure == failure || !app.read_local(|snapshot| snapshot.reaches_source(node, &file.space))? {
+        return Ok(());
+    }
+    app.change_source(None, &file.space, SourceCommand::Read(id, failure)).await
+}
+
 fn json(value: impl serde::Serialize) -> Response {
     axum::Json(value).into_response()
 }
 
 /// Attaches the roots that name a space, and notes those that have moved.
 async fn follow_configuration(app: &App, sources: &BTreeMap<String, SourceRecord>) -> Result<(), Problem> {
-    for root in &app.config.source_roots {
+    let roots = app.config.source_roots.get();
+    for root in roots.iter() {
         if let Some(space) = &root.space
             && !sources.contains_key(space)
         {
@@ -71,7 +87,7 @@ async fn follow_configuration(app: &App, sources: &BTreeMap<String, SourceRecord
     }
     for (space, source) in sources.iter().filter(|(_, source)| !source.is_detached) {
         let SourceSettings { place, location: known, .. } = &source.settings;
-        if let Some(root) = app.config.source_roots.iter().find(|root| root.name == place.root)
+        if let Some(root) = roots.iter().find(|root| root.name == place.root)
             && let SourceSettings { location, .. } = root.settings(place.folder.clone())
             && location != *known
         {
@@ -129,12 +145,22 @@ async fn upkeep(app: &App, space: String, step: Upkeep) -> Result<Response, Prob
     match step {
         Upkeep::BeginScan { is_first } => Ok(json(source.scan_order(now, is_first))),
         Upkeep::Known { after } => app.scan(move |snapshot| known_files(snapshot.view, &space, after)).await.map(json),
-        Upkeep::Unchecked { are_wanted, after } => {
-            app.read_state(|view| source.unchecked(view, &space, now, are_wanted, after)).map(json)
+        Upkeep::Notes { after } => app.scan(move |snapshot| scan_notes(snapshot.view, &space, after)).await.map(json),
+        Upkeep::Due { task: FileTask::Sample, after } => {
+            app.scan(move |snapshot| source.due(snapshot.view, &space, now, FileTask::Sample, after)).await.map(json)
         }
+        Upkeep::Due { task, after } => app.read_state(|view| source.due(view, &space, now, task, after)).map(json),
+        Upkeep::Unchecked { are_wanted, after } => {
+            let task = if are_wanted { FileTask::HashWanted } else { FileTask::Hash };
+            app.read_state(|view| source.due(view, &space, now, task, after)).map(json)
+        }
+        Upkeep::Sampled(files) => app.change_source(None, &space, SourceCommand::Sampled(files)).await.map(json),
         Upkeep::Record { revision, changes } => {
             for change in &changes {
-                if let FileChange::New { key, .. } | FileChange::Found { key, .. } = change {
+                if let FileChange::New(NewFile { key, .. })
+                | FileChange::Doubted(NewFile { key, .. })
+                | FileChange::Found { key, .. } = change
+                {
                     validate::file_key(key)?;
                 }
             }

@@ -1,12 +1,15 @@
 //! `/v1/sources`.
 
-use super::handlers;
+use super::{findings, handlers};
 use crate::{
     core::access::Action,
     http::{
         access::Requires,
         audit::clinical_data::Gives,
-        openapi::route_declaration::{ApiTag, Operation},
+        openapi::{
+            common::page,
+            route_declaration::{ApiTag, Operation},
+        },
         spaces::routes::space,
     },
 };
@@ -44,6 +47,18 @@ pub(crate) fn api_tag() -> ApiTag {
                 .with([space()])
                 .example(json!({}))
                 .returns(200, "The source.")
+                .errors(ERRORS),
+            Operation::get("/v1/sources/{space}/findings", "listFindings", "Lists what scans have left out or doubt")
+                .handler(ADMINISTRATOR, Gives::Names, findings::list)
+                .with([space()])
+                .with(page())
+                .returns(200, "A page. The most urgent come first.")
+                .errors(&[Code::NotFound]),
+            Operation::post("/v1/sources/{space}/answers", "answerFindings", "Answers findings, and requests a scan")
+                .handler(ADMINISTRATOR, Gives::Names, findings::answer)
+                .with([space()])
+                .example(json!({ "ids": ["m-0123456789"], "answer": "same" }))
+                .returns(200, "How many have taken the answer, and why the others have not.")
                 .errors(ERRORS),
             Operation::post("/v1/sources/{space}/detach", "detachSource", "Stops reading a source")
                 .handler(ADMINISTRATOR, Gives::Nothing, handlers::detach)
