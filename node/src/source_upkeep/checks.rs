@@ -1,30 +1,32 @@
-//! Hashes the files of a source, and inspects each the first time.
+//! Hashes the files of a source, judges their scans, and reads those again that have failed.
 //!
-//! It runs twice, so that a file that somebody uses does not wait for one that nobody does.
+//! It runs once for each task, so that a file that somebody uses waits for no other, and no hash waits for a verdict.
 
-use super::watch::{Watch, reason};
+use super::{examiner::picture_of, watch::Watch};
 use crate::{
     pixels::{PixelEngine, overview},
-    sources::{SourceFile, place::is_change},
+    sources::{place::reason, sample::sample},
     spawn_helpers::blocking,
+    storage::blobs::Blob,
 };
 use microtome_proto::{
     Problem,
-    internal::sources::{CheckPosition, CheckedFile, ListedItem, SourceMaterial, Upkeep},
-    material::Content,
+    internal::sources::{CheckPosition, CheckedFile, FileTask, ListedItem, SourceCall, SourceMaterial, Upkeep},
 };
 use std::{
     collections::HashMap,
     io,
-    sync::Arc,
+    sync::{Arc, atomic::Ordering},
     time::{Duration, Instant},
 };
 
 /// Small files share a log entry.
 const REPORT_INTERVAL: Duration = Duration::from_millis(500);
-/// Before a file that has failed is read again, unless a scan finds it changed. It doubles each time.
+/// Before a file that has failed is read again, unless a scan is asked for or finds it changed. It doubles each time.
 const FIRST_PAUSE: Duration = Duration::from_secs(1);
 const PAUSE_MAX: Duration = Duration::from_secs(3600);
+/// A pass that has only skipped failed files rests this many times as long as it took.
+const REST_FACTOR: u32 = 10;
 
 struct Failure {
     at: Instant,
@@ -32,35 +34,55 @@ struct Failure {
     alert: Option<String>,
 }
 
+enum CheckError {
+    /// It becomes the file's state.
+    Read(io::Error),
+    /// The node itself cannot go on.
+    Node(String),
+}
+
 struct Checker<'a> {
     watch: &'a Arc<Watch>,
     pixels: &'a PixelEngine,
-    are_wanted: bool,
+    task: FileTask,
     failed: HashMap<ListedItem, Failure>,
+    scan_request: u64,
 }
 
-pub(super) async fn run(watch: &Arc<Watch>, pixels: &PixelEngine, are_wanted: bool) {
-    let mut checker = Checker { watch, pixels, are_wanted, failed: HashMap::new() };
+pub(super) async fn run(watch: &Arc<Watch>, pixels: &PixelEngine, task: FileTask) {
+    let mut checker = Checker { watch, pixels, task, failed: HashMap::new(), scan_request: 0 };
     let mut polls = watch.order.subscribe();
     while polls.changed().await.is_ok() {
-        let is_keeper = polls.borrow().is_keeper;
-        if !is_keeper || Box::pin(checker.pass()).await.is_err() {
+        let began = Instant::now();
+        let has_read = if watch.keeps() { Box::pin(checker.pass()).await.ok() } else { None };
+        if has_read.is_none() {
             checker.failed.clear();
         }
-        watch.check_failures.lock()[usize::from(are_wanted)] =
-            checker.failed.values().find_map(|failure| failure.alert.clone());
+        match checker.failed.values().find_map(|failure| failure.alert.clone()) {
+            Some(alert) => watch.check_failures.lock().insert(task, alert),
+            None => watch.check_failures.lock().remove(&task),
+        };
+        if has_read == Some(false) && !checker.failed.is_empty() {
+            tokio::time::sleep(began.elapsed() * REST_FACTOR).await;
+        }
     }
 }
 
 impl Checker<'_> {
-    async fn pass(&mut self) -> Result<(), Problem> {
+    /// Returns whether it has read a file.
+    async fn pass(&mut self) -> Result<bool, Problem> {
         let mut failed_before = std::mem::take(&mut self.failed);
+        let request = self.watch.scan_request.load(Ordering::Relaxed);
+        if std::mem::replace(&mut self.scan_request, request) != request && self.task == FileTask::Retry {
+            failed_before.clear();
+        }
         let mut after = None;
+        let mut has_read = false;
         loop {
             let page: Vec<(CheckPosition, SourceMaterial)> =
-                self.watch.ask(Upkeep::Unchecked { are_wanted: self.are_wanted, after: after.take() }).await?;
+                self.watch.ask(Upkeep::Due { task: self.task, after: after.take() }).await?;
             if page.is_empty() {
-                return Ok(());
+                return Ok(has_read);
             }
             let began = Instant::now();
             let mut checked = Vec::new();
@@ -74,9 +96,10 @@ impl Checker<'_> {
                     }
                     pause = PAUSE_MAX.min(2 * failure.pause);
                 }
+                has_read = true;
                 match self.check(file.clone()).await {
-                    Ok(result) => checked.push(result),
-                    Err(error) => self.note_failure(file, &error, pause),
+                    Ok(result) => checked.extend(result),
+                    Err(error) => self.note_failure(file, error, pause),
                 }
                 if began.elapsed() > REPORT_INTERVAL {
                     break;
@@ -89,49 +112,82 @@ impl Checker<'_> {
         }
     }
 
-    fn note_failure(&mut self, file: SourceMaterial, error: &io::Error, pause: Duration) {
+    fn note_failure(&mut self, file: SourceMaterial, error: CheckError, pause: Duration) {
         let mut alert = None;
-        if is_change(error) {
-            self.watch.place.fail(&file.material, error);
-        } else {
-            alert = Some(format!("{}: {}", file.material, reason(error)));
-            self.watch.check_failures.lock()[usize::from(self.are_wanted)].clone_from(&alert);
+        match error {
+            CheckError::Read(error) => drop(self.watch.place.fail(&file.material, &error)),
+            CheckError::Node(cause) => {
+                let text = alert.insert(format!("{}: {}", file.material, reason(&cause)));
+                self.watch.check_failures.lock().insert(self.task, text.clone());
+            }
         }
         self.failed.insert(file.item, Failure { at: Instant::now(), pause, alert });
     }
 
-    async fn check(&self, mut file: SourceMaterial) -> io::Result<CheckedFile> {
-        let watch = Arc::clone(self.watch);
-        let (mut checked, new) = blocking(move || {
-            let sources = &watch.store.sources;
-            let hashes = watch.hash(&file.item)?;
-            let blake3 = hashes.blake3();
-            hashes.store(&sources.hashes_of(&blake3)?)?;
-            let checked = CheckedFile {
-                material: file.material.clone(),
-                stamp: file.item.stamp,
-                blake3: blake3.clone(),
-                inspection: None,
-                scan: None,
-            };
-            let is_new = file.blake3.replace(blake3).is_none();
-            Ok((checked, if is_new { Some(SourceFile::open(sources, &watch.place, file)?.1) } else { None }))
-        })
-        .await?;
-        let Some(blob) = new else { return Ok(checked) };
-        let inspected = async {
-            let inspection = checked.inspection.insert(self.pixels.inspect(Arc::clone(&blob)).await?);
-            if inspection.content != Content::Other {
-                checked.scan = Some(self.pixels.scan_report(Arc::clone(&blob)).await?);
-                let blob = Arc::clone(&blob);
-                // The verdict has named any damage.
-                let _ = tokio::task::spawn_blocking(move || overview::read(blob)).await;
+    async fn check(&self, file: SourceMaterial) -> Result<Option<CheckedFile>, CheckError> {
+        match (self.task, file.blake3.clone()) {
+            (FileTask::Judge, Some(blake3)) => self.judge(file, blake3).await.map(Some),
+            // An object fails as a whole, and reading all of it may cost money.
+            (FileTask::Retry, _) if self.watch.place.is_bucket() => {
+                let place = Arc::clone(&self.watch.place);
+                blocking(move || sample(&place, &file.item)).await.map_err(CheckError::Read)?;
+                let reported = self.watch.store.sources.ask::<()>(SourceCall::Read(file.material, None)).await;
+                reported.map(|()| None).map_err(|problem| CheckError::Node(problem.detail))
             }
-            Ok::<_, Problem>(())
+            _ => self.hash(file).await.map(Some),
         }
-        .await;
+    }
+
+    async fn open(&self, file: SourceMaterial) -> Result<Arc<Blob>, CheckError> {
+        let sources = &self.watch.store.sources;
+        sources.open_for_keeper(&self.watch.place, file).await.map_err(CheckError::Read)
+    }
+
+    /// Inspects a file the first time.
+    async fn hash(&self, mut file: SourceMaterial) -> Result<CheckedFile, CheckError> {
+        let watch = Arc::clone(self.watch);
+        let item = file.item.clone();
+        let reading = blocking(move || Ok((sample(&watch.place, &item)?, watch.hash(&item)?)));
+        let (sample, hashes) = reading.await.map_err(CheckError::Read)?;
+        let blake3 = hashes.blake3();
+        let folder = self.watch.store.sources.hashes_of(&blake3).map_err(CheckError::Read)?;
+        blocking(move || hashes.store(&folder)).await.map_err(|error| CheckError::Node(error.to_string()))?;
+        let mut checked = CheckedFile { sample: Some(sample), ..unchanged(&file, blake3.clone()) };
+        if file.blake3.replace(blake3).is_some() {
+            return Ok(checked);
+        }
+        let place = Arc::clone(&self.watch.place);
+        let item = file.item.clone();
+        checked.picture = blocking(move || Ok(picture_of(&place, &item))).await.map_err(CheckError::Read)?;
+        let blob = self.open(file).await?;
+        let inspected = self.pixels.inspect(Arc::clone(&blob)).await;
         blob.close();
-        inspected.map_err(|problem| io::Error::other(problem.detail))?;
+        checked.inspection = Some(inspected.map_err(|problem| CheckError::Node(problem.detail))?);
         Ok(checked)
+    }
+
+    async fn judge(&self, file: SourceMaterial, blake3: String) -> Result<CheckedFile, CheckError> {
+        let checked = unchanged(&file, blake3);
+        let blob = self.open(file).await?;
+        let judged = self.pixels.scan_report(Arc::clone(&blob)).await;
+        if judged.is_ok() {
+            let blob = Arc::clone(&blob);
+            // The verdict has named any damage.
+            let _ = tokio::task::spawn_blocking(move || overview::read(blob)).await;
+        }
+        blob.close();
+        Ok(CheckedFile { scan: Some(judged.map_err(|problem| CheckError::Node(problem.detail))?), ..checked })
+    }
+}
+
+fn unchanged(file: &SourceMaterial, blake3: String) -> CheckedFile {
+    CheckedFile {
+        material: file.material.clone(),
+        stamp: file.item.stamp,
+        blake3,
+        inspection: None,
+        scan: None,
+        sample: None,
+        picture: None,
     }
 }

@@ -1,16 +1,20 @@
 //! Lists a source, and groups its files into slides as `put` does.
 
-use super::watch::reason;
+use super::examiner::{Examiner, Readiness};
 use crate::sources::{
     Place,
+    bucket::UNREACHABLE_KEY,
+    folder::{LEADS_NOWHERE, LEADS_OUTSIDE, LEADS_TO_PRIVATE},
     items::{FileReader, Reading, encode_path, stamp_of},
+    place::{Storage, reason},
 };
-use microtome_client::transfer::folder_reading::{FileTree, FileVersion, FolderEntry, FolderItem, SlideGroups};
+use microtome_client::transfer::folder_reading::{FileTree, FileVersion, FolderEntry, FolderItem, LINKS, SlideGroups};
 use microtome_proto::{
-    internal::sources::{ItemParts, ListedItem},
+    internal::sources::{ItemParts, ListedItem, ScanNote},
     limits::{SLIDE_PARTS_MAX, SOURCE_FILES_MAX},
-    source::ScannedFiles,
+    source_findings::FindingKind::{LeftOut, Overlooked, Ungrouped, Unreadable},
 };
+use microtome_scan::Notes;
 use microtome_slide::{ReadAt, dicom::is_slide_image};
 use parking_lot::Mutex;
 use std::{
@@ -28,28 +32,53 @@ const ROOT: &str = "/";
 pub(super) struct Listing {
     /// Sorted.
     files: Vec<(PathBuf, FileVersion)>,
-    /// Nothing at or below these paths counts as missing.
-    pub(super) unreadable: BTreeMap<PathBuf, String>,
-    /// By kind.
-    pub(super) left_out: BTreeMap<&'static str, u64>,
+    pub(super) notes: Notes,
+    /// The objects whose storage class may keep them from being read.
+    pub(super) archival: BTreeSet<String>,
+}
+
+/// The files of a listed item.
+pub(super) struct Entry {
+    pub(super) files: FolderItem,
+    /// What its main file names in vain, if that is all that there is.
+    pub(super) lacked: Option<String>,
+}
+
+fn note_on_skipped(place: &Place, path: &Path, why: &'static str) -> ScanNote {
+    if let Some(space) = place.rules.serving_space(path) {
+        ScanNote::new(LeftOut, format!("served by the space '{space}'"))
+    } else if why == LINKS {
+        ScanNote::new(Overlooked, "symbolic links: attach the source with --follow-links")
+    } else if [LEADS_OUTSIDE, LEADS_NOWHERE, LEADS_TO_PRIVATE, UNREACHABLE_KEY].contains(&why) {
+        ScanNote::new(Overlooked, why)
+    } else {
+        ScanNote::new(LeftOut, why)
+    }
 }
 
 impl Listing {
     /// Blocks.
     pub(super) fn of(place: &Place) -> io::Result<Self> {
-        let mut listing = Self { files: Vec::new(), unreadable: BTreeMap::new(), left_out: BTreeMap::new() };
+        let mut listing = Self { files: Vec::new(), notes: Notes::default(), archival: BTreeSet::new() };
         for entry in place.list(Path::new(""))? {
             match entry {
                 FolderEntry::File(path, version) => listing.files.push((path, version)),
                 FolderEntry::Failed(path, error) if path.as_os_str().is_empty() => return Err(error),
-                FolderEntry::Failed(path, error) => drop(listing.unreadable.insert(path, reason(&error))),
-                FolderEntry::Skipped(kind) => *listing.left_out.entry(kind).or_default() += 1,
+                FolderEntry::Failed(path, error) => {
+                    listing.notes.add(encode_path(&path), ScanNote::new(Unreadable, reason(&error)));
+                }
+                FolderEntry::Skipped(path, why) => {
+                    listing.notes.add(encode_path(&path), note_on_skipped(place, &path, why));
+                }
             }
         }
         if listing.files.len() > SOURCE_FILES_MAX {
             return Err(io::Error::other(format!(
                 "it has more than {SOURCE_FILES_MAX} files: attach its subfolders to spaces of their own"
             )));
+        }
+        if let Storage::Bucket(bucket) = &place.storage {
+            listing.archival = bucket.archival.lock().iter().map(|path| encode_path(path)).collect();
         }
         Ok(listing)
     }
@@ -59,41 +88,73 @@ impl Listing {
         self.files.iter().step_by(step).map(|(path, _)| encode_path(path)).collect()
     }
 
-    pub(super) fn count_left_out(&self, files: &mut ScannedFiles) {
-        files.count = self.left_out.values().sum();
-        // The rest of a kind is advice for `put`.
-        files.examples = self
-            .left_out
-            .iter()
-            .map(|(kind, count)| format!("{}: {count}", kind.split(" (").next().unwrap_or(kind)))
-            .collect();
-    }
-
     /// Takes the files. Blocks.
-    pub(super) fn group(&mut self, place: &Arc<Place>, groups: &mut SlideGroups) -> Vec<FolderItem> {
+    pub(super) fn group(&mut self, place: &Arc<Place>, groups: &mut SlideGroups) -> Vec<Entry> {
         let tree = ListedTree {
             files: std::mem::take(&mut self.files),
             reading: Reading::direct(place),
             failures: Mutex::default(),
         };
-        let mut items = groups.group_in(&tree, Path::new(ROOT), tree.files.clone());
+        let items = groups.group_in(&tree, Path::new(ROOT), tree.files.clone());
+        let entry = |files| Entry { lacked: groups.lacked_by(&files).map(str::to_owned), files };
+        let mut entries: Vec<_> = items.into_iter().map(entry).collect();
         let failures = tree.failures.into_inner();
         if !failures.is_empty() {
             // What it has remembered of those files is wrong.
             *groups = SlideGroups::default();
-            self.unreadable.extend(failures);
-            items.retain(|item| !self.hides(&item.path));
+            for (path, cause) in failures {
+                self.notes.add(encode_path(&path), ScanNote::new(Unreadable, cause));
+            }
+            entries.retain(|entry| !self.notes.covers(&encode_path(&entry.files.path), &[Unreadable]));
         }
-        items
+        entries
     }
 
-    pub(super) fn hides(&self, path: &Path) -> bool {
-        path.ancestors().any(|path| self.unreadable.contains_key(path))
+    /// Splits the groups that are no slides. Blocks.
+    pub(super) fn describe_all(
+        &mut self,
+        entries: Vec<Entry>,
+        examiner: &Examiner<'_>,
+        is_known: impl Fn(&ListedItem) -> bool,
+    ) -> Vec<(Entry, ListedItem)> {
+        let mut all = Vec::with_capacity(entries.len());
+        let mut loose = BTreeSet::new();
+        for entry in entries {
+            let files = &entry.files;
+            if files.parts.is_empty() && files.path.extension().is_some_and(|ending| ending.eq_ignore_ascii_case("dcm"))
+            {
+                loose.extend(files.path.parent().map(Path::to_owned));
+            }
+            let obstacle = match describe(files) {
+                Err(obstacle) => obstacle.to_owned(),
+                Ok(item) => {
+                    let is_new_folder =
+                        item.parts.as_ref().is_some_and(|parts| parts.names.len() == 1) && !is_known(&item);
+                    if is_new_folder && let Readiness::NoSlide(obstacle) = examiner.examine(&entry, &item) {
+                        obstacle
+                    } else {
+                        all.push((entry, item));
+                        continue;
+                    }
+                }
+            };
+            self.notes.add(encode_path(&files.path), ScanNote::new(Ungrouped, obstacle));
+            for (path, version) in entry.files.parts {
+                let files = FolderItem::single(path, version);
+                all.extend(describe(&files).map(|item| (Entry { files, lacked: None }, item)));
+            }
+        }
+        for folder in loose {
+            let path = if folder == Path::new("") { ".".to_owned() } else { encode_path(&folder) };
+            self.notes
+                .add(path, ScanNote::new(Ungrouped, "a DICOM series is one slide only in a subfolder of its own"));
+        }
+        all
     }
 }
 
 /// Fails with the reason why the files of a slide cannot be kept together.
-pub(super) fn describe(item: &FolderItem) -> Result<ListedItem, &'static str> {
+fn describe(item: &FolderItem) -> Result<ListedItem, &'static str> {
     let mut listed = ListedItem { path: encode_path(&item.path), stamp: stamp_of(&item.version), parts: None };
     if item.parts.iter().all(|(path, _)| *path == item.path) {
         listed.stamp = item.parts.first().map_or(listed.stamp, |(_, version)| stamp_of(version));

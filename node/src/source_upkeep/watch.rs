@@ -1,27 +1,29 @@
 //! The tasks of one source, and what they share.
 
-use super::{checks, scan::Scanner};
+use super::{checks, samples, scan::Scanner};
 use crate::{
     pixels::PixelEngine,
     replicas::store::ReplicaStore,
-    sources::{Place, hashes::Hashes, items::decode_path},
+    sources::{Place, folder::LinkBounds, hashes::Hashes, items::decode_path, place::reason, rules::Rules},
     spawn_helpers::blocking,
     storage::{disk::latency::HANG, outside::OutsideLocation},
 };
 use microtome_proto::{
     Problem,
-    internal::sources::{ListedItem, Reach, SourceCall, SourceOrder, Upkeep},
+    internal::sources::{FileTask, ListedItem, ListingRules, Reach, SourceCall, SourceOrder, SourcePlace, Upkeep},
 };
 use parking_lot::Mutex;
 use serde::de::DeserializeOwned;
 use std::{
+    collections::BTreeMap,
     io,
+    path::PathBuf,
     pin::pin,
-    sync::Arc,
+    sync::{Arc, atomic::AtomicU64},
     time::{Duration, Instant},
 };
 use tokio::{
-    sync::watch,
+    sync::{Notify, watch},
     task::spawn_blocking,
     time::{sleep, timeout},
 };
@@ -30,8 +32,45 @@ use tokio_util::sync::CancellationToken;
 const BUCKET_PROBE_INTERVAL: Duration = Duration::from_secs(30);
 /// Readers cause at most one scan in this time.
 const DOUBT_INTERVAL: Duration = Duration::from_secs(2);
-/// Of a message that may quote a server.
-const REASON_CHARS_MAX: usize = 400;
+const AWAITS_UPGRADE: &str = "nothing is scanned or hashed until all coordinators are upgraded";
+
+/// How this node reads a source. If any of it changes, its tasks begin anew.
+#[derive(PartialEq, Eq)]
+pub(super) struct Way {
+    root: OutsideLocation,
+    place: SourcePlace,
+    rules: ListingRules,
+    /// The folder within which links are followed, if they are.
+    link_root: Option<PathBuf>,
+}
+
+impl Way {
+    /// Returns nothing if this node lacks the root.
+    pub(super) fn of(roots: &BTreeMap<String, OutsideLocation>, order: &SourceOrder) -> Option<Self> {
+        let root = roots.get(&order.place.root)?;
+        let rules = order.rules.clone().unwrap_or_default();
+        let mut link_root = None;
+        if let OutsideLocation::Folder(own) = root
+            && rules.follows_links
+        {
+            let is_a_root =
+                |folder: &&std::path::Path| roots.values().any(|it| *it == OutsideLocation::Folder(folder.into()));
+            link_root = own.ancestors().filter(is_a_root).last().map(PathBuf::from);
+        }
+        Some(Self { root: root.clone(), place: order.place.clone(), rules, link_root })
+    }
+}
+
+/// The node's folders, and that of `serve` around them.
+fn private_folders(store: &ReplicaStore) -> Vec<PathBuf> {
+    let mut folders = Vec::new();
+    for disk in store.blobs.disks().iter() {
+        let own = disk.layout.root();
+        let with_siblings = own.parent().filter(|parent| parent.join("coordinator").exists());
+        folders.push(with_siblings.unwrap_or(own).to_owned());
+    }
+    folders
+}
 
 pub(super) struct Watch {
     pub(super) space: String,
@@ -40,25 +79,30 @@ pub(super) struct Watch {
     /// Sent after each poll.
     pub(super) order: watch::Sender<SourceOrder>,
     pub(super) stop: CancellationToken,
-    /// Of the files that nobody waits for, and of the others.
-    pub(super) check_failures: Mutex<[Option<String>; 2]>,
+    pub(super) way: Way,
+    /// What keeps this node from finishing a task, other than a failed read.
+    pub(super) check_failures: Mutex<BTreeMap<FileTask, String>>,
+    /// Notified when a scan has listed new files.
+    pub(super) samples_due: Notify,
+    /// The last request that a scan has followed. A new one has failed files read again at once.
+    pub(super) scan_request: AtomicU64,
     probed: Mutex<Option<Result<bool, String>>>,
-}
-
-pub(super) fn reason(error: &impl std::fmt::Display) -> String {
-    error.to_string().replace(char::is_control, " ").chars().take(REASON_CHARS_MAX).collect()
 }
 
 impl Watch {
     pub(super) fn start(
         store: &Arc<ReplicaStore>,
         pixels: &Arc<PixelEngine>,
-        root: &OutsideLocation,
+        way: Way,
         order: &SourceOrder,
     ) -> Arc<Self> {
+        let links = way.link_root.clone().map(|root| LinkBounds { root, data_folders: private_folders(store) });
         let watch = Arc::new(Self {
             space: order.space.clone(),
-            place: Place::new(root, &order.place),
+            place: Place::new(&way.root, &way.place, Rules::new(way.rules.clone()), links),
+            way,
+            samples_due: Notify::new(),
+            scan_request: AtomicU64::default(),
             store: Arc::clone(store),
             order: watch::Sender::new(order.clone()),
             stop: store.stop.child_token(),
@@ -70,10 +114,13 @@ impl Watch {
         store.tasks.spawn(watch.stop.clone().run_until_cancelled_owned(Box::pin(async move {
             tokio::join!(
                 own.probe(),
-                own.report_doubts(),
+                own.report_reads(),
                 own.scan(),
-                checks::run(&own, &pixels, true),
-                checks::run(&own, &pixels, false)
+                samples::run(&own),
+                checks::run(&own, &pixels, FileTask::HashWanted),
+                checks::run(&own, &pixels, FileTask::Hash),
+                checks::run(&own, &pixels, FileTask::Judge),
+                checks::run(&own, &pixels, FileTask::Retry)
             );
         })));
         watch
@@ -87,11 +134,21 @@ impl Watch {
         {
             probed = Err(format!("it {finding}"));
         }
+        let mut check_failure = self.check_failures.lock().values().next().cloned();
+        if self.order.borrow().rules.is_none() {
+            check_failure = Some(AWAITS_UPGRADE.to_owned());
+        }
         Some(Reach {
             is_familiar: probed == Ok(true),
             problem: probed.err().map(|problem| format!("{}: {problem}", self.place.address())),
-            check_failure: self.check_failures.lock().iter().flatten().next().cloned(),
+            check_failure,
         })
+    }
+
+    /// Whether this node is to scan and hash now.
+    pub(super) fn keeps(&self) -> bool {
+        let order = self.order.borrow();
+        order.is_keeper && order.rules.is_some()
     }
 
     pub(super) async fn ask<T: DeserializeOwned>(&self, step: Upkeep) -> Result<T, Problem> {
@@ -104,11 +161,7 @@ impl Watch {
             self.place.right_of_way().give_way();
             let passed =
                 self.place.runtime.block_on(self.stop.run_until_cancelled(self.store.archive_limit.pass(bytes)));
-            if passed.is_some() && self.order.borrow().is_keeper {
-                Ok(())
-            } else {
-                Err(io::ErrorKind::Interrupted.into())
-            }
+            if passed.is_some() && self.keeps() { Ok(()) } else { Err(io::ErrorKind::Interrupted.into()) }
         })
     }
 
@@ -139,13 +192,17 @@ impl Watch {
         }
     }
 
-    async fn report_doubts(&self) {
+    async fn report_reads(&self) {
         loop {
             sleep(DOUBT_INTERVAL).await;
             let doubts = std::mem::take(&mut *self.place.doubts.lock());
             for material in doubts {
                 // The next read would raise it again.
                 let _ = self.store.sources.ask::<()>(SourceCall::Doubt(material)).await;
+            }
+            let failures = std::mem::take(&mut *self.place.failures.lock());
+            for (material, cause) in failures {
+                let _ = self.store.sources.ask::<()>(SourceCall::Read(material, Some(cause))).await;
             }
         }
     }
@@ -154,7 +211,7 @@ impl Watch {
         let mut polls = self.order.subscribe();
         let mut scanner = None;
         while polls.changed().await.is_ok() {
-            if !polls.borrow().is_keeper {
+            if !self.keeps() {
                 scanner = None;
                 continue;
             }

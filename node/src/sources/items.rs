@@ -8,10 +8,9 @@ use bytes::Bytes;
 use microtome_client::transfer::folder_reading::{FileVersion, FolderEntry, FolderItem};
 use microtome_proto::{
     MaterialId,
-    internal::sources::{ListedItem, Stamp},
+    internal::sources::{ItemParts, ListedItem, Stamp, path_bytes},
 };
 use microtome_slide::{ReadAt, ZipOfFiles};
-use percent_encoding::percent_decode_str;
 use std::{
     ffi::OsString,
     io,
@@ -32,7 +31,7 @@ pub(crate) fn encode_path(path: &Path) -> String {
 }
 
 pub(crate) fn decode_path(text: &str) -> PathBuf {
-    OsString::from_vec(percent_decode_str(text).collect()).into()
+    OsString::from_vec(path_bytes(text)).into()
 }
 
 pub(crate) const fn stamp_of(&FileVersion { inode, size, modified, changed }: &FileVersion) -> Stamp {
@@ -81,6 +80,20 @@ impl Reading {
     /// Lists the files of a slide anew, because a Zarr has too many for the cluster state. Blocks.
     pub(super) fn archive(&self, item: &ListedItem) -> io::Result<Option<ZipOfFiles>> {
         let Some(parts) = &item.parts else { return Ok(None) };
+        let files = self.parts(item, parts)?.into_iter().map(|(name, file)| (name, Arc::new(file) as _));
+        Ok(Some(ZipOfFiles::new(files.collect())))
+    }
+
+    /// Returns the files of an item, without the archive around them. Blocks.
+    pub(super) fn files(&self, item: &ListedItem) -> io::Result<Vec<FileReader>> {
+        match &item.parts {
+            Some(parts) => Ok(self.parts(item, parts)?.into_iter().map(|(_, file)| file).collect()),
+            None => Ok(vec![self.file(decode_path(&item.path), version_of(item.stamp))]),
+        }
+    }
+
+    /// With their names in the archive.
+    fn parts(&self, item: &ListedItem, parts: &ItemParts) -> io::Result<Vec<(String, FileReader)>> {
         let mut names = Vec::new();
         let mut files = Vec::new();
         for (name, archived_as) in parts.names.iter().zip(&parts.archived_as) {
@@ -105,8 +118,8 @@ impl Reading {
         {
             return Err(changed());
         }
-        let readers = found.parts.into_iter().map(|(path, version)| Arc::new(self.file(path, version)) as _);
-        Ok(Some(ZipOfFiles::new(names.into_iter().zip(readers).collect())))
+        let readers = found.parts.into_iter().map(|(path, version)| self.file(path, version));
+        Ok(names.into_iter().zip(readers).collect())
     }
 }
 
@@ -123,9 +136,7 @@ impl FileReader {
     }
 
     async fn fetch(&self, range: Range<u64>) -> io::Result<Bytes> {
-        let (bytes, found) = self.way.place.read(&self.path, range).await?;
-        self.check(&found)?;
-        Ok(bytes)
+        self.way.place.read(&self.path, range, self.way.checks_stamps.then_some(&self.version)).await
     }
 
     fn read_blocks(

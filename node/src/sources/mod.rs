@@ -3,14 +3,15 @@
 //! A node keeps no list of them. It asks the leader when one is read, and again each second while that goes on.
 
 mod block_cache;
-mod bucket;
-mod folder;
+pub(crate) mod bucket;
+pub(crate) mod folder;
 pub(crate) mod hashes;
 pub(crate) mod items;
 mod open_file;
 pub(crate) mod place;
+pub(crate) mod rules;
+pub(crate) mod sample;
 
-pub(crate) use open_file::SourceFile;
 pub(crate) use place::Place;
 
 use crate::{
@@ -26,9 +27,11 @@ use hashes::Hashes;
 use microtome_client::{Client, ClientError};
 use microtome_proto::{
     Code, MaterialId, NodeId, Problem,
-    internal::sources::{OpenOrder, SourceCall},
+    internal::sources::{OpenOrder, SourceCall, SourceMaterial},
 };
+use microtome_server::Reloadable;
 use moka::policy::EvictionPolicy;
+use open_file::SourceFile;
 use parking_lot::RwLock;
 use serde::de::DeserializeOwned;
 use std::{collections::BTreeMap, io, path::PathBuf, sync::Arc, time::Duration};
@@ -46,14 +49,14 @@ const REHASHED_AT_ONCE: usize = 2;
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct SourcesConfig {
     /// By name.
-    pub roots: BTreeMap<String, OutsideLocation>,
+    pub roots: Reloadable<BTreeMap<String, OutsideLocation>>,
     pub cache_bytes: u64,
 }
 
 type Opened = (Arc<SourceFile>, Arc<Blob>);
 
 pub(crate) struct Sources {
-    pub(crate) roots: BTreeMap<String, OutsideLocation>,
+    pub(crate) roots: Reloadable<BTreeMap<String, OutsideLocation>>,
     /// By space.
     pub(crate) places: RwLock<BTreeMap<String, Arc<Place>>>,
     /// Notified when the leader may have news.
@@ -161,15 +164,31 @@ impl Sources {
         }
         let opened = self.open_as_ordered(&place, order).await;
         let opened = opened.map_err(|error| Problem {
-            way_out: "Try again after the next scan. An administrator sees more with 'microtome spaces sources'."
-                .to_owned(),
+            way_out: "Try again after the next scan. An administrator sees more with 'microtome status'.".to_owned(),
             ..Problem::new(Code::Unavailable, format!("{id}: {}", place.fail(id, &error)))
         })?;
         self.open.insert(id.clone(), opened);
         Ok(())
     }
 
+    /// The caller closes it. Its hashes may be with a former keeper, and are then made again.
+    pub(crate) async fn open_for_keeper(
+        self: &Arc<Self>,
+        place: &Arc<Place>,
+        file: SourceMaterial,
+    ) -> io::Result<Arc<Blob>> {
+        let order = OpenOrder { space: String::new(), file, peers: Vec::new(), ticket: None };
+        Ok(self.open_as_ordered(place, order).await?.1)
+    }
+
     async fn open_as_ordered(self: &Arc<Self>, place: &Arc<Place>, order: OpenOrder) -> io::Result<Opened> {
+        // An object fails as a whole, so a sample tells. A file of a folder is left to the keeper, which reads all of it.
+        if order.file.has_failed && place.is_bucket() {
+            let place = Arc::clone(place);
+            let item = order.file.item.clone();
+            blocking(move || sample::sample(&place, &item)).await?;
+            let _ = self.ask::<()>(SourceCall::Read(order.file.material.clone(), None)).await;
+        }
         if let Some(blake3) = &order.file.blake3 {
             let folder = self.hashes_of(blake3)?;
             if !tokio::fs::try_exists(&folder).await? {

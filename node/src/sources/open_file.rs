@@ -68,7 +68,9 @@ impl SourceFile {
     }
 
     pub(super) fn serves(&self, place: &Arc<Place>, described: &SourceMaterial) -> bool {
-        Arc::ptr_eq(&self.place, place) && self.described == *described && !self.has_failed.load(Ordering::Relaxed)
+        // A new sample changes nothing for readers.
+        let is_alike = self.described == SourceMaterial { has_sample: self.described.has_sample, ..described.clone() };
+        Arc::ptr_eq(&self.place, place) && is_alike && !self.has_failed.load(Ordering::Relaxed)
     }
 
     pub(super) fn confirm(&self) {

@@ -1,6 +1,10 @@
 //! The folder or bucket of one source. Whatever waits for it has a time limit, and takes few threads.
 
-use super::{bucket::Bucket, folder::Folder};
+use super::{
+    bucket::Bucket,
+    folder::{Folder, LinkBounds},
+    rules::Rules,
+};
 use crate::{
     spawn_helpers::blocking,
     storage::{
@@ -13,7 +17,7 @@ use microtome_client::transfer::folder_reading::{FileVersion, FolderEntry};
 use microtome_proto::{MaterialId, internal::sources::SourcePlace};
 use parking_lot::Mutex;
 use std::{
-    collections::BTreeSet,
+    collections::{BTreeMap, BTreeSet},
     io,
     ops::Range,
     path::{Path, PathBuf},
@@ -30,6 +34,9 @@ const TIMEOUT: Duration = Duration::from_secs(30);
 /// A share that hangs keeps this many threads for ever.
 const THREADS: usize = 32;
 const DOUBTS_MAX: usize = 16;
+const FAILURES_MAX: usize = 1_000;
+/// Of a message that may quote a server.
+const REASON_CHARS_MAX: usize = 400;
 
 pub(crate) enum Storage {
     Folder(Arc<Folder>),
@@ -41,11 +48,18 @@ pub(crate) struct Place {
     pub(crate) latency: Arc<DiskLatency>,
     /// The materials whose files were not as listed, until the leader has heard of them.
     pub(crate) doubts: Mutex<BTreeSet<MaterialId>>,
+    /// Why reads have failed, until the leader has heard of them.
+    pub(crate) failures: Mutex<BTreeMap<MaterialId, String>>,
+    pub(crate) rules: Rules,
     pub(crate) runtime: Handle,
     /// Part of the key of cached blocks. It changes when one of them may be wrong.
     pub(super) epoch: AtomicU64,
     right_of_way: OnceLock<Arc<RightOfWay>>,
     threads: Arc<Semaphore>,
+}
+
+pub(crate) fn reason(error: &impl std::fmt::Display) -> String {
+    error.to_string().replace(char::is_control, " ").chars().take(REASON_CHARS_MAX).collect()
 }
 
 pub(crate) fn changed() -> io::Error {
@@ -68,10 +82,16 @@ async fn in_time<T>(work: impl Future<Output = io::Result<T>>) -> io::Result<T> 
 }
 
 impl Place {
-    pub(crate) fn new(root: &OutsideLocation, place: &SourcePlace) -> Arc<Self> {
+    /// Links are followed if `links` is given.
+    pub(crate) fn new(
+        root: &OutsideLocation,
+        place: &SourcePlace,
+        rules: Rules,
+        links: Option<LinkBounds>,
+    ) -> Arc<Self> {
         let storage = match root {
             OutsideLocation::Folder(root) => {
-                Storage::Folder(Folder { root: root.clone(), within: place.folder.clone().into() }.into())
+                Storage::Folder(Folder { root: root.clone(), within: place.folder.clone().into(), links }.into())
             }
             OutsideLocation::S3(bucket) => Storage::Bucket(Bucket::new(bucket, &place.folder).into()),
         };
@@ -79,6 +99,8 @@ impl Place {
             storage,
             latency: Arc::default(),
             doubts: Mutex::default(),
+            failures: Mutex::default(),
+            rules,
             runtime: Handle::current(),
             epoch: AtomicU64::new(rand::random()),
             right_of_way: OnceLock::new(),
@@ -105,7 +127,14 @@ impl Place {
     pub(crate) fn fail(&self, material: &MaterialId, error: &io::Error) -> io::Error {
         tracing::warn!(%material, %error, source = self.address(), "cannot read a file in a source");
         if !is_change(error) {
-            return io::Error::new(io::ErrorKind::NotFound, format!("its source cannot be read ({})", error.kind()));
+            let cause = reason(error);
+            let mut failures = self.failures.lock();
+            // A source that hangs or is overloaded says nothing about this file.
+            let is_about_the_file = !matches!(error.kind(), io::ErrorKind::Interrupted | io::ErrorKind::WouldBlock);
+            if is_about_the_file && !self.latency.hangs() && failures.len() < FAILURES_MAX {
+                failures.insert(material.clone(), cause.clone());
+            }
+            return io::Error::new(io::ErrorKind::NotFound, format!("its file in the source cannot be read: {cause}"));
         }
         self.epoch.fetch_add(1, Ordering::Relaxed);
         let mut doubts = self.doubts.lock();
@@ -144,18 +173,19 @@ impl Place {
         .await
     }
 
-    pub(super) async fn read(&self, path: &Path, range: Range<u64>) -> io::Result<(Bytes, FileVersion)> {
-        match &self.storage {
-            Storage::Bucket(bucket) => in_time(Box::pin(bucket.read(path, range))).await,
-            Storage::Folder(folder) => {
-                self.on_thread(folder, path, move |folder, path| {
-                    let mut bytes = vec![0; (range.end - range.start) as usize];
-                    let version = folder.read(path, &mut bytes, range.start)?;
-                    Ok((bytes.into(), version))
-                })
-                .await
-            }
-        }
+    /// Fails if the file is not the `listed` one, where that is given.
+    pub(super) async fn read(&self, path: &Path, range: Range<u64>, listed: Option<&FileVersion>) -> io::Result<Bytes> {
+        let folder = match &self.storage {
+            Storage::Bucket(bucket) => return in_time(Box::pin(bucket.read(path, range, listed))).await,
+            Storage::Folder(folder) => folder,
+        };
+        let reading = self.on_thread(folder, path, move |folder, path| {
+            let mut bytes = vec![0; (range.end - range.start) as usize];
+            let version = folder.read(path, &mut bytes, range.start)?;
+            Ok((bytes, version))
+        });
+        let (bytes, found) = reading.await?;
+        if listed.is_some_and(|listed| !self.is_same(&found, listed)) { Err(changed()) } else { Ok(bytes.into()) }
     }
 
     /// Whether a file lies on a disk of this machine. Blocks.
@@ -174,9 +204,10 @@ impl Place {
 
     /// Lists all below a folder, with paths that begin there. Blocks without a limit.
     pub(crate) fn list(&self, within: &Path) -> io::Result<Vec<FolderEntry>> {
+        self.rules.check()?;
         match &self.storage {
-            Storage::Folder(folder) => folder.list(within),
-            Storage::Bucket(bucket) => self.runtime.block_on(bucket.list(within)),
+            Storage::Folder(folder) => folder.list(within, &self.rules),
+            Storage::Bucket(bucket) => self.runtime.block_on(bucket.list(within, &self.rules)),
         }
     }
 
@@ -193,7 +224,7 @@ impl Place {
             Storage::Bucket(bucket) => {
                 bucket.connect()?;
                 // A listing costs ten times as much.
-                if landmarks.first().is_some_and(|path| self.version(path).is_ok()) {
+                if landmarks.first().is_some_and(|path| self.runtime.block_on(self.read(path, 0..1, None)).is_ok()) {
                     return Ok(true);
                 }
                 self.runtime.block_on(in_time(bucket.is_empty()))?

@@ -26,12 +26,14 @@ def test_a_bucket(tmp_path, monkeypatch):
     peers = importlib.import_module("local_servers")
     monkeypatch.setattr(peers, "free_port", free_port)
     monkeypatch.setattr(Lab, "short_timers", "sources")
-    (tmp_path / "secret").write_text(peers.SECRET)
+    credentials = f"[lab]\naws_access_key_id = {peers.KEY}\naws_secret_access_key = {peers.SECRET}\n"
+    (tmp_path / "credentials").write_text(credentials)
     with peers.garage(False) as s3:
         for file in save(tmp_path / "HE", *levels("HE")).iterdir():
             s3.upload_file(str(file), "lab", f"scans/HE/{file.name}")
         large = os.urandom(9 << 20)
         objects = {"a #1+ü%.svs": slide(1), "b.svs": slide(2), "large.bin": large, "folder/": b"", ".hidden/a": b"a"}
+        objects |= {"x//odd.svs": slide(5), "Icon\r": b""}
         for key, content in objects.items():
             s3.put_object(Bucket="lab", Key=f"scans/{key}", Body=content)
         s3.put_object(Bucket="lab", Key="scans-private/c.svs", Body=slide(3))
@@ -41,14 +43,14 @@ def test_a_bucket(tmp_path, monkeypatch):
             location = "s3://lab"
             endpoint = "{s3.meta.endpoint_url}"
             region = "garage"
-            access_key_id = "{peers.KEY}"
-            secret_key_file = "{tmp_path}/secret"
+            credentials_file = "{tmp_path}/credentials"
         """
         with Lab(tmp_path, settings, nodes=1) as lab:
             source = Source(lab, "bucket")
             before = s3.list_objects_v2(Bucket="lab")["Contents"]
             with lab.without_hashing():
-                series, a, b, download = source.attach(location="s3://lab/scans")
+                series, a, b, download, odd = source.attach(location="s3://lab/scans")
+                assert lab.shows_pixels(odd, 5)
                 assert lab.shows_pixels(a, 1) and lab.get(f"materials/{series}/slide")["width"] == 128
             source.verified()
             assert lab.content(download) == large
@@ -123,7 +125,7 @@ def test_a_thumbnail_is_in_the_cache_before_anybody_asks(tmp_path):
         source = Source(lab, "share")
         with rclone("serve", "webdav", f"--addr=127.0.0.1:{port}", tmp_path / "server"), mounted(port, source.folder):
             [material] = source.attach()
-            source.verified()
+            eventually(lambda: lab.get(f"materials/{material}/intake").get("scan"))
             cached = set(tmp_path.glob("0/sources/cache/*"))
             assert lab.request(f"/v1/materials/{material}/associated/thumbnail").ok
             assert len(cached) == 4 and set(tmp_path.glob("0/sources/cache/*")) == cached

@@ -76,6 +76,13 @@ impl SlideGroups {
         ))
     }
 
+    /// Returns the first file or folder that the item's main file names, if none of them is there.
+    pub fn lacked_by(&self, item: &FolderItem) -> Option<&str> {
+        let [main] = &item.parts[..] else { return None };
+        let members = self.facts.get(main)?.members.as_ref().filter(|members| members.found.is_empty())?;
+        members.missing.first().map(String::as_str)
+    }
+
     /// Takes sorted files, and returns sorted items.
     pub(crate) fn group(&mut self, root: &Path, files: Vec<(PathBuf, FileVersion)>) -> Vec<FolderItem> {
         self.group_in(&LocalFiles, root, files)

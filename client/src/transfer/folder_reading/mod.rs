@@ -9,6 +9,6 @@ pub use super::watch::open_writers::names_open_for_writing;
 pub use super::{ignore_rules::IgnoreList, put::keys_from_file_names::derived_key, watch::open_writers::find_writer};
 pub use groups::{FolderItem, SlideGroups};
 pub(crate) use scan::find_files;
-pub use scan::{FileVersion, FolderEntry, IGNORED, scan};
+pub use scan::{FileVersion, FolderEntry, IGNORED, LINKS, Objection, scan, scan_with};
 pub use tree::FileTree;
 pub(crate) use tree::LocalFiles;

@@ -12,7 +12,7 @@ use std::{
 };
 
 pub const IGNORED: &str = "hidden or unfinished files and folders";
-const LINKS: &str = "symbolic links (--follow-links stores what they lead to)";
+pub const LINKS: &str = "symbolic links (--follow-links stores what they lead to)";
 const SPECIAL: &str = "devices, sockets and pipes";
 
 /// Identifies one version of a file.
@@ -51,7 +51,7 @@ pub(crate) fn find_files(folder: &Path, ignored: &IgnoreList, observer: &dyn Obs
         match entry {
             FolderEntry::File(path, version) if version.size > 0 => found.push((path, version)),
             FolderEntry::Failed(path, error) => observer.note(&format!("{}: {error}", folder.join(path).display())),
-            FolderEntry::File(..) | FolderEntry::Skipped(_) => {}
+            FolderEntry::File(..) | FolderEntry::Skipped(..) => {}
         }
     }
     found
@@ -63,11 +63,21 @@ pub enum FolderEntry {
     /// The path is relative.
     File(PathBuf, FileVersion),
     Failed(PathBuf, io::Error),
-    Skipped(&'static str),
+    Skipped(PathBuf, &'static str),
 }
+
+/// Says why a relative path is left out, if it is.
+pub type Objection<'a> = &'a dyn Fn(&Path) -> Option<&'static str>;
 
 /// Scans a folder recursively. Files are sorted by path.
 pub fn scan(root: &Path, ignored: &IgnoreList, follow_links: bool) -> Vec<FolderEntry> {
+    let to_links: Option<Objection<'_>> = if follow_links { Some(&|_| None) } else { None };
+    scan_with(root, &|path| ignored.contains(path).then_some(IGNORED), to_links)
+}
+
+/// Like [`scan`]. It follows links only if `to_links` is given, and has no objection.
+pub fn scan_with(root: &Path, to_paths: Objection<'_>, to_links: Option<Objection<'_>>) -> Vec<FolderEntry> {
+    let follow_links = to_links.is_some();
     let (mut found, mut results) = (Vec::new(), Vec::new());
     // Each folder carries its ancestors, to detect symbolic link cycles.
     let mut folders = vec![(PathBuf::new(), Vec::new())];
@@ -92,25 +102,30 @@ pub fn scan(root: &Path, ignored: &IgnoreList, follow_links: bool) -> Vec<Folder
                 }
             };
             let path = relative.join(entry.file_name());
-            if ignored.contains(&path) {
-                results.push(FolderEntry::Skipped(IGNORED));
+            if let Some(reason) = to_paths(&path) {
+                results.push(FolderEntry::Skipped(path, reason));
                 continue;
             }
             // On NTFS, the entry of a file that is being written has an outdated size.
             let metadata = if cfg!(windows) { entry.path().symlink_metadata() } else { entry.metadata() };
             let metadata = match metadata {
-                Ok(metadata) if metadata.is_symlink() && follow_links => fs::metadata(root.join(&path)),
+                Ok(metadata) if metadata.is_symlink() => {
+                    if let Some(reason) = to_links.map_or(Some(LINKS), |objection| objection(&path)) {
+                        results.push(FolderEntry::Skipped(path, reason));
+                        continue;
+                    }
+                    fs::metadata(root.join(&path))
+                }
                 metadata => metadata,
             };
             match metadata {
-                Ok(metadata) if metadata.is_symlink() => results.push(FolderEntry::Skipped(LINKS)),
                 Ok(metadata) if metadata.is_dir() => {
                     if !ancestors.contains(&file_id(&root.join(&path), &metadata)) {
                         folders.push((path, ancestors.clone()));
                     }
                 }
                 Ok(metadata) if metadata.is_file() => found.push((path, FileVersion::of(&entry.path(), &metadata))),
-                Ok(_) => results.push(FolderEntry::Skipped(SPECIAL)),
+                Ok(_) => results.push(FolderEntry::Skipped(path, SPECIAL)),
                 // Deleted during the scan.
                 Err(error) if error.kind() == io::ErrorKind::NotFound && !follow_links => {}
                 Err(error) => results.push(FolderEntry::Failed(path, error)),
@@ -146,7 +161,7 @@ mod tests {
             };
             let names: Vec<_> = found.iter().filter_map(name).collect();
             let count = |wanted: &str| {
-                found.iter().filter(|entry| matches!(entry, FolderEntry::Skipped(why) if *why == wanted)).count()
+                found.iter().filter(|entry| matches!(entry, FolderEntry::Skipped(_, why) if *why == wanted)).count()
             };
             (names, count(IGNORED), count(LINKS))
         };

@@ -100,7 +100,7 @@ pub(crate) async fn store_folder(context: &Context, folder: &FolderUpload<'_>) -
     for entry in found {
         match entry {
             FolderEntry::File(path, version) => files.push((path, version)),
-            FolderEntry::Skipped(reason) => entries.push(SourceEntry::Skipped(reason)),
+            FolderEntry::Skipped(_, reason) => entries.push(SourceEntry::Skipped(reason)),
             FolderEntry::Failed(path, error) => {
                 entries.push(SourceEntry::Failed(folder.path.join(path).display().to_string(), error.into()));
             }
