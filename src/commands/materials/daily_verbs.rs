@@ -233,6 +233,7 @@ pub(crate) async fn show(context: &Context, options: ShowArgs) -> anyhow::Result
     }
     pairs.extend(material.archive.as_ref().map(|status| ("archive", archive::describe(status))));
     if let Some(source) = &material.added.source {
+        pairs.extend(source.failure.clone().map(|cause| ("last read", format!("failed: {cause}"))));
         pairs.push(("source", describe_source(source)));
         pairs.extend(source.earlier.as_ref().map(|id| ("earlier version", id.to_string())));
     }

@@ -13,7 +13,7 @@ mod import;
 pub(super) mod move_and_trash;
 mod place_holds;
 mod placement;
-mod population;
+pub(super) mod population;
 pub(super) mod put;
 pub(super) mod remove;
 pub(super) mod replication_wait;

@@ -3,7 +3,7 @@
 use crate::{
     commands::{Context, arguments::selection::SelectionArgs, nodes::operation_summary::amount},
     progress::Progress,
-    terminal::{pluralise, size},
+    terminal::{note, pluralise, size},
     user_input::values::from_one_to,
 };
 use anyhow::ensure;
@@ -65,6 +65,12 @@ pub(crate) async fn run(context: &Context, args: PopulationArgs) -> anyhow::Resu
     if let Some(space) = &space {
         // A misspelt name must not look like an empty space.
         context.client.space(space).await?;
+        // Only administrators learn of a source.
+        if filter.is_none() && context.client.source(space).await.is_ok_and(|source| source.population < population) {
+            note(&format!(
+                "later files of its source get no replicas by this. For them too, run: microtome spaces attach '{space}' --population {population}"
+            ));
+        }
     }
     if filter.is_some() {
         materials = SelectionArgs { space: space.take(), prefix: None, filter }
@@ -92,6 +98,18 @@ pub(crate) async fn run(context: &Context, args: PopulationArgs) -> anyhow::Resu
         return context.terminal.document(&change);
     }
     context.terminal.lines(describe(&change, population, dry_run, lower))
+}
+
+/// Gives the materials of a space at least this population.
+pub(crate) async fn raise_in_space(context: &Context, space: &str, population: u32) -> anyhow::Result<()> {
+    let space = Some(space.to_owned());
+    let request = SetPopulation { population, materials: Vec::new(), space, all: false, lower: false, so_far: None };
+    let expected = context.client.cluster().await?.materials;
+    let preview = send_all_pages(context, request.clone(), true, expected).await?;
+    if preview.unplaced.copies > 0 {
+        note(&format!("there is no node or no room for {} yet", amount(preview.unplaced)));
+    }
+    send_all_pages(context, request, false, preview.selected).await.map(drop)
 }
 
 async fn send_all_pages(

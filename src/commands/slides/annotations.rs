@@ -1,19 +1,22 @@
 //! Exchanges a slide's annotations with the files of other programs.
 
 use crate::{
-    commands::Context,
+    commands::{Context, arguments::selection::SelectionArgs},
     progress::Progress,
     terminal::{DataOutput, note, pluralise},
 };
 use anyhow::{Context as _, ensure};
 use clap::Subcommand;
+use microtome_client::transfer::failure::{FailureKind, ItemsFailed};
 use microtome_proto::{
     MaterialId,
     annotation_files::{AnnotationOrigin, ImportOptions, ImportReport},
     limits::ANNOTATION_FILE_LEN_MAX,
+    source::annotated_slide,
 };
 use serde_json::json;
 use std::{
+    collections::BTreeMap,
     fs::File,
     io::{self, Read as _},
     path::{Path, PathBuf},
@@ -37,9 +40,13 @@ pub(crate) enum AnnotationsCommand {
     #[command(name = "import-annotations")]
     Import {
         /// Material ID
-        id: MaterialId,
+        #[arg(required_unless_present = "space", requires = "file")]
+        id: Option<MaterialId>,
         /// GeoJSON, or the XML of ImageScope, ASAP or NDP.view; also in gzip or ZIP
-        file: PathBuf,
+        file: Option<PathBuf>,
+        /// Instead, import each such file of this space that lies beside a slide of its name
+        #[arg(long, conflicts_with = "id")]
+        space: Option<String>,
         #[arg(long, help = ORIGIN_HELP)]
         origin: Option<AnnotationOrigin>,
         /// Replace a stored annotation if the file has a different version of it
@@ -61,19 +68,69 @@ pub(crate) async fn run(context: &Context, command: AnnotationsCommand) -> anyho
             }
             warn_of_origin(origin, bounds_offset, "For QuPath, export with --origin bounds");
         }
-        AnnotationsCommand::Import { id, file, origin, replace, dry_run } => {
+        AnnotationsCommand::Import { id, file, space, origin, replace, dry_run } => {
             let mut options = ImportOptions::default();
             (options.origin, options.replace, options.dry_run) = (origin, Some(replace), Some(dry_run));
-            let report = import(context, &id, &file, options)
-                .await
-                .with_context(|| format!("cannot import {}", file.display()))?;
-            print_report(context, &id, &report, dry_run)?;
-            warn_of_origin(
-                origin,
-                report.bounds_offset,
-                "If the file is from QuPath, import it again with --origin bounds --replace",
-            );
+            if let Some((id, file)) = id.zip(file) {
+                import_and_report(context, &id, &file, options)
+                    .await
+                    .with_context(|| format!("cannot import {}", file.display()))?;
+            } else if let Some(space) = space {
+                Box::pin(import_beside_slides(context, space, options)).await?;
+            }
         }
+    }
+    Ok(())
+}
+
+async fn import_and_report(
+    context: &Context,
+    id: &MaterialId,
+    file: &Path,
+    options: ImportOptions,
+) -> anyhow::Result<()> {
+    let origin = options.origin;
+    let dry_run = options.dry_run == Some(true);
+    let report = import(context, id, file, options).await?;
+    print_report(context, id, &report, dry_run)?;
+    warn_of_origin(
+        origin,
+        report.bounds_offset,
+        "If the file is from QuPath, import it again with --origin bounds --replace",
+    );
+    Ok(())
+}
+
+async fn import_beside_slides(context: &Context, space: String, options: ImportOptions) -> anyhow::Result<()> {
+    let selection = SelectionArgs { space: Some(space), prefix: None, filter: None };
+    let mut files = BTreeMap::new();
+    for (path, file) in selection.fetch(context, |mut row| (row.cells.remove("path"), row.material.base)).await? {
+        // A slide of several files has the key of its archive.
+        files.insert(path.unwrap_or_default().trim_end_matches(".zip").to_owned(), file);
+    }
+    let folder = tempfile::tempdir()?;
+    let mut found = 0;
+    let mut failed = 0;
+    for (path, file) in &files {
+        let Some(slide) = annotated_slide(path, |slide| files.contains_key(slide)) else { continue };
+        found += 1;
+        note(&format!("{path} → {slide}"));
+        let copy = folder.path().join(file.id.as_str());
+        let importing = async {
+            ensure!(file.size <= ANNOTATION_FILE_LEN_MAX, "it is larger than {} MiB", ANNOTATION_FILE_LEN_MAX >> 20);
+            context.client.download(file, &copy, &|_| {}).await?;
+            import_and_report(context, &files[&slide].id, &copy, options).await
+        };
+        if let Err(error) = Box::pin(importing).await {
+            note(&format!("cannot import {path}: {error:#}"));
+            failed += 1;
+        }
+        let _ = std::fs::remove_file(copy);
+    }
+    ensure!(found > 0, "no file of annotations lies beside a slide of its name, as a.xml would beside a.svs");
+    if failed > 0 {
+        let text = format!("files that were not imported: {failed} of {found}");
+        return Err(ItemsFailed { text, kind: FailureKind::Failed }.into());
     }
     Ok(())
 }

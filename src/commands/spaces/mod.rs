@@ -1,6 +1,7 @@
 //! `spaces`: manages spaces, their members and their quotas.
 
 mod export;
+mod findings;
 mod sources;
 
 use super::{
@@ -48,6 +49,10 @@ pub(crate) enum SpacesCommand {
     Attach(sources::AttachArgs),
     /// Look for new, moved, changed and missing files in a space's source
     Scan(sources::ScanArgs),
+    /// List the files that scans have left out or doubt, with the reasons
+    Findings(findings::ListArgs),
+    /// Say of such files whether each is the same slide as before, a new one, or to be ignored
+    Answer(findings::AnswerArgs),
     /// Stop reading a space's source; its materials stay
     Detach(SpaceNameArgs),
     /// Show all sources with their last scans
@@ -144,6 +149,8 @@ pub(crate) async fn run(context: &Context, command: SpacesCommand) -> anyhow::Re
     match command {
         SpacesCommand::Attach(args) => Box::pin(sources::attach(context, args)).await,
         SpacesCommand::Scan(args) => Box::pin(sources::scan(context, args)).await,
+        SpacesCommand::Findings(args) => Box::pin(findings::list(context, args)).await,
+        SpacesCommand::Answer(args) => Box::pin(findings::answer(context, args)).await,
         SpacesCommand::Detach(SpaceNameArgs { name }) => sources::detach(context, &name).await,
         SpacesCommand::Sources => sources::list(context).await,
         SpacesCommand::Ls => list(context).await,

@@ -2,16 +2,17 @@
 
 use crate::{
     commands::arguments::new_space,
-    commands::{Context, arguments::names::Names},
+    commands::{Context, arguments::names::Names, materials::population},
     progress::Progress,
     terminal::{note, size, time},
     user_input::values::parse_duration,
 };
-use anyhow::bail;
+use anyhow::{bail, ensure};
 use clap::Args;
+use microtome_client::transfer::{IgnoreRule, failure::WrongUsage};
 use microtome_proto::{
     NodeId,
-    source::{AttachSource, RequestScan, Source, SourceScan},
+    source::{AttachSource, RequestScan, Source, SourceScan, path_within},
 };
 use std::{
     path::Path,
@@ -28,8 +29,17 @@ const NODE_PATIENCE: Duration = Duration::from_secs(20);
 pub(crate) struct AttachArgs {
     /// Space name; the space is created if needed
     name: String,
-    /// Folder on the servers, or s3://BUCKET/FOLDER, within a location under 'sources' in their configuration
-    location: String,
+    /// Folder on the servers, or s3://BUCKET/FOLDER, within a location under 'sources' in their configuration; by default the present one
+    location: Option<String>,
+    /// Leave out what matches this pattern, such as '*.log' or 'old/*'; can be repeated. It replaces earlier patterns, and 'none' removes them
+    #[arg(long, value_name = "PATTERN")]
+    exclude: Vec<String>,
+    /// Follow symbolic links that stay within the root
+    #[arg(long, value_name = "true|false", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
+    follow_links: Option<bool>,
+    /// Give each file this many replicas, now and whenever one arrives; 0 gives later files none
+    #[arg(long, value_name = "N")]
+    population: Option<u32>,
     /// Time between scans, or 'never'; by default 1min for a folder and 15min for a bucket
     #[arg(long, value_name = "TIME", value_parser = parse_period)]
     scan_every: Option<u32>,
@@ -64,9 +74,13 @@ fn parse_period(text: &str) -> Result<u32, String> {
 }
 
 pub(super) async fn attach(context: &Context, args: AttachArgs) -> anyhow::Result<()> {
-    new_space::announce(context, Some(&args.name)).await?;
     let mut request = AttachSource::default();
-    request.location = args.location;
+    let sources = context.client.sources().await?;
+    let present = sources.iter().find(|source| source.space == args.name).map(|source| source.location.clone());
+    request.location = args
+        .location
+        .or(present.clone())
+        .ok_or_else(|| WrongUsage(format!("the space '{}' has no source yet: name its folder or bucket", args.name)))?;
     if Path::new(&request.location).is_relative()
         && let Ok(folder) = std::fs::canonicalize(&request.location)
     {
@@ -77,7 +91,47 @@ pub(super) async fn attach(context: &Context, args: AttachArgs) -> anyhow::Resul
     if args.any_node || !args.nodes.is_empty() {
         request.nodes = Some(args.nodes);
     }
-    follow_scan(context, context.client.attach_source(&args.name, &request).await?).await
+    request.follow_links = args.follow_links;
+    request.population = args.population;
+    if !args.exclude.is_empty() {
+        request.exclude = Some(patterns(args.exclude, &request.location)?);
+    }
+    if present.as_ref() != Some(&request.location) {
+        name_overlaps(context, &args.name, &request.location, &sources)?;
+    }
+    new_space::announce(context, Some(&args.name)).await?;
+    let attached = context.client.attach_source(&args.name, &request).await?;
+    if let Some(population @ 1..) = args.population {
+        population::raise_in_space(context, &args.name, population).await?;
+    }
+    follow_scan(context, attached).await
+}
+
+/// Takes a full path within the source as the pattern for that path.
+fn patterns(given: Vec<String>, location: &str) -> Result<Vec<String>, WrongUsage> {
+    let mut patterns = Vec::new();
+    for text in given.into_iter().filter(|text| text != "none") {
+        let pattern = path_within(location, &text).filter(|_| text.contains('/')).unwrap_or(text);
+        let pattern = pattern.trim_start_matches("./");
+        pattern.parse::<IgnoreRule>().map_err(WrongUsage)?;
+        patterns.push(pattern.to_owned());
+    }
+    Ok(patterns)
+}
+
+fn name_overlaps(context: &Context, space: &str, location: &str, sources: &[Source]) -> anyhow::Result<()> {
+    for other in sources.iter().filter(|other| other.space != space && !other.is_detached) {
+        if path_within(&other.location, location).is_some() {
+            note(&format!(
+                "the space '{}' serves these files already. In '{space}', each slide gets a second record, with annotations of its own",
+                other.space
+            ));
+            ensure!(context.terminal.goes_on()?, "nothing was changed");
+        } else if path_within(location, &other.location).is_some() {
+            note(&format!("{} stays in the space '{}', and '{space}' leaves it out", other.location, other.space));
+        }
+    }
+    Ok(())
 }
 
 pub(super) async fn scan(context: &Context, args: ScanArgs) -> anyhow::Result<()> {
@@ -87,7 +141,7 @@ pub(super) async fn scan(context: &Context, args: ScanArgs) -> anyhow::Result<()
     follow_scan(context, context.client.scan_source(&args.name, &request).await?).await
 }
 
-async fn follow_scan(context: &Context, requested: Source) -> anyhow::Result<()> {
+pub(super) async fn wait_for_scan(context: &Context, requested: Source) -> anyhow::Result<Source> {
     let space = &requested.space;
     let progress = Progress::of_fraction(&format!("scanning {}", requested.location));
     let began = Instant::now();
@@ -116,6 +170,11 @@ async fn follow_scan(context: &Context, requested: Source) -> anyhow::Result<()>
     }
     // Another scan may have followed at once.
     source.last_scan = source.last_changes.clone().filter(is_answer).or(source.last_scan);
+    Ok(source)
+}
+
+async fn follow_scan(context: &Context, requested: Source) -> anyhow::Result<()> {
+    let source = wait_for_scan(context, requested).await?;
     if context.terminal.json {
         return context.terminal.document(&source);
     }
@@ -165,12 +224,21 @@ fn print(context: &Context, source: &Source, names: &Names) -> anyhow::Result<()
         ("not yet verified", format!("{}, {}", totals.unverified, size(totals.unverified_bytes))),
         ("offline", (totals.offline + if readers.is_empty() { totals.only_in_source } else { 0 }).to_string()),
     ];
+    pairs.extend(source.exclude.iter().map(|pattern| ("excludes", pattern.clone())));
+    pairs.extend(source.follows_links.then(|| ("links", "followed within the root".to_owned())));
+    pairs.extend((source.population > 0).then(|| ("population", source.population.to_string())));
     pairs.extend(source.problem.clone().map(|problem| ("problem", problem)));
     if let Some(scan) = &source.last_scan
         && scan.failure.is_none()
     {
         pairs.push(("scan", scan.summary()));
-        let others = [("waiting", &scan.waiting), ("unreadable", &scan.unreadable), ("ungrouped", &scan.ungrouped)];
+        let others = [
+            ("question", &source.questions),
+            ("waiting", &scan.waiting),
+            ("unreadable", &source.failed_reads),
+            ("unreadable", &scan.unreadable),
+            ("ungrouped", &scan.ungrouped),
+        ];
         for (kind, files) in scan.changes().into_iter().chain(others) {
             pairs.extend(files.examples.iter().map(|example| (kind, example.clone())));
             if let more @ 1.. = files.count.saturating_sub(files.examples.len() as u64) {
@@ -184,5 +252,16 @@ fn print(context: &Context, source: &Source, names: &Names) -> anyhow::Result<()
     {
         pairs.extend(scan.ended_at.map(|at| ("last changes", format!("{}: {}", time(at), scan.summary()))));
     }
-    context.terminal.pairs(&pairs)
+    context.terminal.pairs(&pairs)?;
+    let Some(scan) = &source.last_scan else { return Ok(()) };
+    if !source.questions.is_empty() || !scan.overlooked.is_empty() {
+        note(&format!("for these files and what to do about them, run: microtome spaces findings '{}'", source.space));
+    }
+    if !scan.annotation_files.is_empty() {
+        note(&format!(
+            "slides with a file of annotations beside them: {}. To import those, run: microtome slides import-annotations --space '{}'",
+            scan.annotation_files.count, source.space
+        ));
+    }
+    Ok(())
 }

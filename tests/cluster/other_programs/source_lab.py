@@ -111,6 +111,9 @@ class Source:
     def state(self):
         return self.lab.get(f"sources/{self.space}")
 
+    def findings(self):
+        return {it["path"]: it["kind"] for it in self.lab.json("spaces", "findings", self.space)}
+
     def verified(self):
         eventually(lambda: self.state()["totals"]["unverified"] == 0)
 

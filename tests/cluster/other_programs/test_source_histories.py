@@ -62,6 +62,15 @@ class History:
             self.source.move(path, other)
             self.files[other] = self.files.pop(path)
 
+    def change_permissions(self, path, _):
+        if path in self.files:
+            (self.source.folder / path).chmod(self.random.choice([0o600, 0o640, 0o644]))
+
+    def copy_back(self, path, _):
+        if path in self.files:
+            (self.source.folder / path).unlink()
+            self.source.write(path, slide(self.files[path]))
+
     def swap_folders(self, *_):
         for old, new in "xz", "yx", "zy":
             self.source.move(old, new)
@@ -81,11 +90,14 @@ class History:
         self.lab.start_node(node)
 
     def read(self, *_):
-        for material, seed in self.materials.items():
+        for material, seed in list(self.materials.items()):
             self.lab.shows_pixels(material, seed, self.random.randrange(2))
 
     def work(self, *_):
-        material, seed = self.random.choice(list(self.materials.items()))
+        # An earlier version without work may go at any moment.
+        self.scan()
+        material = self.source.keys()[self.random.choice(list(self.files))]
+        seed = self.materials[material]
         name = f"{seed}-{len(self.annotations[material])}"
         self.lab.annotate(material, name)
         self.annotations[material].add(name)
@@ -102,10 +114,10 @@ class History:
             assert self.materials.setdefault(material, seed) == seed, "a material has got other pixels"
             assert self.hashed.get(seed, material) == material, "a slide has lost its material"
             eventually(lambda material=material, seed=seed: self.lab.shows_pixels(material, seed))
-            if "blake3" in self.lab.material(material):
+            if "blake3" in self.lab.material(material) and self.annotations[material]:
                 self.hashed[seed] = material
         assert all(self.lab.material(material)["state"] == "unavailable" for material in keys.values())
-        assert all(self.lab.annotations(material) == self.annotations[material] for material in self.materials)
+        assert all(self.lab.annotations(material) == names for material, names in self.annotations.items() if names)
         assert self.source.state()["totals"]["files"] == len(self.files)
         assert snapshot(self.source.folder) == before
 
@@ -113,7 +125,7 @@ class History:
 @pytest.mark.parametrize("seed", range(int(os.environ.get("SOURCE_HISTORIES", 2))))
 def test_no_work_is_lost_and_no_wrong_pixel_shown(lab, seed):
     history = History(lab, seed)
-    often = ["write", "delete", "restore", "move", "move", "read", "work", "scan"]
+    often = ["write", "delete", "restore", "move", "move", "change_permissions", "copy_back", "read", "work", "scan"]
     for step in history.random.choices(3 * often + ["swap_folders", "unmount", "restart_a_node"], k=50):
         paths = history.random.sample(PATHS, 2)
         print(step, paths)

@@ -31,7 +31,11 @@ def lab(tmp_path_factory):
 
 @pytest.fixture
 def source(lab, tmp_path):
-    return Source(lab, tmp_path.name)
+    source = Source(lab, tmp_path.name)
+    yield source
+    # Tests use the same slides, and work would follow them from one source to the next.
+    lab.says("spaces", "detach", source.space)
+    lab.says("rm", "--space", source.space, "--filter", "path is not empty or file.offline is not empty")
 
 
 def test_slides_are_shown_before_their_hash_and_verified_after(lab, source):
@@ -48,7 +52,7 @@ def test_slides_are_shown_before_their_hash_and_verified_after(lab, source):
     assert (lab.folder / "got.svs").read_bytes() == slide(1)
     hashed = lab.material(material)
     assert (hashed["blake3"], hashed["replicas"]) == (blake3(slide(1)).hexdigest(), [])
-    assert lab.get(f"materials/{material}/intake")["scan"]["verdict"]
+    eventually(lambda: lab.get(f"materials/{material}/intake").get("scan", {}).get("verdict"))
     assert all(eventually(lambda node=node: lab.shows_pixels(material, 1, node)) for node in (0, 1))
     assert "alone: 1" in source.evidence("not_set_up")[0]
     assert snapshot(source.folder) == before
@@ -145,18 +149,92 @@ def test_a_move_by_copying_can_span_two_scans(lab, source):
     assert source.keys() == {"b.svs": material} and lab.material(copy)["id"] == material
 
 
-def test_only_a_copy_without_work_gives_way(lab, source):
-    a, _, b, b_copy = source.attach(a=1, a_copy=1, b=2, b_copy=2)
+def test_duplicates_that_disagree_wait_for_an_answer(lab, source):
+    a, _, b, b_copy = source.attach(a=21, a_copy=21, b=22, b_copy=22)
     source.verified()
-    for material in a, b, b_copy:
-        lab.run("materials", "set", material, "--pixel-size", "5")
+    for material, size in (a, 5), (b, 5), (b_copy, 6):
+        lab.run("materials", "set", material, "--pixel-size", size)
     for name in "a.svs", "b.svs":
         (source.folder / name).unlink()
     assert source.scan() == {"moved": 1, "missing": 1}
     assert source.keys() == {"a_copy.svs": a, "b.svs": b, "b_copy.svs": b_copy}
     status, text = lab.says("spaces", "export", source.space, "partly")
     assert status == 6 and "offline: b.svs" in text
-    assert (lab.folder / "partly/b_copy.svs").read_bytes() == slide(2)
+    assert (lab.folder / "partly/b_copy.svs").read_bytes() == slide(22)
+    assert b in lab.run("ls", "--space", source.space, "--filter", "file.offline = missing and file.modified > 2020-01-01")
+    assert f"'{source.space}' wait for an answer: b_copy.svs" in str(source.evidence("unknown"))
+    status, text = lab.says("spaces", "answer", source.space, "same", "--all")
+    assert status != 0 and "differ in the attribute" in text
+    lab.run("materials", "set", b_copy, "--pixel-size", 5)
+    lab.run("spaces", "answer", source.space, "Same", "b_copy.svs")
+    assert (source.keys(), source.findings()) == ({"a_copy.svs": a, "b_copy.svs": b}, {})
+    assert "join_slides" in str(lab.get(f"audit?object={b}"))
+
+
+def test_work_follows_a_file_to_another_source_unless_others_read_there(lab, source):
+    near, wide = Source(lab, f"{source.space}-near"), Source(lab, f"{source.space}-wide")
+    a, b, _ = source.attach(a=31, b=32, c=33)
+    lab.add_space(wide.space, outsider="reader")
+    for material, name, other in (a, "a.svs", near), (b, "b.svs", wide):
+        lab.annotate(material)
+        run = lab.json("run", "tissue", material, "--follow")["id"]
+        shutil.copy(source.folder / name, other.folder)
+        (source.folder / name).unlink()
+        other.attach()
+        source.scan()
+    eventually(lambda: near.keys() == {"a.svs": a} and lab.shows_pixels(a, 31))
+    eventually(lambda: wide.findings() == {"b.svs": "question"})
+    assert lab.by("outsider", f"GET materials/{wide.keys()['b.svs']}/annotations").json()["items"] == []
+    assert lab.by("outsider", f"GET runs/{run}").status_code == 404
+    lab.run("spaces", "answer", wide.space, "same", "b.svs")
+    assert wide.keys() == {"b.svs": b} and lab.by("outsider", f"GET runs/{run}").ok
+
+
+def test_patterns_links_and_a_lasting_population(lab, source):
+    lab.write(lab.root / f"{source.space}-archive/far.svs", slide(41))
+    lab.write("private/secret.svs", slide(42))
+    (source.folder / "far.svs").symlink_to(lab.root / f"{source.space}-archive/far.svs")
+    (source.folder / "secret.svs").symlink_to(lab.folder / "private/secret.svs")
+    for path in "old/a.svs", "~snapshot/daily/a.svs":
+        source.write(path, slide(43))
+    source.attach()
+    assert list(source.keys()) == ["old/a.svs"] and "may be slides: far.svs" in str(source.evidence("not_set_up"))
+    lab.run("spaces", "attach", source.space, "--exclude", source.folder / "old", "--follow-links", "--population=2")
+    assert source.findings() == {"old": "left_out", "~snapshot": "left_out", "secret.svs": "overlooked"}
+    [far] = source.keys().values()
+    eventually(lambda: lab.shows_pixels(far, 41) and lab.material(far)["population_live"] == 2)
+    (source.folder / "far.svs").unlink()
+    source.write("later.svs", slide(44))
+    source.scan()
+    eventually(lambda: lab.material(source.keys()["later.svs"])["population_live"] == 2)
+
+
+def test_an_overlap_is_named_and_a_parent_leaves_the_folder_to_its_space(lab, source):
+    inner = Source(lab, f"{source.space}-inner")
+    inner.folder = source.folder / "pilot"
+    [material] = inner.attach(a=51)
+    lab.annotate(material)
+    source.write("b.svs", slide(52))
+    assert f"stays in the space '{inner.space}'" in lab.says("spaces", "attach", source.space, source.folder)[1]
+    eventually(lambda: (list(source.keys()), source.findings()) == (["b.svs"], {"pilot": "left_out"}))
+    lab.run("spaces", "detach", inner.space)
+    eventually(lambda: source.keys().get("pilot/a.svs") == material)
+    assert "second record" in lab.says("spaces", "attach", inner.space + "2", inner.folder)[1]
+
+
+def test_parts_wait_and_annotation_files_are_offered(lab, source):
+    source.write("one/A/Data0000.dat", slide(61))
+    source.write("b.vmu", b"[Uncompressed Virtual Microscope Specimen]\nImageFile=b.ngr\nMapFile=b_map.ngr\n")
+    source.write("c.svs", slide(62))
+    source.write("c.geojson", b'{"type": "Feature", "id": "x", "geometry": {"type": "Point", "coordinates": [1, 2]}}')
+    lab.run("spaces", "attach", source.space, source.folder)
+    eventually(lambda: list(source.keys()) == ["c.geojson", "c.svs"])
+    eventually(lambda: source.findings() == {"b.vmu": "waiting", "one/A/Data0000.dat": "waiting"})
+    assert "import-annotations --space" in lab.says("spaces", "scan", source.space)[1]
+    lab.run("slides", "import-annotations", "--space", source.space)
+    assert len(lab.annotations(source.keys()["c.svs"])) == 1
+    lab.run("spaces", "answer", source.space, "ignore", "b.vmu", "one/A/Data0000.dat")
+    assert source.scan() == {}
 
 
 @pytest.mark.parametrize("seed", [1, 2])
@@ -187,7 +265,7 @@ def test_deleting_frees_nothing_and_lasts(lab, source):
     assert (source.scan(), source.keys()) == ({}, {})
     source.write("b.svs", slide(2))
     assert (source.scan(), source.keys()) == ({"changed": 1}, {})
-    assert source.state()["last_scan"]["left_out"]["count"] == 1
+    assert (source.state()["last_scan"]["left_out"]["count"], source.findings()) == (1, {"b.svs": "question"})
     assert source.scan("--restore-deleted") == {"new": 1}
 
 
@@ -369,8 +447,9 @@ def test_intake_leaves_it_alone_but_a_person_may_move_it(lab):
     eventually(lambda: lab.shows_pixels(material, 1))
     source.write("other.svs", slide(2))
     assert (source.scan(), source.scan(), source.keys()) == ({"changed": 1}, {}, {})
-    source.scan("--restore-deleted")
-    assert list(source.keys()) == ["other.svs"]
+    lab.run("spaces", "answer", "scans", "same", "other.svs")
+    assert source.keys() == {} and lab.material(material)["case"] == case
+    eventually(lambda: lab.shows_pixels(lab.material(material)["id"], 2))
 
 
 @pytest.mark.parametrize("what", ["study", "--all"])
