@@ -1,24 +1,28 @@
 // The folder or bucket whose files a space serves where they are.
 
-import type { AttachSource, ScannedFiles, Source, SourceScan } from "../api/generated.ts";
+import type { AttachSource, Source, SourceScan } from "../api/generated.ts";
 import { bytes, count, localTime, plural } from "../format.ts";
 import { isAdministrator } from "../live/identity.ts";
 import { api } from "../services.ts";
 import type { Actions } from "../ui/actions.tsx";
 import type { Child } from "../ui/controls.tsx";
 import { confirm, openForm } from "../ui/dialog.tsx";
-import { text } from "../ui/dialog_fields.tsx";
+import { checkbox, text } from "../ui/dialog_fields.tsx";
 import { useLive } from "../ui/hooks.ts";
-import { properties, Section } from "./layout.tsx";
+import { itemPath, properties, Section } from "./layout.tsx";
+import { SourceFindings } from "./source_findings.tsx";
 
 const EVERY_MS = 2_000;
 const CHANGES = ["new", "moved", "changed", "missing", "returned"] as const;
 
+function useSources(): Source[] {
+  const mayAsk = isAdministrator();
+  return useLive(() => (mayAsk ? api.get<Source[]>("/v1/sources") : undefined), [mayAsk], EVERY_MS).last ?? [];
+}
+
 /** Only administrators get one. */
 export function useSource(space: string): Source | undefined {
-  const mayAsk = isAdministrator();
-  const all = useLive(() => (mayAsk ? api.get<Source[]>("/v1/sources") : undefined), [mayAsk], EVERY_MS);
-  return all.last?.find((source) => source.space === space);
+  return useSources().find((source) => source.space === space);
 }
 
 function stateOf({ is_detached: isDetached, problem, readers, last_scan: scan, totals }: Source): string {
@@ -26,13 +30,30 @@ function stateOf({ is_detached: isDetached, problem, readers, last_scan: scan, t
   if (problem) return `cannot be read: ${problem}`;
   if (readers.length === 0) return "waiting for a node";
   if (!scan) return `listing, ${plural(totals.files, "file")} so far`;
-  const verified = `${count(totals.files - totals.unverified)} of ${plural(totals.files, "file")} verified`;
-  const others = (["waiting", "unreadable"] as const).filter((kind) => scan[kind].count > 0);
-  return [verified, ...others.map((kind) => `${count(scan[kind].count)} ${kind}`)].join(", ");
+  return `${count(totals.files - totals.unverified)} of ${plural(totals.files, "file")} verified`;
+}
+
+/** Hidden and excluded files are in the list too, but need nobody's attention. */
+function findingsOf({ questions, failed_reads: failed, last_scan: scan }: Source): string {
+  const counts: [number, string][] = [
+    [questions?.count ?? 0, "in need of an answer"],
+    [(failed?.count ?? 0) + (scan?.unreadable.count ?? 0), "unreadable"],
+    [scan?.waiting.count ?? 0, "still arriving"],
+    [scan?.overlooked?.count ?? 0, "left out"],
+  ];
+  const present = counts.filter(([number]) => number > 0);
+  return present.map(([number, state]) => `${plural(number, "file")} ${state}`).join(", ");
 }
 
 export function SourceLine({ source }: { source: Source }): Child {
-  return <p class="muted">{`Source ${source.location}: ${stateOf(source)}`}</p>;
+  const findings = findingsOf(source);
+  return (
+    <p class="muted">
+      {`Source ${source.location}: ${stateOf(source)}`}
+      {findings && ", "}
+      {findings && <a href={itemPath("spaces", source.space)}>{findings}</a>}
+    </p>
+  );
 }
 
 function summary(scan: SourceScan | undefined): string | undefined {
@@ -40,14 +61,36 @@ function summary(scan: SourceScan | undefined): string | undefined {
   return `${localTime(scan.ended_at)}: ${scan.failure ? "failed" : CHANGES.map((kind) => `${count(scan[kind].count)} ${kind}`).join(", ")}`;
 }
 
-function named(files: ScannedFiles | undefined): string | undefined {
-  return files?.count ? `${count(files.count)} (${files.examples.join("; ")})` : undefined;
+function liesWithin(inner: string, outer: string): boolean {
+  return `${inner.replace(/\/+$/, "")}/`.startsWith(`${outer.replace(/\/+$/, "")}/`);
+}
+
+function overlapsOf(space: string, location: string, sources: Source[]): string[] {
+  const overlaps: string[] = [];
+  for (const other of sources) {
+    if (other.space === space || other.is_detached) continue;
+    if (liesWithin(location, other.location)) {
+      overlaps.push(
+        `The space “${other.space}” serves these files already. Each slide gets a second record, with annotations of its own.`,
+      );
+    } else if (liesWithin(other.location, location)) {
+      overlaps.push(`${other.location} stays in the space “${other.space}”, and is left out here.`);
+    }
+  }
+  return overlaps;
 }
 
 export function SpaceSource({ space }: { space: string }): Child {
-  const source = useSource(space);
+  const sources = useSources();
+  const source = sources.find((it) => it.space === space);
   const path = `/v1/sources/${encodeURIComponent(space)}`;
   const isAttached = source?.is_detached === false;
+  const put = (request: AttachSource): Promise<unknown> => {
+    const overlaps = request.location === source?.location ? [] : overlapsOf(space, request.location, sources);
+    if (overlaps.length === 0) return api.put(path, request);
+    return confirm("The sources overlap", overlaps.join(" "), "Attach anyway", () => api.put(path, request));
+  };
+  const patterns = source?.exclude?.join("; ") ?? "";
   const attach = (): Promise<unknown> =>
     openForm({
       title: `Source of ${space}`,
@@ -57,9 +100,17 @@ export function SpaceSource({ space }: { space: string }): Child {
           value: source?.location,
           hint: "Such as /mnt/slides/2026 or s3://slides/2026, within a root in the servers' configuration",
         }),
+        exclude: text("Leave out", { value: patterns, optional: true, hint: "Patterns, such as *.log; old/*" }),
+        links: checkbox("Follow symbolic links within the root", source?.follows_links),
       },
-      action: "Attach",
-      send: ({ location }) => api.put(path, { location } satisfies AttachSource),
+      action: isAttached ? "Save" : "Attach",
+      send: ({ location, exclude, links }) => {
+        // What was not changed here stays as a colleague may have set it.
+        const request: AttachSource = { location };
+        if (exclude !== patterns) request.exclude = exclude.split(/\s*;\s*/).filter(Boolean);
+        if (links !== (source?.follows_links ?? false)) request.follow_links = links;
+        return put(request);
+      },
     });
   const detach = (): Promise<void> =>
     confirm("Detach the source?", "Files without copies are offline until it is attached again.", "Detach", () =>
@@ -67,13 +118,16 @@ export function SpaceSource({ space }: { space: string }): Child {
     );
   const actions: Actions = [
     isAttached && ["Scan now", () => api.post(`${path}/scans`, {})],
-    [isAttached ? "Change location" : "Attach a source", attach],
+    [isAttached ? "Change settings" : "Attach a source", attach],
     isAttached && ["Detach", detach],
   ];
   return (
-    <Section title="Source" buttons={actions}>
-      {source ? facts(source) : <p class="muted">A space can serve the files of a folder or bucket where they are.</p>}
-    </Section>
+    <>
+      <Section title="Source" buttons={actions}>
+        {source ? facts(source) : <p class="muted">A space can serve the files of a folder or bucket where they are.</p>}
+      </Section>
+      {source && isAttached && <SourceFindings source={source} />}
+    </>
   );
 }
 
@@ -87,9 +141,6 @@ function facts(source: Source): Child {
     Offline: count(totals.offline),
     "Last scan": summary(scan),
     "Last changes": summary(source.last_changes),
-    "Still being written": named(scan?.waiting),
-    Unreadable: named(scan?.unreadable),
-    "Not grouped into slides": named(scan?.ungrouped),
-    "Left out": named(scan?.left_out),
+    "Copies of each new file": source.population ? count(source.population) : undefined,
   });
 }

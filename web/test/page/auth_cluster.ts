@@ -111,7 +111,7 @@ export class AuthCluster {
     rmSync(this.folder, { recursive: true, force: true });
   }
 
-  private run(...args: string[]): string {
+  run(...args: string[]): string {
     const env = { ...ENVIRONMENT, ...this.settings, XDG_STATE_HOME: this.folder, XDG_CONFIG_HOME: this.folder };
     return execFileSync(binary(), args, { encoding: "utf8", env, stdio: ["ignore", "pipe", "pipe"] }).trim();
   }

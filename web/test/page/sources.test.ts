@@ -1,7 +1,7 @@
 // A folder is attached, viewed and changed.
 
 import assert from "node:assert/strict";
-import { mkdirSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import type { Browser, Page } from "playwright-core";
@@ -43,6 +43,7 @@ test("an administrator attaches a folder within a root", async () => {
 });
 
 test("a missing file is offline, and a changed one leads to its earlier version", async () => {
+  cluster.run("materials", "set", "--space", "study", "--filter", "name = a.tif", "--metadata", "grade=2");
   writeFileSync(join(share, "a.tif"), makeTiff({ isTissue: isInL, mpp: 0.25 }));
   rmSync(join(share, "b.tif"));
   await press(settings, "Scan now");
@@ -59,5 +60,19 @@ test("a missing file is offline, and a changed one leads to its earlier version"
   await page.getByRole("link", { name: "the earlier version" }).click();
   await page.getByText("Its file has other contents now").first().waitFor();
   await screenshot(page, "source-earlier");
+  assert.deepEqual(scriptErrors, []);
+});
+
+test("the list names what is left out, and one button carries the work over", async () => {
+  symlinkSync(join(share, "a.tif"), join(share, "link.tif"));
+  await press(settings, "Scan now");
+  const list = settings.getByRole("table", { name: "Left out or in doubt" });
+  await list.getByRole("row", { name: /link\.tif.*symbolic links/ }).waitFor();
+  await list.getByRole("row", { name: /a\.tif.*Needs an answer/ }).waitFor();
+  await assertAccessible(settings);
+  await screenshot(settings, "source-findings");
+  await list.getByRole("button", { name: "The same slide: a.tif" }).click();
+  await list.getByText("Needs an answer").waitFor({ state: "detached" });
+  assert.match(cluster.run("ls", "--space", "study", "--filter", "grade = 2"), /a\.tif/);
   assert.deepEqual(scriptErrors, []);
 });

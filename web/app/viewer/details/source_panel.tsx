@@ -12,13 +12,14 @@ export function SourcePanel({ material }: { material: Material }): Child {
     <section class="panel" aria-label="Source">
       <h2>Source</h2>
       <p>{sourceText(material) || besides}</p>
+      {source.failure && <p>{`Its last read has failed: ${source.failure}`}</p>}
       {source.earlier && (
         <p>
           This file had other contents before. Annotations and results stay with{" "}
           <a class="link-button" href={`/view/${source.earlier}`}>
             the earlier version
           </a>
-          .
+          , unless an administrator answers that this is the same slide.
         </p>
       )}
     </section>
