@@ -7,7 +7,7 @@ use crate::{
 };
 use anyhow::Context as _;
 use clap::{Args, ValueEnum};
-use microtome_coordinator::{Config as CoordinatorConfig, SPANS, TraceLayer, set_private_umask};
+use microtome_coordinator::{Config as CoordinatorConfig, Reloadable, SPANS, TraceLayer, set_private_umask};
 use microtome_proto::CoordinatorId;
 use std::{
     env, io,
@@ -115,7 +115,7 @@ pub(crate) async fn coordinator(terminal: Terminal, options: CoordinatorArgs) ->
         coordinators: options.coordinator,
         ..options.common.into_flags()
     };
-    let config = CoordinatorConfig { configuration: saved, ..layers.coordinator(&flags)? };
+    let config = CoordinatorConfig { configuration: Reloadable::new(saved), ..layers.coordinator(&flags)? };
     layers.check_not_lost(&config.data_dir)?;
     if config.coordinators.len().is_multiple_of(2) && !config.coordinators.is_empty() {
         tracing::warn!(
@@ -234,8 +234,8 @@ fn prepare(common: &ServerArgs) -> anyhow::Result<ConfigLayers> {
 
 /// For a server that runs in its user's terminal.
 pub(super) fn prepare_quietly() -> Result<(), ConfigError> {
-    // That module says where the first password is.
-    prepare_process(LogFormat::Text, "warn,microtome_coordinator::control::account_maintenance=info")
+    // It says in its own words that a cluster is new and has no logins.
+    prepare_process(LogFormat::Text, "warn,microtome_server::auth::off=error,microtome_coordinator::founding=error")
 }
 
 fn prepare_process(format: LogFormat, level: &str) -> Result<(), ConfigError> {
@@ -245,7 +245,7 @@ fn prepare_process(format: LogFormat, level: &str) -> Result<(), ConfigError> {
     log_to_stderr(format, level)
 }
 
-pub(super) fn log_warnings(layers: &ConfigLayers) {
+fn log_warnings(layers: &ConfigLayers) {
     if cfg!(unoptimised) {
         tracing::warn!("{UNOPTIMISED}");
     }

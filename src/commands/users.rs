@@ -12,6 +12,7 @@ use microtome_client::fetch_all_pages;
 use microtome_proto::{
     SessionId, UserId,
     account::{Confidential, CreateAccessToken, CreateInvitation, CreateUser, PatchUser, User},
+    space::{Member, PatchSpace, SpaceRole},
 };
 use std::{path::PathBuf, time::Duration};
 
@@ -86,6 +87,9 @@ pub(crate) struct AddUserArgs {
     /// E-mail address for password reset links
     #[arg(long, value_name = "ADDRESS")]
     email: Option<String>,
+    /// Let the user view, annotate and upload in this space; can be repeated
+    #[arg(long = "space", value_name = "SPACE")]
+    spaces: Vec<String>,
 }
 
 /// See [`UsersCommand::Set`].
@@ -151,19 +155,7 @@ pub(crate) async fn run(context: &Context, command: UsersCommand) -> anyhow::Res
             let request = CreateInvitation { email, expires_in_s, ..CreateInvitation::default() };
             invite(context, &request).await
         }
-        UsersCommand::Add(add) => {
-            let password = if add.service {
-                None
-            } else {
-                Some(Confidential(password_input::get_new(
-                    add.password_file.as_deref(),
-                    "password for the new user: ",
-                )?))
-            };
-            let AddUserArgs { name, administrator, service, display_name, email, .. } = add;
-            let request = CreateUser { name, password, service, administrator, display_name, email };
-            print_user(context, &context.client.create_user(&request).await?)
-        }
+        UsersCommand::Add(args) => Box::pin(add(context, args)).await,
         UsersCommand::Set(set) => {
             let password = if set.password || set.password_file.is_some() {
                 Some(Confidential(password_input::get_new(
@@ -278,6 +270,27 @@ async fn list(context: &Context, unused_for: Option<Duration>) -> anyhow::Result
         ]
     });
     context.terminal.table(&["ID", "NAME", "KIND", "SINCE", "LAST LOGIN"], rows.collect(), &[])
+}
+
+async fn add(context: &Context, args: AddUserArgs) -> anyhow::Result<()> {
+    let AddUserArgs { name, administrator, service, password_file, display_name, email, spaces } = args;
+    for space in &spaces {
+        // A misspelt name must not create a space.
+        context.client.space(space).await?;
+    }
+    let mut password = None;
+    if !service {
+        password =
+            Some(Confidential(password_input::get_new(password_file.as_deref(), "password for the new user: ")?));
+    }
+    let request = CreateUser { name, password, service, administrator, display_name, email };
+    let user = context.client.create_user(&request).await?;
+    let members = [(Member::User(user.id.clone()), Some(SpaceRole::Writer))].into();
+    let patch = PatchSpace { members, ..PatchSpace::default() };
+    for space in &spaces {
+        context.client.patch_space(space, &patch).await?;
+    }
+    print_user(context, &user)
 }
 
 fn print_user(context: &Context, user: &User) -> anyhow::Result<()> {

@@ -37,6 +37,7 @@ pub(crate) struct ConfigFile {
     pub(crate) archives: BTreeMap<String, ArchiveSection>,
     #[serde(default)]
     pub(crate) sources: BTreeMap<String, SourceSection>,
+    pub(crate) serve: ServeSection,
     /// The file's name and text, for line numbers in errors.
     #[serde(skip)]
     source: ConfigSource,
@@ -194,6 +195,16 @@ pub(crate) struct NodeSection {
     pub(crate) scrub_every: ConfigValue<ConfigDuration>,
     pub(crate) disk_timeout: ConfigValue<ConfigDuration>,
     pub(crate) coordinators: ConfigValue<Vec<String>>,
+}
+
+/// `[serve]`: what `microtome serve` remembers of its options.
+#[derive(Debug, Default, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub(crate) struct ServeSection {
+    /// `serve` reads it from the text that it edits.
+    #[serde(rename = "address")]
+    _address: Option<String>,
+    pub(crate) backups: Option<std::path::PathBuf>,
 }
 
 /// `[checks]`: used by nodes.

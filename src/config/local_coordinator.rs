@@ -10,6 +10,11 @@ impl ConfigLayers {
         self.file.coordinator.id.is_some()
     }
 
+    /// Where `serve` keeps its nightly backups.
+    pub(crate) fn backups_of_serve(&self) -> Option<std::path::PathBuf> {
+        self.file.serve.backups.clone()
+    }
+
     /// Whether that coordinator has been a member of its cluster.
     pub(crate) fn is_initialised(&self) -> bool {
         self.file.coordinator.initialised

@@ -78,6 +78,7 @@ const PAGES: &[(&str, &str)] = pages![
     "scaling.md",
     "scripts.md",
     "selections.md",
+    "serve.md",
     "settings.md",
     "shares.md",
     "sources.md",

@@ -36,6 +36,7 @@ impl Control {
         let cluster = ClusterId::from_random(rand::random());
         let folder = self.folder.path().display();
         tracing::warn!(
+            target: "microtome_coordinator::founding",
             "no coordinator has a cluster state and no node belongs to a cluster: creating the new cluster {cluster} \
              with its state in {folder}. If a cluster already existed, stop all servers and mount or restore that \
              folder"

@@ -156,7 +156,7 @@ impl Auth {
             return Ok(());
         }
         if address.is_loopback() {
-            tracing::warn!("no secret is set: anyone who can reach {address} may read and delete everything");
+            tracing::warn!(target: "microtome_server::auth::off", "no secret is set: anyone who can reach {address} may read and delete everything");
             return Ok(());
         }
         Err(format!(

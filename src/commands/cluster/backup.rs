@@ -47,10 +47,10 @@ pub(crate) async fn run(context: &Context, options: &BackupArgs) -> anyhow::Resu
         if file == Path::new("-") {
             return print(backup, cipher.as_ref()).await;
         }
-        save(backup, cipher.as_ref(), file).await.with_context(|| format!("cannot write {}", file.display()))
+        write(backup, cipher.as_ref(), file).await
     };
-    let result = match opened.as_ref().map(|opened| &opened.backup.header) {
-        Ok(header) => BackupCheck::Readable { cluster: header.cluster.clone(), created_at: header.created_at },
+    let result = match &opened {
+        Ok(opened) => readable(opened),
         Err(error) => BackupCheck::Unreadable { cause: format!("{error:#}") },
     };
     let (reported, opened) = (context.client.report_backup_check(&result).await, opened?);
@@ -64,6 +64,16 @@ pub(crate) async fn run(context: &Context, options: &BackupArgs) -> anyhow::Resu
         _ => {}
     }
     describe(context.terminal, &file.display().to_string(), &opened.backup)
+}
+
+pub(crate) fn readable(opened: &BackupFile) -> BackupCheck {
+    let header = &opened.backup.header;
+    BackupCheck::Readable { cluster: header.cluster.clone(), created_at: header.created_at }
+}
+
+/// Replaces the file only with a backup that it has read back.
+pub(crate) async fn write(backup: ByteStream, cipher: Option<&FileCipher>, file: &Path) -> anyhow::Result<BackupFile> {
+    save(backup, cipher, file).await.with_context(|| format!("cannot write {}", file.display()))
 }
 
 async fn print(mut backup: ByteStream, cipher: Option<&FileCipher>) -> anyhow::Result<()> {

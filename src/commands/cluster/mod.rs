@@ -3,9 +3,9 @@
 mod audit;
 mod audit_verification;
 #[cfg(servers)]
-mod backup;
+pub(super) mod backup;
 #[cfg(servers)]
-mod backup_file;
+pub(super) mod backup_file;
 mod bandwidth;
 #[cfg(servers)]
 mod ca;
@@ -21,7 +21,7 @@ mod restore_coordinator;
 mod review;
 mod self_test;
 #[cfg(servers)]
-mod setup;
+pub(super) mod setup;
 mod sites;
 mod standby;
 #[cfg(servers)]

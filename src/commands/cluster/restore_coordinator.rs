@@ -129,6 +129,7 @@ fn write_configuration(path: &Path, text: &str) -> anyhow::Result<()> {
         return Ok(());
     }
     let failed = || format!("cannot write the configuration to {}", path.display());
+    path.parent().map(fs::create_dir_all).transpose().with_context(failed)?;
     let file = fs::OpenOptions::new().write(true).create_new(true).mode(0o600).open(path);
     file.and_then(|mut file| file.write_all(text.as_bytes())).with_context(failed)
 }

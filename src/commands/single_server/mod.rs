@@ -1,42 +1,44 @@
 //! `serve`: a coordinator and a node in one process, which show the slides of a folder where they are.
+//!
+//! Each option changes `cluster.toml` in the data folder, and so lasts. If a server is running there, it takes the change.
 
+mod announcement;
+mod backups;
+mod control;
+mod folders;
+mod group;
+mod own_server;
+mod restore;
+mod servers;
+mod service;
 mod settings;
 
-use super::serve::{ignore_hangups, log_warnings, prepare_quietly, stop_on_signal};
-use crate::{
-    config::ConfigLayers,
-    terminal::{Terminal, note},
-};
-use anyhow::Context as _;
+pub(crate) use settings::is_of_serve;
+
+use super::{cluster::setup::join_command, serve::prepare_quietly};
+use crate::terminal::{Terminal, note};
+use announcement::Announcement;
+use anyhow::{Context as _, ensure};
 use clap::Args;
-use microtome_client::Client;
-use microtome_coordinator::Config as CoordinatorConfig;
-use microtome_proto::{
-    source::AttachSource,
-    token::{Claims, Role, now_s},
-};
-use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
-use settings::Settings;
+use control::{Request, RunningServer};
+use own_server::OwnServer;
+use service::Service;
+use settings::{DEFAULT_LISTEN, Settings};
 use std::{
     env,
     io::{self, IsTerminal as _},
-    net::SocketAddr,
+    os::unix::process::CommandExt as _,
     path::{Path, PathBuf},
-    process::Stdio,
+    process::Command,
     time::Duration,
 };
-use tokio::sync::oneshot;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
-/// The page is announced after this even if the node has not registered.
-const REGISTRATION_TIMEOUT: Duration = Duration::from_secs(10);
-const ATTACH_TIMEOUT: Duration = Duration::from_secs(5);
-/// Outlasts a slow start.
-const TOKEN_LIFETIME_S: u64 = 600;
 
 #[derive(Debug, Args)]
+#[expect(clippy::struct_excessive_bools, reason = "each is a flag")]
 pub(crate) struct ServeArgs {
-    /// Folder with slides, which is only read. Folders that were served earlier with the same --data are served too
+    /// Folder with slides, which is only read. It is added to those that were served before, also while the server runs
     folder: Option<PathBuf>,
     /// Folder for annotations, results, uploads and cluster.toml; by default ~/.local/share/microtome/server
     #[arg(long, value_name = "FOLDER")]
@@ -47,9 +49,82 @@ pub(crate) struct ServeArgs {
     /// Where the folder was when it was last served, so that its slides keep their annotations
     #[arg(long, value_name = "FOLDER", requires = "folder")]
     moved_from: Option<PathBuf>,
+    /// Let colleagues in from other computers, with logins and TLS
+    #[arg(long)]
+    colleagues: bool,
+    /// Name or IP address at which others reach this machine; by default its host name. It implies --colleagues
+    #[arg(long, value_name = "HOST")]
+    address: Option<String>,
+    /// Run as a service of systemd, which starts with the machine
+    #[arg(long)]
+    at_boot: bool,
+    /// Take a backup now and each night, and keep the last seven in this folder
+    #[arg(long, value_name = "FOLDER")]
+    backups: Option<PathBuf>,
+    /// Begin with this backup, or with the newest in this folder, in a new data folder
+    #[arg(long, value_name = "BACKUP")]
+    restore: Option<PathBuf>,
+    /// File with the age key of an encrypted backup
+    #[arg(long, value_name = "FILE", requires = "restore")]
+    key_file: Option<PathBuf>,
+    /// Print the command with which a further machine joins. It implies --colleagues
+    #[arg(long)]
+    add_machine: bool,
     /// Do not open a browser
     #[arg(long)]
     no_browser: bool,
+}
+
+impl ServeArgs {
+    const fn lets_others_in(&self) -> bool {
+        self.colleagues || self.add_machine || self.address.is_some()
+    }
+
+    const fn changes_something(&self) -> bool {
+        self.folder.is_some() || self.lets_others_in() || self.at_boot || self.backups.is_some()
+    }
+
+    fn listen(&self) -> anyhow::Result<Option<String>> {
+        match &self.listen {
+            Some(listen) if self.lets_others_in() => group::opened(listen).map(Some),
+            listen => Ok(listen.clone()),
+        }
+    }
+}
+
+/// What is left to do once the server works.
+struct Plan<'a> {
+    terminal: Terminal,
+    args: &'a ServeArgs,
+    announcement: Announcement,
+}
+
+impl Plan<'_> {
+    /// A server that runs in this process goes on despite a failure here.
+    async fn complete(mut self, settings: &Settings, server: &mut OwnServer) -> anyhow::Result<()> {
+        match Box::pin(self.finish_changes(settings, server)).await {
+            Err(error) if self.announcement.runs_here => note(&format!("{error:#}")),
+            finished => finished?,
+        }
+        server.look_up_users().await?;
+        self.announcement.print(self.terminal, settings, server);
+        Ok(())
+    }
+
+    async fn finish_changes(&mut self, settings: &Settings, server: &OwnServer) -> anyhow::Result<()> {
+        if let Some(space) = &self.announcement.space {
+            server.attach(settings, space).await.with_context(|| format!("the space '{space}' is not served"))?;
+        }
+        if let Some(folder) = settings.backups().filter(|_| self.args.backups.is_some()) {
+            Box::pin(backups::take_if_due(server, &folder)).await.context("the first backup has failed")?;
+        }
+        if self.args.add_machine {
+            // Two coordinators survive less than one.
+            self.announcement.join_command =
+                Some(format!("{} --coordinator false", join_command(&settings.file()).await?));
+        }
+        Ok(())
+    }
 }
 
 pub(crate) async fn run(terminal: Terminal, args: ServeArgs) -> anyhow::Result<()> {
@@ -57,150 +132,150 @@ pub(crate) async fn run(terminal: Terminal, args: ServeArgs) -> anyhow::Result<(
     if let Some(missing) = microtome_web::MISSING_PAGE {
         note(missing);
     }
-    let mut settings = Settings::open(args.data, args.folder.as_deref())?;
-    settings.listen_on(args.listen.as_deref())?;
-    let space = settings.add_folder(args.moved_from.as_deref())?;
-    let layers = ConfigLayers::from_text(&settings.file().display().to_string(), settings.text())?;
-    let [coordinator_flags, node_flags] =
-        if args.listen.is_some() { settings.listen_flags() } else { Default::default() };
-    let coordinator = CoordinatorConfig { configuration: layers.saved(), ..layers.coordinator(&coordinator_flags)? };
-    let node = layers.node(&node_flags)?;
-    log_warnings(&layers);
-    ignore_hangups()?;
-    let url = coordinator.url.clone();
-    let root = coordinator.source_roots.iter().find(|root| root.space == space).cloned();
-    let token = own_token(&layers)?;
-    let stop = stop_on_signal()?;
-    // The node stops first, so that it can say so.
-    let node_has_ended = tokio_util::sync::CancellationToken::new();
-    let (ready, listening) = oneshot::channel();
-    let coordinating = async {
-        let _stops_the_node = stop.clone().drop_guard();
-        microtome_coordinator::run(coordinator, microtome_web::console(), node_has_ended.clone(), ready)
-            .await
-            .context("coordinator")
+    let mut settings = Settings::locate(args.data.clone(), args.folder.as_deref())?;
+    let service = args.at_boot.then(|| Service::find(&settings, args.data.is_some())).transpose()?;
+    let announcement = Announcement {
+        opens_browser: !args.no_browser && args.folder.is_some(),
+        shows_password: args.lets_others_in() || io::stdout().is_terminal(),
+        service: service.as_ref().map(Service::describe),
+        ..Announcement::default()
     };
-    let storing = async {
-        let _stops_the_coordinator = node_has_ended.clone().drop_guard();
-        // A server that fails before it listens reports its own error.
-        let Ok(address) = listening.await else { return Ok(()) };
-        settings.save()?;
-        let (ready, listening) = oneshot::channel();
-        let announcing = async {
-            let Ok(node) = listening.await else { return Ok(()) };
-            let _ = tokio::time::timeout(REGISTRATION_TIMEOUT, until_registered(node)).await;
-            if let Ok(Some(cluster)) = tokio::time::timeout(REGISTRATION_TIMEOUT, cluster_without_state(address)).await
-            {
-                let folder = settings.data.join("coordinator");
-                let restore = format!("microtome cluster restore --config '{}'", settings.file().display());
-                anyhow::bail!(
-                    "the state of the cluster is missing from {}. Put the original folder back in its place, or move \
-                     this one aside and run: {restore} BACKUP. Without a backup, run: {restore} --cluster {cluster}",
-                    folder.display()
-                );
-            }
-            let server = url.unwrap_or_else(|| format!("http://{address}"));
-            if let Some(space) = &space
-                && let Some(root) = &root
-                && let Err(error) =
-                    Box::pin(attach_again(&Client::new(vec![server.clone()], token), space, &root.location)).await
-            {
-                note(&format!(
-                    "cannot make sure that '{space}' is attached: {error:#}. See 'microtome spaces sources'"
-                ));
-            }
-            announce(terminal, &settings, &server, space.as_deref(), !args.no_browser);
-            anyhow::Ok(())
-        };
-        let starting = async {
-            let outcome = stop.run_until_cancelled(Box::pin(announcing)).await.unwrap_or(Ok(()));
-            if outcome.is_err() {
-                stop.cancel();
-            }
-            outcome
-        };
-        let (served, started) = tokio::join!(microtome_node::run(node, stop.clone(), ready), starting);
-        started?;
-        served.context("node")
+    let mut plan = Plan { terminal, args: &args, announcement };
+    let Some(lock) = settings.lock()? else { return Box::pin(change_running(settings, plan, service)).await };
+    plan.announcement.space = prepare(&mut settings, &args)?;
+    if let Some(service) = service {
+        drop(lock);
+        return Box::pin(hand_to_service(&settings, plan, &service, None)).await;
+    }
+    plan.announcement.runs_here = true;
+    plan.announcement.opens_browser = !args.no_browser;
+    if Box::pin(servers::run(&settings, plan)).await? {
+        return Err(start_again(terminal, &settings, &args)).context("cannot start again");
+    }
+    Ok(())
+}
+
+/// Makes the settings of a server that is not running. Returns the folder's space.
+fn prepare(settings: &mut Settings, args: &ServeArgs) -> anyhow::Result<Option<String>> {
+    let Some(backup) = &args.restore else {
+        settings.read()?;
+        settings.note_lost_node()?;
+        settings.listen_on(args.listen()?.as_deref())?;
+        return apply_options(settings, args, args.moved_from.as_deref());
     };
-    let (coordinated, stored) = tokio::join!(coordinating, storing);
-    coordinated.and(stored)
+    let opened = settings.adopt_backup(backup, args.key_file.as_deref())?;
+    // The addresses of the lost computer are of no use, but its port is.
+    let port =
+        settings.listen().and_then(|listen| listen.rsplit_once(':')).map(|(_, port)| format!("127.0.0.1:{port}"));
+    let listen = args.listen()?.or(port).unwrap_or_else(|| DEFAULT_LISTEN.to_owned());
+    settings.document["coordinators"][0]["listen"] = toml_edit::value("");
+    settings.listen_on(Some(&listen))?;
+    if settings.address().is_some() {
+        settings.let_colleagues_in(Some(args.address.as_deref().unwrap_or(&group::machine_name())))?;
+    }
+    let moved_from = if args.moved_from.is_some() { args.moved_from.clone() } else { settings.former_place()? };
+    let space = apply_options(settings, args, moved_from.as_deref())?;
+    settings.restore_state(&opened)?;
+    Ok(space)
+}
+
+fn apply_options(
+    settings: &mut Settings,
+    args: &ServeArgs,
+    moved_from: Option<&Path>,
+) -> anyhow::Result<Option<String>> {
+    let space = settings.add_folder(moved_from)?;
+    match &args.backups {
+        Some(folder) => settings.keep_backups_in(folder)?,
+        None => settings.check_backups_are_not_served()?,
+    }
+    if args.lets_others_in() {
+        settings.let_colleagues_in(args.address.as_deref())?;
+    }
+    if args.add_machine {
+        settings.let_machines_in()?;
+    }
+    Ok(space)
+}
+
+/// Has the server that is running take the options.
+async fn change_running(mut settings: Settings, mut plan: Plan<'_>, service: Option<Service>) -> anyhow::Result<()> {
+    let args = plan.args;
+    let in_use = format!(
+        "another 'microtome serve' uses {}: stop it, or give --data and --listen other values",
+        settings.data.display()
+    );
+    ensure!(args.changes_something() && args.restore.is_none(), in_use);
+    let running = RunningServer::reach(&settings.data, || settings.lock().is_ok_and(|lock| lock.is_some())).await?;
+    settings.read()?;
+    let port_of = |listen: &str| listen.rsplit_once(':').map(|(_, port)| port.to_owned());
+    ensure!(args.listen.as_deref().is_none_or(|asked| port_of(asked) == settings.listen().and_then(port_of)), in_use);
+    let needing_a_restart = |settings: &Settings| {
+        let mut document = settings.document.clone();
+        document.retain(|section, _| !["sources", "serve"].contains(&section));
+        document.to_string()
+    };
+    let before = needing_a_restart(&settings);
+    plan.announcement.space = apply_options(&mut settings, args, args.moved_from.as_deref())?;
+    if let Some(service) = service {
+        return Box::pin(hand_to_service(&settings, plan, &service, Some(running))).await;
+    }
+    save_checked(&settings)?;
+    if needing_a_restart(&settings) == before {
+        running.ask(Request::Reload).await?;
+    } else {
+        note("the running server starts again, which takes a moment");
+        running.ask(Request::Restart).await?;
+        RunningServer::reach(&settings.data, || false).await?;
+    }
+    let mut server = OwnServer::new(&settings, settings.listen().unwrap_or(DEFAULT_LISTEN))?;
+    plan.complete(&settings, &mut server).await
+}
+
+/// A mistake must not end a server that works.
+fn save_checked(settings: &Settings) -> anyhow::Result<()> {
+    let layers = settings.layers()?;
+    let [coordinator_flags, node_flags] = settings.listen_flags();
+    layers.coordinator(&coordinator_flags)?.check_start()?;
+    layers.node(&node_flags)?.check_start()?;
+    settings.save()
+}
+
+async fn hand_to_service(
+    settings: &Settings,
+    plan: Plan<'_>,
+    service: &Service,
+    running: Option<RunningServer>,
+) -> anyhow::Result<()> {
+    save_checked(settings)?;
+    service.install(settings)?;
+    if let Some(running) = running {
+        running.ask(Request::Stop).await?;
+        while settings.lock()?.is_none() {
+            tokio::time::sleep(POLL_INTERVAL).await;
+        }
+    }
+    service.start()?;
+    let reached = RunningServer::reach(&settings.data, || false).await;
+    drop(reached.with_context(|| format!("the service has not started: see '{}'", service.log_command()))?);
+    let mut server = OwnServer::new(settings, settings.listen().unwrap_or(DEFAULT_LISTEN))?;
+    plan.complete(settings, &mut server).await
+}
+
+/// Replaces this process, so that a terminal or systemd still has the server.
+fn start_again(terminal: Terminal, settings: &Settings, args: &ServeArgs) -> io::Error {
+    // After an upgrade, only the second leads to a program.
+    let program = env::current_exe().ok().filter(|path| path.exists()).unwrap_or_else(|| "/proc/self/exe".into());
+    let mut command = Command::new(program);
+    command.args(["serve", "--no-browser", "--data"]).arg(&settings.data).args(terminal.json.then_some("--json"));
+    if args.listen.is_some() {
+        // The flag overrules the variables of a container's image, and the file may have changed.
+        command.env_remove("MICROTOME_COORDINATOR_LISTEN").env_remove("MICROTOME_NODE_LISTEN");
+    }
+    command.exec()
 }
 
 /// Whether a coordinator's folder is that of `serve`.
 pub(super) fn owns_coordinator(folder: &Path) -> bool {
-    folder.ends_with("coordinator") && folder.with_file_name(settings::LOCK).exists()
-}
-
-fn own_token(layers: &ConfigLayers) -> anyhow::Result<Option<String>> {
-    let auth = layers.auth()?;
-    let Some(signer) = auth.signer()? else { return Ok(None) };
-    Ok(Some(signer.sign(&Claims::new("serve", Role::Administrator, now_s(), TOKEN_LIFETIME_S))?))
-}
-
-/// The coordinator attaches a configured folder only once, so that `spaces detach` lasts.
-async fn attach_again(client: &Client, space: &str, location: &str) -> anyhow::Result<()> {
-    let sources = tokio::time::timeout(ATTACH_TIMEOUT, client.sources()).await??;
-    if sources.iter().any(|source| source.space == space && source.is_detached) {
-        let mut request = AttachSource::default();
-        location.clone_into(&mut request.location);
-        client.attach_source(space, &request).await?;
-        note(&format!("{location} was detached, and is attached again"));
-    }
-    Ok(())
-}
-
-async fn until_registered(node: SocketAddr) -> reqwest::Result<()> {
-    let client = reqwest::Client::builder().no_proxy().build()?;
-    while client.get(format!("http://{node}/readyz")).send().await?.status().is_server_error() {
-        tokio::time::sleep(POLL_INTERVAL).await;
-    }
-    Ok(())
-}
-
-/// Returns the node's cluster if the coordinator has lost its state. Only the reason for not being ready names it.
-async fn cluster_without_state(coordinator: SocketAddr) -> Option<String> {
-    let client = reqwest::Client::builder().no_proxy().build().ok()?;
-    loop {
-        let response = client.get(format!("http://{coordinator}/readyz")).send().await.ok()?;
-        if !response.status().is_server_error() {
-            return None;
-        }
-        let reason = response.text().await.ok()?;
-        if let Some((_, rest)) = reason.split_once("restore --cluster ") {
-            return Some(rest.split_once('\'')?.0.to_owned());
-        }
-        tokio::time::sleep(POLL_INTERVAL).await;
-    }
-}
-
-fn announce(terminal: Terminal, settings: &Settings, server: &str, space: Option<&str>, opens_browser: bool) {
-    let page = match space {
-        Some(space) => format!("{server}/spaces/{}", utf8_percent_encode(space, NON_ALPHANUMERIC)),
-        None => format!("{server}/"),
-    };
-    // Keep serving even if standard output is closed.
-    if terminal.json {
-        let _ = terminal
-            .record(&serde_json::json!({ "server": server, "page": page, "space": space, "data": settings.data }));
-        return;
-    }
-    let mut pairs = vec![("page", page.clone())];
-    pairs
-        .extend(settings.folder.as_ref().map(|folder| ("slides", format!("{}, which is only read", folder.display()))));
-    pairs.extend(space.map(|space| ("space", space.to_owned())));
-    pairs.push(("data", settings.data.display().to_string()));
-    let _ = terminal.line(&format!("Microtome is ready at {server} (stop it with Ctrl-C)"));
-    let _ = terminal.pairs(&pairs);
-    let has_screen = ["DISPLAY", "WAYLAND_DISPLAY"].iter().any(|name| env::var_os(name).is_some());
-    if opens_browser && has_screen && io::stdout().is_terminal() {
-        // In a group of its own, Ctrl-C does not close it.
-        let _ = tokio::process::Command::new("xdg-open")
-            .arg(page)
-            .stdin(Stdio::null())
-            .stdout(Stdio::null())
-            .stderr(Stdio::null())
-            .process_group(0)
-            .spawn();
-    }
+    folder.ends_with("coordinator") && folder.parent().is_some_and(settings::is_data_folder)
 }

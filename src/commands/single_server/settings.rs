@@ -1,22 +1,17 @@
 //! The `cluster.toml` in the data folder of `serve`. It is an ordinary configuration, which its user may extend.
 
-use crate::{
-    config::{ConfigFlags, ConfigLayers},
-    terminal::note,
-};
-use anyhow::{Context as _, bail, ensure};
-use microtome_proto::{pipeline::DATABASES, space::PUBLIC};
+use crate::config::{ConfigFlags, ConfigLayers};
+use anyhow::{Context as _, ensure};
 use std::{
     env, fs,
     io::{self, Write as _},
     net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, TcpListener, ToSocketAddrs as _},
-    os::unix::fs::MetadataExt as _,
     path::{Path, PathBuf},
-    time::UNIX_EPOCH,
 };
-use toml_edit::{DocumentMut, Item, Table, value};
-use unicode_normalization::UnicodeNormalization as _;
+use toml_edit::{DocumentMut, Item, value};
 
+/// Marks the configuration as one of `serve`, also in a backup.
+const MARK: &str = "# 'microtome serve' keeps";
 const FIRST_TEXT: &str = "\
 # 'microtome serve' keeps the addresses, data folders and sources here. You may add any other setting.
 
@@ -31,25 +26,33 @@ id = 1
 
 [node]
 ";
-const DEFAULT_LISTEN: &str = "127.0.0.1:7400";
+pub(super) const DEFAULT_LISTEN: &str = "127.0.0.1:7400";
 /// As between the default ports.
 const NODE_PORT_DISTANCE: u16 = 100;
-/// It also marks a data folder as one of `serve`.
-pub(super) const LOCK: &str = "serve.lock";
+const LOCK: &str = "serve.lock";
 
 pub(super) struct Settings {
     pub(super) data: PathBuf,
     pub(super) folder: Option<PathBuf>,
-    document: DocumentMut,
-    _lock: fs::File,
+    pub(super) document: DocumentMut,
+}
+
+/// Whether a configuration was written by `serve`.
+pub(crate) fn is_of_serve(text: &str) -> bool {
+    text.lines().any(|line| line.starts_with(MARK))
+}
+
+/// Whether a data folder is that of `serve`.
+pub(super) fn is_data_folder(data: &Path) -> bool {
+    data.join(LOCK).exists() || fs::read_to_string(data.join("cluster.toml")).is_ok_and(|text| is_of_serve(&text))
 }
 
 impl Settings {
-    pub(super) fn open(data: Option<PathBuf>, folder: Option<&Path>) -> anyhow::Result<Self> {
+    /// Creates the data folder. The settings are those of a first start until they are [read](Self::read).
+    pub(super) fn locate(data: Option<PathBuf>, folder: Option<&Path>) -> anyhow::Result<Self> {
         let is_default = data.is_none();
         let data = resolved(&data.map_or_else(default_data, Ok)?)?;
         let folder = folder.map(resolved).transpose()?;
-        let file = data.join("cluster.toml");
         if let Some(folder) = &folder {
             // The default is hidden, so scans of a home folder leave it out.
             ensure!(
@@ -59,50 +62,84 @@ impl Settings {
                 folder.display()
             );
         }
+        let settings = Self { data, folder, document: FIRST_TEXT.parse()? };
         ensure!(
-            data.join(LOCK).exists() || !file.exists(),
+            is_data_folder(&settings.data) || !settings.file().exists(),
             "{} is not from 'microtome serve': give --data a new folder",
-            file.display()
+            settings.file().display()
         );
-        let cannot_use = || format!("cannot use the data folder {}", data.display());
-        fs::create_dir_all(&data).with_context(cannot_use)?;
-        let lock = fs::File::create(data.join(LOCK)).with_context(cannot_use)?;
-        ensure!(
-            lock.try_lock().is_ok(),
-            "another 'microtome serve' uses {}: stop it, or give --data and --listen other values",
-            data.display()
-        );
-        let mut text = FIRST_TEXT.to_owned();
-        if file.exists() {
-            // This explains mistakes best, and shows that the tables below are tables.
-            ConfigLayers::load(Some(&file))?;
-            text = microtome_proto::text::decode(fs::read(&file)?)?;
+        fs::create_dir_all(&settings.data).with_context(|| settings.cannot_use())?;
+        Ok(settings)
+    }
+
+    fn cannot_use(&self) -> String {
+        format!("cannot use the data folder {}", self.data.display())
+    }
+
+    /// Returns nothing if another `serve` uses the data folder.
+    pub(super) fn lock(&self) -> anyhow::Result<Option<fs::File>> {
+        let lock = fs::File::create(self.data.join(LOCK)).with_context(|| self.cannot_use())?;
+        Ok(lock.try_lock().is_ok().then_some(lock))
+    }
+
+    pub(super) fn read(&mut self) -> anyhow::Result<()> {
+        let file = self.file();
+        if !file.exists() {
+            return self.adopt(FIRST_TEXT);
         }
-        let mut document: DocumentMut = text.parse()?;
-        ensure!(
-            document.get("coordinators").and_then(|all| all.get(0)).is_some(),
-            "{} lacks its [[coordinators]]",
-            file.display()
-        );
-        // The data folder may have moved.
-        document["coordinators"][0]["data_dir"] = value(unicode(&data.join("coordinator"))?);
-        if !document["node"]["data_dir"].or_insert(value("")).is_array() {
-            document["node"]["data_dir"] = value(unicode(&data.join("node"))?);
+        // This explains mistakes best, and shows that the tables below are tables.
+        ConfigLayers::load(Some(&file))?;
+        self.adopt(&microtome_proto::text::decode(fs::read(&file)?)?)
+    }
+
+    /// Takes a configuration whose data folder may have been elsewhere.
+    pub(super) fn adopt(&mut self, text: &str) -> anyhow::Result<()> {
+        self.document = text.parse()?;
+        let own_id = self.document.get("coordinators").and_then(|all| all.get(0)?.get("id")).cloned();
+        let own_id = own_id.with_context(|| format!("{} lacks its [[coordinators]]", self.file().display()))?;
+        if self.document["coordinators"].get(1).is_some() && self.document.get("coordinator").is_none() {
+            self.set("coordinator", "id", own_id);
         }
-        Ok(Self { data, folder, document, _lock: lock })
+        self.document["coordinators"][0]["data_dir"] = value(unicode(&self.data.join("coordinator"))?);
+        if !self.document["node"]["data_dir"].or_insert(value("")).is_array() {
+            self.document["node"]["data_dir"] = value(unicode(&self.data.join("node"))?);
+        }
+        if let Some(named) = self.get("auth", "secret_file").map(PathBuf::from)
+            && !named.exists()
+        {
+            let moved = if named.ends_with("secrets/cluster") { Path::new("secrets/cluster") } else { &named };
+            let beside = self.data.join(moved);
+            if beside.exists() {
+                self.set("auth", "secret_file", value(unicode(&beside)?));
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) fn get(&self, section: &str, key: &str) -> Option<&str> {
+        self.document.get(section)?.get(key)?.as_str()
+    }
+
+    pub(super) fn set(&mut self, section: &str, key: &str, item: Item) {
+        self.document.entry(section).or_insert_with(toml_edit::table)[key] = item;
     }
 
     pub(super) fn file(&self) -> PathBuf {
         self.data.join("cluster.toml")
     }
 
-    pub(super) fn text(&self) -> String {
-        self.document.to_string()
+    pub(super) fn layers(&self) -> anyhow::Result<ConfigLayers> {
+        Ok(ConfigLayers::from_text(&self.file().display().to_string(), self.document.to_string())?)
+    }
+
+    /// Where the coordinator listens.
+    pub(super) fn listen(&self) -> Option<&str> {
+        self.document["coordinators"][0].get("listen").and_then(Item::as_str)
     }
 
     /// Addresses stay as they are, unless another is asked for.
     pub(super) fn listen_on(&mut self, asked: Option<&str>) -> anyhow::Result<()> {
-        let last = self.document["coordinators"][0].get("listen").and_then(Item::as_str);
+        let last = self.listen();
         let listen = asked.or(last).unwrap_or(DEFAULT_LISTEN);
         let first = listen.to_socket_addrs().ok().and_then(Iterator::min);
         let address = first
@@ -143,98 +180,10 @@ impl Settings {
         })
     }
 
-    /// Returns the folder's space.
-    pub(super) fn add_folder(&mut self, moved_from: Option<&Path>) -> anyhow::Result<Option<String>> {
-        let Some(folder) = &self.folder else { return Ok(None) };
-        let roots = ConfigLayers::from_text("cluster.toml", self.text())?.source_roots()?;
-        let served = || roots.iter().filter(|root| root.space.is_some());
-        if let Some(old) = moved_from
-            && let Some(current) = served().find(|root| folder.starts_with(&root.location))
-        {
-            let old = resolved(old)?;
-            if let Some(former) = served().find(|root| Path::new(&root.location) == old)
-                && let Some(space) = &former.space
-                && old != *folder
-            {
-                bail!(
-                    "{0} is served already, so --moved-from cannot move '{space}' there. Start without it, and run: microtome spaces attach '{space}' '{0}'",
-                    folder.display()
-                );
-            }
-            // The command that made the move may be repeated.
-            note(&format!("--moved-from changes nothing, because {} is served already", current.location));
-        }
-        // A known folder that is missing is an alert, and no reason not to start.
-        if let Some(root) = served().find(|root| Path::new(&root.location) == folder) {
-            return Ok(root.space.clone());
-        }
-        fs::read_dir(folder).with_context(|| format!("cannot read the folder {}", folder.display()))?;
-        if let Some(root) = served().find(|root| folder.starts_with(&root.location)) {
-            note(&format!("{} is a part of {}, which is served already", folder.display(), root.location));
-            return Ok(root.space.clone());
-        }
-        let mark = self.mark_of(folder);
-        let marked = mark.as_ref().and_then(|mark| fs::read_to_string(mark).ok());
-        let gone = || served().filter(|root| root.location.starts_with('/') && !Path::new(&root.location).exists());
-        let mut former = gone().find(|root| Some(&root.name) == marked.as_ref());
-        if let Some(old) = moved_from {
-            let old = resolved(old)?;
-            former = served().find(|root| Path::new(&root.location) == old);
-            ensure!(
-                former.is_some(),
-                "{} was never served: give --moved-from one of the folders listed in {}",
-                old.display(),
-                self.file().display()
-            );
-        }
-        if let Some(root) = former {
-            note(&format!("{} has moved to {}", root.location, folder.display()));
-            self.document["sources"][&root.name]["location"] = value(unicode(folder)?);
-            mark.map(|mark| fs::write(mark, &root.name)).transpose()?;
-            return Ok(root.space.clone());
-        }
-        // A wrong guess would give these files to the members and links of the other's space.
-        if let Some(root) = gone().find(|root| Path::new(&root.location).file_name() == folder.file_name()) {
-            bail!(
-                "a folder of this name was served at {0}, which is gone. If this is the same, add --moved-from '{0}'. If not, give --data another folder",
-                root.location
-            );
-        }
-        let name: String = folder
-            .file_name()
-            .map_or("slides".into(), |name| name.to_string_lossy().replace(char::is_control, "_"))
-            .nfc()
-            .collect();
-        let is_taken = |name: &String| {
-            [PUBLIC, DATABASES].contains(&name.as_str())
-                || roots.iter().any(|root| root.name == *name || root.space.as_ref() == Some(name))
-        };
-        let mut space = name.clone();
-        for number in 2.. {
-            if !is_taken(&space) {
-                break;
-            }
-            space = format!("{name}-{number}");
-        }
-        let mut all = Table::new();
-        all.set_implicit(true);
-        let section = Table::from_iter([("location", unicode(folder)?), ("space", &space)]);
-        self.document.entry("sources").or_insert(all.into())[&space] = section.into();
-        mark.map(|mark| fs::write(mark, &space)).transpose()?;
-        Ok(Some(space))
-    }
-
-    /// The file with the name of a folder's source. It is found again after a renaming. An inode alone may be reused.
-    fn mark_of(&self, folder: &Path) -> Option<PathBuf> {
-        let metadata = fs::metadata(folder).ok()?;
-        let born = metadata.created().ok()?.duration_since(UNIX_EPOCH).ok().filter(|born| !born.is_zero())?;
-        Some(self.data.join(format!(".folder-{}-{}", metadata.ino(), born.as_nanos())))
-    }
-
     pub(super) fn save(&self) -> anyhow::Result<()> {
         let write = || {
             let mut new = tempfile::NamedTempFile::new_in(&self.data)?;
-            new.write_all(self.text().as_bytes())?;
+            new.write_all(self.document.to_string().as_bytes())?;
             new.as_file().sync_all()?;
             new.persist(self.file())?;
             fs::File::open(&self.data)?.sync_all()
@@ -250,7 +199,7 @@ fn default_data() -> anyhow::Result<PathBuf> {
 }
 
 /// Makes a path absolute and free of links, as far as it exists.
-fn resolved(path: &Path) -> io::Result<PathBuf> {
+pub(super) fn resolved(path: &Path) -> io::Result<PathBuf> {
     let path = std::path::absolute(path)?;
     match (path.canonicalize(), path.parent(), path.file_name()) {
         (Err(_), Some(parent), Some(name)) => Ok(resolved(parent)?.join(name)),
@@ -258,6 +207,6 @@ fn resolved(path: &Path) -> io::Result<PathBuf> {
     }
 }
 
-fn unicode(path: &Path) -> anyhow::Result<&str> {
+pub(super) fn unicode(path: &Path) -> anyhow::Result<&str> {
     path.to_str().with_context(|| format!("{} is not Unicode: rename it", path.display()))
 }

@@ -93,6 +93,8 @@ def test_mistakes_are_refused(tmp_path):
     assert "cannot read the folder" in run("serve", "mistyped", listen()).stderr
     assert "overlap" in run("serve", "my slides", "--data=my slides/data").stderr
     assert "secret" in run("serve", "--listen=0.0.0.0:0").stderr
+    assert "would be served" in run("serve", "my slides", listen(), "--backups=my slides/backups").stderr
+    assert "would be lost with it" in run("serve", "--data=data", listen(), "--backups=data/backups").stderr
     assert os.listdir(tmp_path / "my slides") == ["a.svs"]
 
 
@@ -126,3 +128,26 @@ def test_another_folder_is_not_taken_for_a_moved_one(tmp_path):
     assert "--moved-from" in run("serve", "disk/my slides").stderr
     with serving("serve", "disk/my slides", "--moved-from=my slides"):
         assert only_slide(url) == material
+
+
+def test_turning_logins_on_leaves_an_administrator(tmp_path):
+    (tmp_path / "password").write_text("a long password")
+    with serving("serve", "my slides", "--data=data", listen()) as url:
+        assert run("users", "add", "Admin", "--password-file=password", "--server", url).returncode == 0
+    (tmp_path / "data/secret").write_text(os.urandom(32).hex())
+    with open("data/cluster.toml", "a") as file:
+        file.write('[auth]\nsecret_file = "secret"\n')
+    with serving("serve", "--data=data"):
+        login = run("login", "admin-2", "--password-file=data/coordinator/first-password", "--server", url)
+        assert login.returncode == 0 and run("spaces", "sources", "--server", url).returncode == 0
+
+
+def test_the_steps_of_a_clusters_restore_work_too(tmp_path):
+    with serving("serve", "my slides", "--data=data", listen()) as url:
+        material = only_slide(url)
+        assert run("cluster", "backup", "nightly", "--server", url).returncode == 0
+    shutil.rmtree("data")
+    assert run("cluster", "restore", "nightly", "--write-config=data/cluster.toml").returncode == 0
+    with serving("serve", "my slides", "--data=data"):
+        assert only_slide(url) == material
+        assert not requests.get(f"{url}/v1/cluster/review").json()["awaits_review"]

@@ -26,7 +26,7 @@ pub(super) struct Answers {
 
 /// A host name or an IP address.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Host {
+pub(crate) enum Host {
     Name(String),
     Ip(IpAddr),
 }
@@ -37,7 +37,7 @@ impl Host {
         Ok(url.host_str().unwrap_or_default().parse()?)
     }
 
-    pub(super) fn url(&self, port: u16) -> String {
+    pub(crate) fn url(&self, port: u16) -> String {
         format!("http://{self}:{port}")
     }
 

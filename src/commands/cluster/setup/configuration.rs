@@ -45,9 +45,23 @@ impl Configuration {
                 own.0.get_mut(section).and_then(Item::as_table_like_mut).and_then(|section| section.remove(key));
             }
         }
+        own.0.remove("serve");
         // The other server may have its name from the environment.
         own.set("cluster", "name", value(cluster_name));
         Ok(own)
+    }
+
+    /// Returns the folders that this machine lacks. Its node would raise an alert for each.
+    pub(super) fn remove_unreached_sources(&mut self) -> Vec<String> {
+        let mut removed = Vec::new();
+        let Some(sources) = self.0.get_mut("sources").and_then(Item::as_table_mut) else { return removed };
+        sources.retain(|_, source| {
+            let location = source.get("location").and_then(Item::as_str).unwrap_or_default();
+            let is_missing = location.starts_with('/') && !Path::new(location).exists();
+            removed.extend(is_missing.then(|| location.to_owned()));
+            !is_missing
+        });
+        removed
     }
 
     pub(super) fn set_secret_file(&mut self, path: &Path) {

@@ -11,8 +11,15 @@ mod node_admission;
 mod readiness_checks;
 mod systemd;
 
+pub(crate) use answers::Host;
+pub(crate) use readiness_checks::local_url;
+pub(crate) use systemd::run as run_program;
+
 use crate::{
-    commands::local_server::{AUTHORITIES_FILE, DEFAULT_CONFIG},
+    commands::{
+        local_server::{AUTHORITIES_FILE, DEFAULT_CONFIG},
+        single_server::is_of_serve,
+    },
     config::{ConfigFlags, ConfigLayers},
     terminal::{Terminal, note, time},
     user_input::values::from_one_to,
@@ -126,6 +133,21 @@ impl Machine {
     }
 }
 
+/// Gives a configuration a file with a secret, as a first server has it. Returns that file.
+pub(crate) fn ensure_secret(config: &Path) -> anyhow::Result<PathBuf> {
+    files::write_secret(config, &files::existing_or_new_secret(config)?)
+}
+
+/// Writes the certificate for browsers beside a configuration.
+pub(crate) fn publish_authorities(config: &Path, layers: &ConfigLayers) -> anyhow::Result<()> {
+    let node = layers.node(&ConfigFlags::default())?;
+    files::write_authorities(config, &authorities(&node.tls, &node.auth).map_err(anyhow::Error::msg)?)
+}
+
+pub(crate) async fn join_command(config: &Path) -> anyhow::Result<String> {
+    Ok(Machine::load(config)?.invite().await?.command())
+}
+
 pub(crate) async fn run(terminal: Terminal, options: SetupArgs) -> anyhow::Result<()> {
     let path = std::path::absolute(&options.config)?;
     if options.invite {
@@ -193,7 +215,13 @@ async fn configure(
                 if is_coordinator { invitation.redeem(Wants::Secret).await?.secret } else { grant.secret.clone() };
             // Coordinators of earlier versions always give the secret, and admit no node without it.
             admits_by_key = grant.secret.is_none();
-            (secret, Configuration::inherit(&grant.configuration, &grant.cluster_name)?, grant.coordinators, id)
+            let mut configuration = Configuration::inherit(&grant.configuration, &grant.cluster_name)?;
+            if is_of_serve(&grant.configuration) && id.is_none() {
+                for folder in configuration.remove_unreached_sources() {
+                    note(&format!("{folder} is not on this machine, so its slides are read by the other one"));
+                }
+            }
+            (secret, configuration, grant.coordinators, id)
         }
     };
     let (host, folder) = (&answers.address, answers.data_dir.join("coordinator"));
@@ -230,7 +258,7 @@ async fn configure(
 /// or is asked to run one. Returns whether the configuration has changed.
 async fn reconfigure(options: &SetupArgs, path: &Path, invitation: Option<&Invitation>) -> anyhow::Result<bool> {
     let machine = Machine::load(path)?;
-    let (host, data_dir) = (answers::Host::of_node(&machine.node)?, machine.node.data_dir.parent());
+    let (host, data_dir) = (Host::of_node(&machine.node)?, machine.node.data_dir.parent());
     let differs = options.address.as_ref().is_some_and(|address| address.parse().ok().as_ref() != Some(&host))
         || options.data_dir.as_ref().is_some_and(|folder| std::path::absolute(folder).ok().as_deref() != data_dir);
     if differs {

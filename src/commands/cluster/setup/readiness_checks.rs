@@ -68,7 +68,7 @@ async fn coordinator_of_node(machine: &Machine) -> Option<String> {
 }
 
 /// Returns the URL at which this machine reaches its own server.
-pub(super) fn local_url(listen: &str) -> String {
+pub(crate) fn local_url(listen: &str) -> String {
     format!("http://{listen}").replace("//0.0.0.0:", "//127.0.0.1:").replace("//[::]:", "//[::1]:")
 }
 

@@ -143,7 +143,7 @@ fn drop_in(folders: &[&Path], machine: &Machine) -> String {
     text.replace('%', "%%")
 }
 
-fn run(command: &mut Command) -> anyhow::Result<String> {
+pub(crate) fn run(command: &mut Command) -> anyhow::Result<String> {
     let words = std::iter::once(command.get_program()).chain(command.get_args());
     let line = words.map(OsStr::to_string_lossy).collect::<Vec<_>>().join(" ");
     let output = command.stdin(Stdio::null()).output().with_context(|| format!("cannot run '{line}'"))?;

@@ -1,0 +1,123 @@
+//! Takes a backup each night, and finds the newest one again.
+
+use super::{
+    OwnServer,
+    settings::{Settings, resolved, unicode},
+};
+use crate::commands::cluster::backup;
+use anyhow::{Context as _, ensure};
+use jiff::{SignedDuration, Timestamp, tz::TimeZone};
+use microtome_coordinator::Reloadable;
+use microtome_proto::backup::BackupCheck;
+use std::{
+    collections::BTreeSet,
+    fs, io,
+    path::{Path, PathBuf},
+    time::{Duration, Instant},
+};
+use toml_edit::value;
+
+const KEPT: usize = 7;
+/// A backup's day begins at 02:00, when the packaged timer runs too.
+const NIGHT: SignedDuration = SignedDuration::from_hours(2);
+const LOOK_INTERVAL: Duration = Duration::from_secs(30);
+const RETRY_INTERVAL: Duration = Duration::from_secs(600);
+
+impl Settings {
+    pub(super) fn backups(&self) -> Option<PathBuf> {
+        self.get("serve", "backups").map(PathBuf::from)
+    }
+
+    pub(super) fn keep_backups_in(&mut self, folder: &Path) -> anyhow::Result<()> {
+        let folder = resolved(folder)?;
+        ensure!(
+            !folder.starts_with(&self.data),
+            "backups in the data folder would be lost with it: give --backups a folder on another disk"
+        );
+        self.set("serve", "backups", value(unicode(&folder)?));
+        self.check_backups_are_not_served()?;
+        let tried = fs::create_dir_all(&folder).and_then(|()| tempfile::tempfile_in(&folder));
+        tried.map(drop).with_context(|| format!("cannot write backups to {}", folder.display()))
+    }
+
+    /// Readers of the slides would get everybody's annotations and password hashes.
+    pub(super) fn check_backups_are_not_served(&self) -> anyhow::Result<()> {
+        let Some(backups) = self.backups() else { return Ok(()) };
+        for (served, _) in self.served_folders()? {
+            let Ok(within) = backups.strip_prefix(&served) else { continue };
+            ensure!(
+                within.iter().any(|name| name.as_encoded_bytes().starts_with(b".")),
+                "the backups in {} would be served with the slides of {}: give --backups another folder",
+                backups.display(),
+                served.display()
+            );
+        }
+        Ok(())
+    }
+}
+
+/// Returns the nightly backups in a folder with their clusters, the oldest first.
+fn listed(folder: &Path) -> io::Result<Vec<(PathBuf, String)>> {
+    let mut backups = Vec::new();
+    for entry in fs::read_dir(folder)? {
+        let name = entry?.file_name().to_string_lossy().into_owned();
+        if let Some((day, cluster)) = name.strip_suffix(".backup").and_then(|stem| stem.split_once('.'))
+            && day.parse::<jiff::civil::Date>().is_ok()
+        {
+            backups.push((folder.join(&name), cluster.to_owned()));
+        }
+    }
+    backups.sort();
+    Ok(backups)
+}
+
+/// Takes a backup, or a folder of nightly ones.
+pub(super) fn newest(path: &Path) -> anyhow::Result<PathBuf> {
+    if !path.is_dir() {
+        return Ok(path.to_owned());
+    }
+    let mut backups = listed(path)?;
+    let clusters: BTreeSet<_> = backups.iter().map(|(_, cluster)| cluster).collect();
+    ensure!(clusters.len() < 2, "{} has the backups of several servers: name one of its files", path.display());
+    Ok(backups.pop().with_context(|| format!("{} has no nightly backup: name the backup's file", path.display()))?.0)
+}
+
+fn day_of_backup() -> jiff::civil::Date {
+    let zone = fs::read("/etc/localtime").ok().and_then(|bytes| TimeZone::tzif("local", &bytes).ok());
+    (Timestamp::now() - NIGHT).to_zoned(zone.unwrap_or(TimeZone::UTC)).date()
+}
+
+/// Takes today's backup, unless it is there. The name has the cluster, so a new server never replaces those of a lost one.
+pub(super) async fn take_if_due(server: &OwnServer, folder: &Path) -> anyhow::Result<()> {
+    let client = server.client()?;
+    let cluster = client.cluster().await?.id.to_string();
+    let file = folder.join(format!("{}.{cluster}.backup", day_of_backup()));
+    if file.exists() {
+        return Ok(());
+    }
+    let written = backup::write(client.backup().await?, None, &file).await;
+    let result = match &written {
+        Ok(opened) => backup::readable(opened),
+        Err(error) => BackupCheck::Unreadable { cause: format!("{error:#}") },
+    };
+    client.report_backup_check(&result).await?;
+    written?;
+    for (old, _) in listed(folder)?.into_iter().rev().filter(|(_, of)| *of == cluster).skip(KEPT) {
+        fs::remove_file(&old).with_context(|| format!("cannot remove {}", old.display()))?;
+    }
+    Ok(())
+}
+
+pub(super) async fn each_night(server: &OwnServer, folder: &Reloadable<Option<PathBuf>>) {
+    let mut failed_at = None::<Instant>;
+    loop {
+        tokio::time::sleep(LOOK_INTERVAL).await;
+        if let Some(folder) = &*folder.get()
+            && failed_at.is_none_or(|at| at.elapsed() > RETRY_INTERVAL)
+            && let Err(error) = Box::pin(take_if_due(server, folder)).await
+        {
+            tracing::warn!("the nightly backup has failed, and will be tried again: {error:#}");
+            failed_at = Some(Instant::now());
+        }
+    }
+}

@@ -1,0 +1,163 @@
+"""Types the commands of docs/serve.md in their order, as an ordinary user, with a stand-in for systemd."""
+
+import contextlib
+import json
+import os
+import re
+import shlex
+import shutil
+import signal
+import subprocess
+
+import pytest
+import requests
+from manual_pages import DOCS
+from servers import eventually, free_port
+from source_lab import slide
+
+MICROTOME = os.environ["MICROTOME"]
+PASSWORD = "a long password"
+# It starts what the unit names, as systemd would.
+SYSTEMCTL = """#!/bin/sh
+echo "$*" >> "$HOME/systemctl.log"
+[ "$2" = restart ] || exit 0
+line=$(sed -n 's/^ExecStart=//p' "$HOME/.config/systemd/user/$3")
+eval "setsid $line" < /dev/null > "$HOME/service.log" 2>&1 &
+"""
+
+pytestmark = pytest.mark.needs("bwrap")
+
+
+class Reader:
+    def __init__(self, folder):
+        self.folder = folder
+        self.port = free_port()
+        self.url = f"http://127.0.0.1:{self.port}"
+        blocks = re.findall(r"```sh\n(.*?)```", (DOCS / "serve.md").read_text(), re.DOTALL)
+        self.commands = [line for block in blocks for line in block.splitlines()]
+        self.processes = []
+        for name, text in ("systemctl", SYSTEMCTL), ("loginctl", '#!/bin/sh\necho "$*" >> "$HOME/systemctl.log"\n'):
+            self.write(f"bin/{name}", text.encode()).chmod(0o755)
+        self.write("password", PASSWORD.encode())
+        self.move_to("first")
+
+    def write(self, path, content):
+        (self.folder / path).parent.mkdir(parents=True, exist_ok=True)
+        (self.folder / path).write_bytes(content)
+        return self.folder / path
+
+    def move_to(self, computer):
+        self.home = self.folder / computer
+        self.home.mkdir()
+        self.data = self.home / ".local/share/microtome/server"
+        self.env = {name: value for name, value in os.environ.items() if not name.startswith(("XDG_", "SUDO_"))}
+        self.env |= {"HOME": str(self.home), "PATH": f"{self.folder}/bin:{os.environ['PATH']}"}
+        self.env |= {"MICROTOME_SERVER": self.url, "MICROTOME_NODE_RESERVE": "16 MiB"}
+        self.env |= {"MICROTOME_CLUSTER_DOWN_AFTER_MS": "4000"}
+
+    def words(self, *more):
+        """The next command of the page, in this folder."""
+        line = self.commands.pop(0).replace("/mnt/", f"{self.folder}/").replace("slides.lab.example", "localhost")
+        program, *words = shlex.split(line, comments=True)
+        assert program == "microtome"
+        return ["bwrap", "--dev-bind", "/", "/", "--unshare-user", "--uid", "1000", MICROTOME, *words, *more]
+
+    def type(self, *more):
+        done = subprocess.run(self.words(*more), env=self.env, capture_output=True, text=True, check=False, timeout=120)
+        assert done.returncode == 0, done.stderr
+        return done.stdout + done.stderr
+
+    def start(self, words):
+        log = self.home / f"{len(self.processes)}.log"
+        with log.open("w") as file:
+            self.processes.append(subprocess.Popen(words, env=self.env, stdout=file, stderr=file))
+        eventually(lambda: "is ready" in log.read_text())
+        return log.read_text()
+
+    def run(self, *words):
+        done = subprocess.run([MICROTOME, *words, "--json"], env=self.env, capture_output=True, check=True, timeout=100)
+        return json.loads(done.stdout)
+
+    def stop_server(self):
+        """Ends the process that holds this computer's data folder."""
+        lock = self.data / "serve.lock"
+        for process in filter(str.isdigit, os.listdir("/proc")):
+            with contextlib.suppress(OSError):
+                if any(os.readlink(link) == str(lock) for link in os.scandir(f"/proc/{process}/fd")):
+                    os.kill(int(process), signal.SIGKILL)
+
+    def as_colleague(self):
+        session = requests.Session()
+        session.trust_env = False
+        session.verify = str(self.data / "cluster-ca.pem")
+        url = f"https://localhost:{self.port}/v1"
+        login = session.post(f"{url}/auth/login", json={"name": "anna", "password": PASSWORD})
+        session.headers["Authorization"] = f"Bearer {login.json()['access_token']}"
+        return lambda path, **body: session.request("POST" if body else "GET", f"{url}/{path}", json=body or None)
+
+
+@pytest.fixture
+def reader(tmp_path):
+    reader = Reader(tmp_path)
+    yield reader
+    reader.stop_server()
+    for process in reader.processes:
+        process.kill()
+        process.wait()
+
+
+def test_from_one_person_to_a_group(reader, tmp_path):
+    reader.write("slides/a.svs", slide(1))
+    reader.write("teaching/b.svs", slide(2))
+    first_words = reader.start(reader.words(f"--listen=127.0.0.1:{reader.port}"))
+    assert first_words.count("http://") == 1 and "WARN" not in first_words and "--colleagues" in first_words
+
+    assert "/spaces/teaching" in reader.type()
+    eventually(lambda: len(reader.run("ls")) == 2)
+
+    opened = reader.type()
+    assert f"https://localhost:{reader.port}" in opened and requests.get(f"{reader.url}/v1/materials").status_code == 401
+    first_password = reader.write("first-password", re.search(r"admin, password (\w+)", opened)[1].encode())
+    reader.type("--password-file", first_password)
+    reader.type("--password-file", tmp_path / "password")
+    anna = reader.as_colleague()
+    [material] = [file["id"] for file in anna("materials?space=slides").json()["items"]]
+    assert anna("spaces/teaching").status_code == 404
+    change = {"id": "a", "feature": {"type": "Feature", "geometry": {"type": "Point", "coordinates": [1, 2]}}}
+    anna(f"materials/{material}/annotations", changes=[change]).raise_for_status()
+    reader.run("materials", "set", material, "--metadata", "grade=2")
+    reader.run("run", "tissue", material, "--follow")
+    reader.run("put", reader.write("upload.svs", slide(3)))
+    reader.run("users", "add", "scanner", "--service")
+
+    assert "starts with the machine" in reader.type()
+    assert reader.processes[0].wait(timeout=60) == 0
+    assert {"enable-linger", "--user enable microtome-serve.service"} < set((reader.home / "systemctl.log").read_text().splitlines())
+    assert first_password.read_text() not in (reader.home / "service.log").read_text()
+    [backup] = (tmp_path / "backups").iterdir()
+    assert (reader.data / "secrets/cluster").read_bytes().strip() not in backup.read_bytes()
+
+    reader.stop_server()
+    shutil.rmtree(reader.home)
+    reader.move_to("second")
+    shutil.copytree(tmp_path / "slides", tmp_path / "new/slides")
+    shutil.rmtree(tmp_path / "slides")
+    restored = reader.start(reader.words())
+    assert all(name in restored for name in ("upload.svs", "scanner", "result files", "restore is finished")), restored
+    anna = reader.as_colleague()
+    eventually(lambda: anna(f"materials/{material}/file").content == slide(1))
+    assert len(anna(f"materials/{material}/annotations").json()["items"]) == 1
+    assert anna(f"materials/{material}").json()["metadata"] == {"grade": "2"}
+
+    join = re.search(r"sudo microtome (cluster setup .*)", reader.type())[1].split()
+    config = f"--config={tmp_path}/other/cluster.toml"
+    own = ["--address=localhost", f"--data-dir={tmp_path}/other/data", f"--node-port={free_port()}"]
+    (tmp_path / "teaching").rename(tmp_path / "away")
+    reader.run(*join, config, *own)
+    (tmp_path / "away").rename(tmp_path / "teaching")
+    reader.start([MICROTOME, "nodes", "serve", config, "--name=other"])
+    subprocess.run([MICROTOME, "login", "admin", "--password-file", first_password], env=reader.env, check=True)
+    eventually(lambda: sum(node["availability"] == "up" for node in reader.run("nodes", "ls")) == 2)
+    reader.type()
+    eventually(lambda: anna(f"materials/{material}").json()["population_live"] == 2)
+    assert reader.commands == []
