@@ -91,7 +91,7 @@ class Reader:
         session.trust_env = False
         session.verify = str(self.data / "cluster-ca.pem")
         url = f"https://localhost:{self.port}/v1"
-        login = session.post(f"{url}/auth/login", json={"name": "anna", "password": PASSWORD})
+        login = session.post(f"{url}/login", json={"name": "anna", "password": PASSWORD})
         session.headers["Authorization"] = f"Bearer {login.json()['access_token']}"
         return lambda path, **body: session.request("POST" if body else "GET", f"{url}/{path}", json=body or None)
 

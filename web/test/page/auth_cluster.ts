@@ -111,7 +111,12 @@ export class AuthCluster {
     rmSync(this.folder, { recursive: true, force: true });
   }
 
-  run(...args: string[]): string {
+  /** Runs a command as an administrator. */
+  command(...args: string[]): string {
+    return this.run(...args, "--server", this.server, "--token", this.token);
+  }
+
+  private run(...args: string[]): string {
     const env = { ...ENVIRONMENT, ...this.settings, XDG_STATE_HOME: this.folder, XDG_CONFIG_HOME: this.folder };
     return execFileSync(binary(), args, { encoding: "utf8", env, stdio: ["ignore", "pipe", "pipe"] }).trim();
   }

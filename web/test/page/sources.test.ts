@@ -43,7 +43,7 @@ test("an administrator attaches a folder within a root", async () => {
 });
 
 test("a missing file is offline, and a changed one leads to its earlier version", async () => {
-  cluster.run("materials", "set", "--space", "study", "--filter", "name = a.tif", "--metadata", "grade=2");
+  cluster.command("materials", "set", "--space", "study", "--filter", "name = a.tif", "--metadata", "grade=2");
   writeFileSync(join(share, "a.tif"), makeTiff({ isTissue: isInL, mpp: 0.25 }));
   rmSync(join(share, "b.tif"));
   await press(settings, "Scan now");
@@ -73,6 +73,6 @@ test("the list names what is left out, and one button carries the work over", as
   await screenshot(settings, "source-findings");
   await list.getByRole("button", { name: "The same slide: a.tif" }).click();
   await list.getByText("Needs an answer").waitFor({ state: "detached" });
-  assert.match(cluster.run("ls", "--space", "study", "--filter", "grade = 2"), /a\.tif/);
+  assert.match(cluster.command("ls", "--space", "study", "--filter", "grade = 2"), /a\.tif/);
   assert.deepEqual(scriptErrors, []);
 });
