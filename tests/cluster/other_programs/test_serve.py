@@ -150,4 +150,4 @@ def test_the_steps_of_a_clusters_restore_work_too(tmp_path):
     assert run("cluster", "restore", "nightly", "--write-config=data/cluster.toml").returncode == 0
     with serving("serve", "my slides", "--data=data"):
         assert only_slide(url) == material
-        assert not requests.get(f"{url}/v1/cluster/review").json()["awaits_review"]
+        assert not requests.get(f"{url}/v1/recovery/review").json()["awaits_review"]
