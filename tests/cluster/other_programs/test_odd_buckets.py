@@ -43,12 +43,15 @@ class Gateway(http.server.BaseHTTPRequestHandler):
 
     def list(self, query):
         objects = dict(self.server.objects)
-        rest = sorted(key for key in objects if key.startswith(query.get("prefix", "")) and key > query.get("marker", ""))
+        rest = sorted(
+            key for key in objects if key.startswith(query.get("prefix", "")) and key > query.get("marker", "")
+        )
         text = f"<IsTruncated>{str(len(rest) > PAGE_LEN).lower()}</IsTruncated>"
         for key in rest[:PAGE_LEN]:
             storage_class = "GLACIER" if key in self.server.frozen else "STANDARD"
             text += f"<Contents><Key>{key}</Key><Size>{len(objects[key])}</Size><ETag></ETag>"
-            text += f"<LastModified>2026-01-01T00:00:00Z</LastModified><StorageClass>{storage_class}</StorageClass></Contents>"
+            text += "<LastModified>2026-01-01T00:00:00Z</LastModified>"
+            text += f"<StorageClass>{storage_class}</StorageClass></Contents>"
         self.answer(200, f"<ListBucketResult>{text}</ListBucketResult>".encode())
 
 

@@ -116,7 +116,9 @@ def test_from_one_person_to_a_group(reader, tmp_path):
     eventually(lambda: len(reader.run("ls")) == 2)
 
     opened = reader.type()
-    assert f"https://localhost:{reader.port}" in opened and requests.get(f"{reader.url}/v1/materials").status_code == 401
+    assert (
+        f"https://localhost:{reader.port}" in opened and requests.get(f"{reader.url}/v1/materials").status_code == 401
+    )
     first_password = reader.write("first-password", re.search(r"admin, password (\w+)", opened)[1].encode())
     reader.type("--password-file", first_password)
     reader.type("--password-file", tmp_path / "password")
@@ -132,7 +134,9 @@ def test_from_one_person_to_a_group(reader, tmp_path):
 
     assert "starts with the machine" in reader.type()
     assert reader.processes[0].wait(timeout=60) == 0
-    assert {"enable-linger", "--user enable microtome-serve.service"} < set((reader.home / "systemctl.log").read_text().splitlines())
+    assert {"enable-linger", "--user enable microtome-serve.service"} < set(
+        (reader.home / "systemctl.log").read_text().splitlines()
+    )
     assert first_password.read_text() not in (reader.home / "service.log").read_text()
     [backup] = (tmp_path / "backups").iterdir()
     assert (reader.data / "secrets/cluster").read_bytes().strip() not in backup.read_bytes()

@@ -161,7 +161,9 @@ def test_duplicates_that_disagree_wait_for_an_answer(lab, source):
     status, text = lab.says("spaces", "export", source.space, "partly")
     assert status == 6 and "offline: b.svs" in text
     assert (lab.folder / "partly/b_copy.svs").read_bytes() == slide(22)
-    assert b in lab.run("ls", "--space", source.space, "--filter", "file.offline = missing and file.modified > 2020-01-01")
+    assert b in lab.run(
+        "ls", "--space", source.space, "--filter", "file.offline = missing and file.modified > 2020-01-01"
+    )
     assert f"'{source.space}' wait for an answer: b_copy.svs" in str(source.evidence("unknown"))
     status, text = lab.says("spaces", "answer", source.space, "same", "--all")
     assert status != 0 and "differ in the attribute" in text

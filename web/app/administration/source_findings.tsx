@@ -64,7 +64,8 @@ function reasonOf({ reason, material, earlier }: Finding): Child {
   return (
     <>
       {reason.replace("attach the source with --follow-links", "“Change settings” can have them followed")}{" "}
-      {material && <a href={`/view/${material}`}>Open it</a>} {earlier && <a href={`/view/${earlier}`}>Earlier slide</a>}
+      {material && <a href={`/view/${material}`}>Open it</a>}{" "}
+      {earlier && <a href={`/view/${earlier}`}>Earlier slide</a>}
     </>
   );
 }

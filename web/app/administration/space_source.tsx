@@ -124,7 +124,11 @@ export function SpaceSource({ space }: { space: string }): Child {
   return (
     <>
       <Section title="Source" buttons={actions}>
-        {source ? facts(source) : <p class="muted">A space can serve the files of a folder or bucket where they are.</p>}
+        {source ? (
+          facts(source)
+        ) : (
+          <p class="muted">A space can serve the files of a folder or bucket where they are.</p>
+        )}
       </Section>
       {source && isAttached && <SourceFindings source={source} />}
     </>
