@@ -99,15 +99,9 @@ pub(super) async fn wait_for_start(
     coordinator: SocketAddr,
     node: SocketAddr,
 ) -> anyhow::Result<()> {
-    let lost = async {
-        match cluster_without_state(coordinator).await {
-            Some(cluster) => cluster,
-            None => std::future::pending().await,
-        }
-    };
-    let cluster = tokio::select! {
-        _ = timeout(REGISTRATION_TIMEOUT, until_registered(node)) => return Ok(()),
-        cluster = lost => cluster,
+    let Ok(Some(cluster)) = timeout(REGISTRATION_TIMEOUT, cluster_without_state(coordinator)).await else {
+        let _ = timeout(REGISTRATION_TIMEOUT, until_registered(node)).await;
+        return Ok(());
     };
     let restore = format!("microtome cluster restore --config '{}'", settings.file().display());
     bail!(

@@ -22,7 +22,7 @@ SYSTEMCTL = """#!/bin/sh
 echo "$*" >> "$HOME/systemctl.log"
 [ "$2" = restart ] || exit 0
 line=$(sed -n 's/^ExecStart=//p' "$HOME/.config/systemd/user/$3")
-eval "setsid $line" < /dev/null > "$HOME/service.log" 2>&1 &
+setsid sh -c "exec $line" < /dev/null > "$HOME/service.log" 2>&1 &
 """
 
 pytestmark = pytest.mark.needs("bwrap")
