@@ -1,10 +1,9 @@
-//! Records what scans and hashes have found out about single files.
+//! Records what scans have found out about single files.
 
 use super::{
     joining::{Served, follow_bytes},
-    merging,
-    records::{Question, ScanNotes, SourceFile, SourceFiles, SourceQuestions, Sources},
-    work::{has_handwork, has_links, has_work_or_links, is_filed, is_untouched, name_in},
+    records::{ScanNotes, SourceFile, SourceFiles},
+    work::{is_filed, is_untouched, name_in},
 };
 use crate::{
     apply_error::{ApplyError, reject},
@@ -13,12 +12,9 @@ use crate::{
         repeats::{remember_id, second_key},
     },
     audit::{events::AuditEvent, log::append_automatic},
-    cluster::id_allocation::meta,
-    compat::since,
     materials::{
         apply::next_material,
         lineage::Lineage,
-        pending_inspections::record_contents,
         records::{MaterialRecord, Materials},
         spec::MaterialSpec,
         write_record::{discard, release_key, store_material},
@@ -32,10 +28,9 @@ use crate::{
 };
 use microtome_proto::{
     Code, MaterialId, Timestamp,
-    internal::sources::{CheckedFile, FileChange, KnownFile, ListedItem, NewFile, SampledFile, Stamp, shown_path},
-    material::{Content, StorageOptions},
+    internal::sources::{FileChange, KnownFile, ListedItem, NewFile, shown_path},
+    material::StorageOptions,
     media_type,
-    share::ShareTarget,
     source::{ScannedFiles, SourceFileState},
     source_findings::FindingKind,
 };
@@ -98,69 +93,8 @@ impl FileWriter<'_, '_> {
         }
     }
 
-    /// An earlier version is kept for its work or its replicas, and for nothing else.
-    fn remove_if_idle(&mut self, id: &MaterialId) -> Result<(), ApplyError> {
-        if let Some(served) = Served::load(self.txn, id)?
-            && served.is_gone
-            && served.record.is_only_in_source()
-            && !has_work_or_links(self.txn, id, &served.record)?
-        {
-            merging::remove(self.txn, self.at, &served)?;
-        }
-        Ok(())
-    }
-
-    /// A file that is replaced twice is still compared with the slide that has the work.
-    fn question_about(&self, id: &MaterialId) -> Result<Option<Question>, StateError> {
-        self.txn.get_record::<SourceQuestions>(&(self.space.clone(), id.clone()))
-    }
-
-    fn ask_if_replaced(&mut self, id: &MaterialId, new: &NewFile) -> Result<(), ApplyError> {
-        let Some(mut earlier) = new.earlier.clone() else { return Ok(()) };
-        if meta(self.txn)?.protocol() < since::FINDINGS {
-            return Ok(());
-        }
-        let Some(replaced) = Served::load(self.txn, &earlier)? else { return Ok(()) };
-        if !has_handwork(self.txn, &earlier, &replaced.record)?
-            && !has_links(self.txn, &ShareTarget::Material(earlier.clone()))?
-        {
-            let Some(open) = self.question_about(&earlier)? else { return Ok(()) };
-            earlier = open.earlier;
-        }
-        let reason = "it has replaced a slide that somebody has worked on".to_owned();
-        let question = Question { earlier, reason, picture: new.picture, withheld: None };
-        Ok(self.txn.put::<SourceQuestions>(&(self.space.clone(), id.clone()), &question)?)
-    }
-
-    fn ask_about_withheld(&mut self, id: &MaterialId, new: &NewFile) -> Result<(), StateError> {
-        let Some(mut earlier) = new.earlier.clone() else { return Ok(()) };
-        if Served::load(self.txn, &earlier)?.is_none()
-            && let Some(open) = self.question_about(&earlier)?
-            && open.withheld.is_some()
-        {
-            earlier = open.earlier;
-        }
-        let fate = if Served::load(self.txn, &earlier)?.is_some() { "moved to a case" } else { "deleted" };
-        let reason = format!("it has replaced a slide that was {fate}, and is not listed yet");
-        let question = Question { earlier, reason, picture: new.picture, withheld: Some(new.clone()) };
-        self.txn.put::<SourceQuestions>(&(self.space.clone(), id.clone()), &question)
-    }
-
-    /// Returns the version to which a new file links. One that is about to be removed passes on its own link.
-    fn earlier_version(&self, new: &NewFile) -> Result<Option<MaterialId>, StateError> {
-        if let Some(id) = &new.earlier
-            && meta(self.txn)?.protocol() >= since::FINDINGS
-            && let Some(Served { record, file, .. }) = Served::load(self.txn, id)?
-            && record.is_only_in_source()
-            && !has_work_or_links(self.txn, id, &record)?
-        {
-            return Ok(file.earlier);
-        }
-        Ok(new.earlier.clone())
-    }
-
     /// Returns a material of this source, with a copy of its file.
-    fn load(&self, id: &MaterialId) -> Result<Option<(MaterialRecord, SourceFile)>, StateError> {
+    pub(super) fn load(&self, id: &MaterialId) -> Result<Option<(MaterialRecord, SourceFile)>, StateError> {
         if let Some(record) = self.txn.get_record::<Materials>(id)?
             && !record.is_deleted()
             && let Some(file) = record.source.clone()
@@ -322,7 +256,7 @@ impl FileWriter<'_, '_> {
         publish(self.txn, self.at, id, &record.spec, None)
     }
 
-    fn lose(&mut self, id: &MaterialId, state: SourceFileState) -> Result<(), ApplyError> {
+    pub(super) fn lose(&mut self, id: &MaterialId, state: SourceFileState) -> Result<(), ApplyError> {
         let Some((before, file)) = self.load(id)? else { return self.follow_deleted(id, None, state) };
         let mut after = MaterialRecord { source: Some(SourceFile { state, ..file }.into()), ..before.clone() };
         if state == SourceFileState::Changed && before.spec.terms.key.is_some() {
@@ -348,7 +282,7 @@ impl FileWriter<'_, '_> {
     }
 
     /// Removes an untouched copy, whose id and links then lead to the original.
-    fn absorb(&mut self, id: &MaterialId, copy: &MaterialId) -> Result<(), ApplyError> {
+    pub(super) fn absorb(&mut self, id: &MaterialId, copy: &MaterialId) -> Result<(), ApplyError> {
         if let Some((before, _)) = self.load(id)?
             && let Some((record, _)) = self.load(copy)?
             && is_untouched(self.txn, copy, &record)?
@@ -366,120 +300,5 @@ impl FileWriter<'_, '_> {
             return store_material(self.txn, self.at, id, Some(&before), after);
         }
         reject(Code::StaleGeneration, format!("{id} or {copy} has changed during the scan"))
-    }
-
-    /// Returns false if the file has other bytes than its material.
-    pub(super) fn confirm(&mut self, checked: &CheckedFile) -> Result<bool, ApplyError> {
-        let id = &checked.material;
-        let Some((before, mut file)) = self.load(id)? else { return Ok(true) };
-        if file.item.stamp != checked.stamp || file.state != SourceFileState::Present {
-            return Ok(true);
-        }
-        let mut after = before.clone();
-        let is_same = *after.blake3.get_or_insert_with(|| checked.blake3.clone()) == checked.blake3;
-        if is_same {
-            // A verdict comes later, and without another hash.
-            if checked.scan.is_none() || checked.inspection.is_some() {
-                file.verified_at = Some(self.at);
-                file.failure = None;
-            }
-            file.sample = checked.sample.clone().or(file.sample);
-            file.picture = checked.picture.or(file.picture);
-            if checked.scan.is_some() {
-                file.awaits_verdict = false;
-            } else if let Some(found) = &checked.inspection {
-                file.awaits_verdict = found.content != Content::Other;
-            }
-        } else {
-            // From now on, only its hash identifies it.
-            file.item.stamp = Stamp { size: checked.stamp.size, ..Stamp::default() };
-        }
-        if checked.scan.is_some() && before.scan().is_none() {
-            after.intake.get_or_insert_default().scan.clone_from(&checked.scan);
-        }
-        after.source = Some(file.into());
-        store_material(self.txn, self.at, id, Some(&before), after)?;
-        if !is_same {
-            self.lose(id, SourceFileState::Changed)?;
-        } else if let Some(found) = &checked.inspection {
-            let shows_tissue = found.shows_tissue.map(|shows| (id.clone(), shows));
-            let dicom = found.dicom.clone().map(|series| (id.clone(), series));
-            record_contents(
-                self.txn,
-                &[(id.clone(), found.content.clone())],
-                shows_tissue.as_slice(),
-                dicom.as_slice(),
-            )?;
-            self.join_recovered(id)?;
-            follow_bytes(self.txn, self.at, id)?;
-            self.give_population(id)?;
-        }
-        Ok(is_same)
-    }
-
-    fn give_population(&mut self, id: &MaterialId) -> Result<(), ApplyError> {
-        let population = self.txn.get_record::<Sources>(self.space)?.map_or(0, |source| source.settings.population);
-        if population > 0
-            && let Some((before, _)) = self.load(id)?
-            && before.spec.population < population
-        {
-            let mut after = before.clone();
-            after.spec.population = population;
-            store_material(self.txn, self.at, id, Some(&before), after)?;
-        }
-        Ok(())
-    }
-
-    pub(super) fn note_sample(&mut self, sampled: &SampledFile) -> Result<(), ApplyError> {
-        let id = &sampled.material;
-        let Some((before, file)) = self.load(id)? else { return Ok(()) };
-        // One that has a hash, but is not verified, may have other bytes by now.
-        let is_in_doubt = before.blake3.is_some() && file.verified_at.is_none();
-        if file.item.stamp != sampled.stamp
-            || file.state != SourceFileState::Present
-            || file.sample.is_some()
-            || is_in_doubt
-        {
-            return Ok(());
-        }
-        let source = Some(SourceFile { sample: Some(sampled.sample.clone()), ..file }.into());
-        store_material(self.txn, self.at, id, Some(&before), MaterialRecord { source, ..before.clone() })?;
-        follow_bytes(self.txn, self.at, id).map(drop)
-    }
-
-    pub(super) fn note_read(&mut self, id: &MaterialId, failure: Option<String>) -> Result<(), ApplyError> {
-        let Some((before, file)) = self.load(id)? else { return Ok(()) };
-        let source = Some(SourceFile { failure, ..file }.into());
-        store_material(self.txn, self.at, id, Some(&before), MaterialRecord { source, ..before.clone() })
-    }
-
-    /// A material that was recovered from its replicas does not know its source, so a scan lists its file once more.
-    fn join_recovered(&mut self, id: &MaterialId) -> Result<(), ApplyError> {
-        let Some((listed, file)) = self.load(id)? else { return Ok(()) };
-        let key = format!("{}{}", file.item.path, if file.item.parts.is_some() { ".zip" } else { "" });
-        if let Some(holder) = self.txn.get_record::<FilesByKey>(&(self.space.clone(), key))?
-            && let Some(before) = self.txn.get_record::<Materials>(&holder)?
-            && before.source.is_none()
-            && before.spec.owner.is_none()
-            && before.origin.is_none()
-            && before.blake3 == listed.blake3
-            && is_untouched(self.txn, id, &listed)?
-        {
-            store_material(
-                self.txn,
-                self.at,
-                &holder,
-                Some(&before),
-                MaterialRecord { source: listed.source, ..before.clone() },
-            )?;
-            self.absorb(&holder, id)?;
-        }
-        Ok(())
-    }
-
-    pub(super) fn doubt(&mut self, id: &MaterialId) -> Result<(), ApplyError> {
-        let Some((before, file)) = self.load(id)? else { return Ok(()) };
-        let source = Some(SourceFile { verified_at: None, ..file }.into());
-        store_material(self.txn, self.at, id, Some(&before), MaterialRecord { source, ..before.clone() })
     }
 }

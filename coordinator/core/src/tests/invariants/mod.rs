@@ -39,7 +39,10 @@ use crate::{
         transaction::StateTransaction,
     },
 };
-use microtome_proto::{Generation, MaterialId, Timestamp, account::TeamRole, material::ReplicaState, run::RunState};
+use microtome_proto::{
+    Generation, MaterialId, Timestamp, account::TeamRole, material::ReplicaState, run::RunState,
+    source::SourceFileState,
+};
 use std::collections::{BTreeMap, HashSet};
 
 #[derive(Default)]
@@ -256,7 +259,7 @@ fn check_keys(view: &MemoryState) {
             (Some(&space), Some(&key)),
             "{id}"
         );
-        assert!(material.blake3.is_some() && !material.is_deleted(), "{key}: {material:?}");
+        assert!(material.is_complete() && !material.is_deleted(), "{key}: {material:?}");
     }
     for entry in view.scan_records::<Materials>(&[], None) {
         let (id, material) = entry.unwrap();
@@ -265,7 +268,10 @@ fn check_keys(view: &MemoryState) {
         };
         // A run output gets its key when the run finishes.
         let is_output = material.origin.is_some();
-        if material.blake3.is_some()
+        // The key of a file in a source goes to the bytes that are at its path.
+        let is_replaced = material.source.as_ref().is_some_and(|file| file.state == SourceFileState::Changed);
+        if material.is_complete()
+            && !is_replaced
             && !material.is_deleted()
             && material.spec.terms.expires_at.or(material.trashed_until).is_none()
             && !is_output
