@@ -35,9 +35,10 @@ impl LinkBounds {
         let root = self.root.canonicalize()?;
         let target = path.canonicalize()?;
         let Ok(within) = target.strip_prefix(&root) else { return Ok(Err(LEADS_OUTSIDE)) };
-        if within.ancestors().any(|part| IGNORED.contains(part))
-            || self.data_folders.iter().any(|data| target.starts_with(data))
-        {
+        // A root may lie beside the servers' folders, in the folder that holds them.
+        let surrounds_root = |data: &Path| root != data && root.starts_with(data);
+        let is_data = self.data_folders.iter().any(|data| target.starts_with(data) && !surrounds_root(data));
+        if is_data || within.ancestors().any(|part| IGNORED.contains(part)) {
             return Ok(Err(LEADS_TO_PRIVATE));
         }
         let within = within.to_owned();

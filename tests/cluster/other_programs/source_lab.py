@@ -3,6 +3,7 @@
 import contextlib
 import io
 import os
+import zlib
 
 import numpy as np
 import requests
@@ -19,9 +20,13 @@ def pixels(seed):
 
 
 def slide(seed):
-    """All have the same size, so only their bytes tell them apart."""
+    """All have the same size, so only their bytes tell them apart.
+
+    Each test gets bytes of its own, or work would follow them from the source of an earlier test.
+    """
+    test = os.environ.get("PYTEST_CURRENT_TEST", "").split(" ")[0]
     file = io.BytesIO()
-    description = "Aperio Image Library\n|MPP = 0.5|Filename = secret"
+    description = f"Aperio Image Library\n|MPP = 0.5|Filename = secret|ImageID = {zlib.crc32(test.encode()):010}"
     tifffile.imwrite(file, pixels(seed), tile=(128, 128), description=description, metadata=None)
     return file.getvalue()
 
