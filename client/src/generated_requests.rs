@@ -455,8 +455,14 @@ pub(crate) fn show_source(space: impl Display) -> Call { Call::new(Method::GET, 
 /// Attaches a source, or changes it.
 pub(crate) fn attach_source(space: impl Display, body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::PUT, format!("/v1/sources/{space}", space = segment(space))).json(body) }
 
+/// Answers findings, and requests a scan.
+pub(crate) fn answer_findings(space: impl Display, body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::POST, format!("/v1/sources/{space}/answers", space = segment(space))).json(body) }
+
 /// Stops reading a source.
 pub(crate) fn detach_source(space: impl Display) -> Call { Call::new(Method::POST, format!("/v1/sources/{space}/detach", space = segment(space))) }
+
+/// Lists what scans have left out or doubt.
+pub(crate) fn list_findings(space: impl Display) -> Call { Call::new(Method::GET, format!("/v1/sources/{space}/findings", space = segment(space))) }
 
 /// Requests a scan.
 pub(crate) fn scan_source(space: impl Display, body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::POST, format!("/v1/sources/{space}/scans", space = segment(space))).json(body) }
@@ -580,8 +586,3 @@ pub(crate) fn create_user_token(id: impl Display, body: &impl Serialize) -> Resu
 
 /// Shows the secret that signs the webhooks to an address.
 pub(crate) fn show_webhook_secret(body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::POST, "/v1/webhook-secrets").json(body) }
-
-/// x
-pub(crate) fn list_findings(space: impl Display) -> Call { Call::new(Method::GET, format!("/v1/sources/{space}/findings", space = segment(space))) }
-/// x
-pub(crate) fn answer_findings(space: impl Display, body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::POST, format!("/v1/sources/{space}/answers", space = segment(space))).json(body) }

@@ -462,6 +462,7 @@ export interface Replica {
 }
 export interface InSource {
   earlier?: MaterialId;
+  failure?: string;
   is_only_copy: boolean;
   is_verified: boolean;
   readers: string[];
@@ -1555,23 +1556,36 @@ export interface SelectionRow {
   material: Material;
 }
 export interface AttachSource {
+  exclude?: string[];
+  follow_links?: boolean;
   location: string;
   nodes?: NodeId[];
+  population?: number;
   scan_every_s?: number;
   verify_every_s?: number;
 }
 export interface Source {
+  exclude?: string[];
+  failed_reads: ScannedFiles;
+  follows_links: boolean;
   is_detached: boolean;
   last_changes?: SourceScan;
   last_scan?: SourceScan;
   location: string;
+  population: number;
   problem?: string;
+  questions: ScannedFiles;
   readers: NodeId[];
   requested_scan: number;
   space: string;
   totals: SourceTotals;
 }
+export interface ScannedFiles {
+  count: number;
+  examples: string[];
+}
 export interface SourceScan {
+  annotation_files?: ScannedFiles;
   changed: ScannedFiles;
   ended_at?: Timestamp;
   failure?: string;
@@ -1579,16 +1593,13 @@ export interface SourceScan {
   missing: ScannedFiles;
   moved: ScannedFiles;
   new: ScannedFiles;
+  overlooked?: ScannedFiles;
   request: number;
   returned: ScannedFiles;
   took_ms: number;
   ungrouped: ScannedFiles;
   unreadable: ScannedFiles;
   waiting: ScannedFiles;
-}
-export interface ScannedFiles {
-  count: number;
-  examples: string[];
 }
 export interface SourceTotals {
   bytes: number;
