@@ -147,13 +147,16 @@ export class Api {
       signal?.throwIfAborted();
       failed.set(server, "silent");
       const timeout = new AbortController();
+      // Safari before 17.4 and Firefox before 124 lack `AbortSignal.any`.
+      const passOnAbort = (): void => timeout.abort(signal?.reason);
+      signal?.addEventListener("abort", passOnAbort, { once: true });
       const timer = body instanceof Blob ? undefined : setTimeout(() => timeout.abort(new DOMException("", "TimeoutError")), RESPONSE_TIMEOUT_MS);
       try {
         const response = await this.send(server + path, {
           method,
           headers,
           body: body === undefined ? null : body instanceof Blob ? body : JSON.stringify(body),
-          signal: signal ? AbortSignal.any([signal, timeout.signal]) : timeout.signal,
+          signal: timeout.signal,
         });
         failed.set(server, "refused");
         this.lastResponse.set(server, (this.sequence += 1));
@@ -163,6 +166,8 @@ export class Api {
         this.prefer(server, failed, startSequence);
         return result;
       } catch (thrown) {
+        // After a success it stays, because it also ends the response's stream.
+        signal?.removeEventListener("abort", passOnAbort);
         lastProblem = asProblem(thrown, server);
         if (!lastProblem.retryable) throw lastProblem;
       } finally {

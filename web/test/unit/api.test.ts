@@ -126,3 +126,13 @@ test("a proxy's error page becomes a Problem", async () => {
   const { api: client } = api(() => new Response("<h1>Bad Gateway</h1>", { status: 502 }));
   await assert.rejects(client.get("/v1/cluster"), (thrown) => thrown instanceof Problem && thrown.retryable);
 });
+
+test("the caller's signal ends a stream after its headers have come", async () => {
+  const { api: client, asked: requests } = api(() => json({}));
+  const caller = new AbortController();
+  await client.stream("/v1/events", caller.signal);
+  const sent = requests[0]?.[1].signal;
+  assert.equal(sent?.aborted, false);
+  caller.abort("left");
+  assert.equal(sent?.reason, "left");
+});

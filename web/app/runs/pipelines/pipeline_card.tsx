@@ -80,9 +80,20 @@ function stateLabel({ state, built_in: builtIn, progress }: Pipeline): [Tone, st
   }
 }
 
+/** Safari 16 lacks `URL.canParse`. */
+function hostOf(contact: string): string | undefined {
+  if (!/^https?:\/\/\S+$/.test(contact)) return undefined;
+  try {
+    return new URL(contact).host;
+  } catch {
+    return undefined;
+  }
+}
+
 /** Accepts `Name <name@lab.example>`, a bare e-mail address or a URL. */
 function contactLink(contact: string): Child {
-  if (/^https?:\/\/\S+$/.test(contact) && URL.canParse(contact)) return <a href={contact} target="_blank" rel="noopener">{new URL(contact).host}</a>;
+  const host = hostOf(contact);
+  if (host) return <a href={contact} target="_blank" rel="noopener">{host}</a>;
   const address = /[^\s<>@]+@[^\s<>@]+/.exec(contact)?.[0];
   return address === undefined ? contact : <a href={`mailto:${address}`}>{contact.replace(/\s*<.*>\s*$/, "")}</a>;
 }
