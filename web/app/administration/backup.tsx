@@ -10,6 +10,7 @@ import { type Child, ErrorText } from "../ui/controls.tsx";
 import { confirm, openForm, showMessage } from "../ui/dialog.tsx";
 import type { TableOptions } from "../ui/table.tsx";
 import { Section, tableSection } from "./layout.tsx";
+import { ManualLink } from "./manual_link.tsx";
 
 const RECOVERY = "/v1/recovery";
 
@@ -18,14 +19,14 @@ export function BackupPart(): Child {
     <Section title="Backup" buttons={[["Download a backup", downloadBackup]]}>
       <p>
         A backup has the users, teams, spaces and the list of files, but not the files. Keep it safe: it contains password
-        hashes. <a href="/docs/manual/recovery.md" target="_blank">How to restore it</a>
+        hashes. <ManualLink page="recovery.md">How to restore it</ManualLink>
       </p>
     </Section>,
     <UnknownFiles />,
   ];
 }
 
-async function downloadBackup(): Promise<void> {
+export async function downloadBackup(): Promise<void> {
   const stream = await api.stream("/v1/cluster/backup", new AbortController().signal);
   const blob = await new Response(stream, { headers: { "Content-Type": "application/octet-stream" } }).blob();
   saveBlob(blob, `microtome-${localDate(Date.now())}.backup`);

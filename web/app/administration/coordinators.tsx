@@ -11,6 +11,7 @@ import { text } from "../ui/dialog_fields.tsx";
 import { useLive } from "../ui/hooks.ts";
 import type { TableOptions } from "../ui/table.tsx";
 import { properties, Section, tableSection, WATCH_EVERY_MS } from "./layout.tsx";
+import { ManualLink } from "./manual_link.tsx";
 
 export function CoordinatorsPart(): Child {
   const loaded = useLive(() => api.get<Cluster>("/v1/cluster"), [], WATCH_EVERY_MS);
@@ -28,7 +29,7 @@ export function CoordinatorsPart(): Child {
       ["Clock difference", ({ clock_offset_ms: offset, live }) => live && offset !== undefined && `${count(offset)} ms`],
     ],
     empty: "No coordinators.",
-    actions: (coordinator) => [["Remove", () => remove(coordinator)]],
+    ...(cluster.coordinators.length > 1 && { actions: (coordinator) => [["Remove", () => remove(coordinator)]] }),
   };
   const facts = properties({ Name: cluster.name, ID: cluster.id, Version: cluster.version, "Expiry is paused": cluster.expiry_paused });
   return [tableSection(table, [["Add a coordinator", add]]), <Section title="Cluster">{facts}</Section>];
@@ -37,11 +38,11 @@ export function CoordinatorsPart(): Child {
 function add(): Promise<unknown> {
   return openForm({
     title: "Add a coordinator",
-    text: ["Start it first, with an empty data folder and a number that was never used."],
+    text: [<p>Start it first, with an empty data folder and a number that was never used. <ManualLink page="scaling.md#adding-and-removing-a-coordinator">How to start it</ManualLink></p>],
     fields: { id: text("Number"), url: text("Address", { type: "url", hint: "Such as http://coordinator-4:7400" }) },
     action: "Add",
     send: ({ id, url }) => {
-      if (!/^\d{1,15}$/.test(id)) throw inputProblem("Number", `"${id}" is not a whole number`, "Enter the coordinator's --id.");
+      if (!/^\d{1,15}$/.test(id)) throw inputProblem("Number", `"${id}" is not a whole number`, "Enter the number that it was started with.");
       return api.post("/v1/coordinators", { id: Number(id), url: url.replace(/\/+$/, "") } satisfies AddCoordinator);
     },
   });

@@ -5,13 +5,20 @@ import { serverPages } from "../api/paging.ts";
 import { localTime } from "../format.ts";
 import { api } from "../services.ts";
 import type { Child } from "../ui/controls.tsx";
-import { confirm, openForm, showMessage, showSecret } from "../ui/dialog.tsx";
+import { confirm, openForm, showSecret } from "../ui/dialog.tsx";
 import { amount, choice, DAY_S, fixed, text } from "../ui/dialog_fields.tsx";
+import { useLoad } from "../ui/hooks.ts";
 import { notices } from "../ui/notices.tsx";
 import { tableSection } from "./layout.tsx";
+import { ManualLink } from "./manual_link.tsx";
 import { TEAM_ROLES } from "./user_and_team_lookup.ts";
 
-export function invitationsSection(team?: Team): Child {
+export function Invitations({ team }: { team?: Team }): Child {
+  const mode = useLoad(() => api.get<Registration>("/v1/register"), []).value?.mode;
+  const closed = mode === "closed";
+  // An invitation without a team can only create an account.
+  const isUseless = closed && !team;
+  const howToOpen = <p class="muted">People cannot create their own accounts here, so use “New user”. <ManualLink page="logins.md#registration">How to allow invitations</ManualLink></p>;
   const revoke = (id: string) =>
     confirm("Revoke the invitation?", "Its link stops working.", "Revoke", () => api.delete(`/v1/invitations/${id}`));
   return tableSection<Invitation>(
@@ -27,16 +34,13 @@ export function invitationsSection(team?: Team): Child {
       empty: "No open invitations.",
       actions: ({ id }) => [["Revoke", () => revoke(id)]],
     },
-    [["Invite", () => invite(team)]],
+    [mode !== undefined && !isUseless && ["Invite", () => invite(team, closed)]],
+    isUseless && howToOpen,
   );
 }
 
-async function invite(team: Team | undefined): Promise<void> {
+async function invite(team: Team | undefined, closed: boolean): Promise<void> {
   const title = team ? `Invite to ${team.name}` : "Invite to create an account";
-  const closed = (await api.get<Registration>("/v1/register")).mode === "closed";
-  if (closed && !team) {
-    return showMessage(title, 'Registration is closed. Use "New user", or set registration = "invitation" under [accounts] in cluster.toml.');
-  }
   const created = await openForm({
     title,
     text: [closed && "Only people who already have an account can accept."],

@@ -1,20 +1,25 @@
 // The storage nodes.
 
+import type { Alerts } from "../api/generated.ts";
 import { serverPages } from "../api/paging.ts";
 import type { StorageNode } from "../api/types.ts";
 import { age, bytes, count, dotted, localTime, percent } from "../format.ts";
-import { api } from "../services.ts";
+import { api, store } from "../services.ts";
 import { type Child, Chip } from "../ui/controls.tsx";
+import { useLive } from "../ui/hooks.ts";
 import type { TableOptions } from "../ui/table.tsx";
 import { tableSection, WATCH_EVERY_MS } from "./layout.tsx";
+import { ManualLink } from "./manual_link.tsx";
 import { nodeActions } from "./node_actions.tsx";
 import { currentReport, nodeStatus } from "./node_status.ts";
 import { Placement } from "./placement.tsx";
 import { Rebalancing } from "./rebalance.tsx";
+import { Repair } from "./repair.tsx";
 
 const AVAILABILITY = { up: ["good", "Up"], unreachable: ["warn", "Not responding"], down: ["bad", "Down"] } as const;
 
 export function NodesPart(): Child {
+  const alerts = useLive(() => api.get<Alerts>("/v1/alerts"), [], WATCH_EVERY_MS).value;
   const table: TableOptions<StorageNode> = {
     everyMs: WATCH_EVERY_MS,
     label: "Nodes",
@@ -32,17 +37,20 @@ export function NodesPart(): Child {
     actions: (node) => nodeActions(node),
   };
   const hint = "Maintenance lets you switch a node off for a while. Drain moves its data to other nodes.";
-  return [tableSection(table, [], <p class="muted">{hint}</p>), <Placement />, <Rebalancing />];
+  const above = [<Repair evidence={alerts?.evidence ?? []} />, <p class="muted">{hint} <ManualLink page="scaling.md#adding-a-node">How to add a node</ManualLink></p>];
+  return [tableSection(table, [], above), <Placement />, <Rebalancing />];
 }
 
 function state(node: StorageNode): Child {
   if (node.lifecycle === "removed") return "Removed";
   const [tone, label] = AVAILABILITY[node.availability];
+  // A node keeps this time even when the other nodes have every copy.
+  const isRepairDelayed = (store.state.cluster?.healing.waiting ?? 0) > 0;
   return lines(<Chip tone={tone} text={label} />, [
     node.scheduling === "cordoned" && "Takes no new work",
     node.availability !== "up" && node.seen_at && `Last heard ${age(node.seen_at, Date.now())}`,
     node.maintenance_until && `In maintenance until ${localTime(node.maintenance_until)}`,
-    node.repair_starts_at && `Repair starts ${localTime(node.repair_starts_at)}`,
+    isRepairDelayed && node.repair_starts_at && `Repair starts ${localTime(node.repair_starts_at)}`,
     ...nodeStatus(node, Date.now()).map(({ text }) => text),
   ]);
 }

@@ -1,11 +1,12 @@
 // The losses that files survive, and what repairs, drains and moves wait for.
 
 import type { PlacementStatus } from "../api/generated.ts";
-import { bytes, plainWords, plural } from "../format.ts";
+import { bytes, plural } from "../format.ts";
 import { api } from "../services.ts";
 import { Pending } from "../ui/actions.tsx";
 import { type Child, classes } from "../ui/controls.tsx";
 import { useLive } from "../ui/hooks.ts";
+import { Advice } from "./advice.tsx";
 import { properties, Section, WATCH_EVERY_MS } from "./layout.tsx";
 
 const WAITS_SHOWN_MAX = 8;
@@ -16,9 +17,9 @@ export function Placement(): Child {
   const { summary, misplaced, room, disk_total: total, waits, hints } = loaded.value;
   return (
     <Section title="Placement">
-      {properties({ "Files survive": plainWords(summary), Misplaced: plural(misplaced, "file"), Room: `${bytes(room)} of ${bytes(total)}` })}
-      {waits.filter(({ ends }) => ends !== "soon").slice(0, WAITS_SHOWN_MAX).map(({ text, ends }) => <p class={classes({ bad: ends === "by_administrator" })}>{plainWords(text)}</p>)}
-      {hints.map((hint) => <p class="muted">{plainWords(hint)}</p>)}
+      {properties({ "Files survive": <Advice text={summary} />, Misplaced: plural(misplaced, "file"), Room: `${bytes(room)} of ${bytes(total)}` })}
+      {waits.filter(({ ends }) => ends !== "soon").slice(0, WAITS_SHOWN_MAX).map(({ text, ends }) => <p class={classes({ bad: ends === "by_administrator" })}><Advice text={text} /></p>)}
+      {hints.map((hint) => <p class="muted"><Advice text={hint} /></p>)}
     </Section>
   );
 }

@@ -23,7 +23,7 @@ export function Rebalancing(): Child {
   );
 }
 
-async function previewAndStart(): Promise<unknown> {
+export async function previewAndStart(): Promise<unknown> {
   const plan = await api.post<Rebalanced>(`${PATH}?dry_run=true`);
   const table: TableOptions<NodeLevel> = {
     label: "Disk usage",

@@ -2,10 +2,12 @@
 
 import type { PatchSpace, Space, SpaceRole, Team } from "../api/generated.ts";
 import { fetchAll } from "../api/paging.ts";
+import { colleagueChoices } from "../cases/colleagues.ts";
 import { HIDDEN } from "../files/share_dialog.ts";
+import { isAdministrator } from "../live/identity.ts";
 import { api } from "../services.ts";
 import type { Child } from "../ui/controls.tsx";
-import { confirm, openForm, showMessage } from "../ui/dialog.tsx";
+import { confirm, openForm } from "../ui/dialog.tsx";
 import { choice, fixed, type Input } from "../ui/dialog_fields.tsx";
 import { useLive } from "../ui/hooks.ts";
 import { tableSection } from "./layout.tsx";
@@ -25,12 +27,20 @@ interface Member {
   role: SpaceRole;
 }
 
+/** The id stays, because nothing else tells two of them apart. */
+function nameOfStranger(kind: string, id: string): string {
+  if (isAdministrator()) return `A deleted ${kind} (${id})`;
+  return kind === "team" ? `A team that you are not in (${id})` : `Somebody outside your teams (${id})`;
+}
+
 export function SpaceMembers({ space }: { space: Space }): Child {
   const keys = Object.keys(space.members ?? {});
-  const known = useLive(() => namesOf(keys.map((key) => key.replace(/^.*?:/, ""))), [keys.join()]).last;
+  const colleagues = Object.keys(colleagueChoices());
+  const known = useLive(() => namesOf(keys.map((key) => key.replace(/^.*?:/, ""))), [keys.join(), colleagues.join()]).last;
+  const teams = useLive(() => fetchAll<Team>(api, "/v1/teams"), []).last ?? [];
   const members = Object.entries(space.members ?? {}).map(([key, role]): Member => {
     const [kind = "", id = ""] = key.split(":");
-    return { kind, id, name: known?.get(id) ?? id, role };
+    return { kind, id, name: known?.get(id) ?? (known ? nameOfStranger(kind, id) : "…"), role };
   });
   const path = `/v1/spaces/${encodeURIComponent(space.name)}`;
   const save = (kind: string, id: string, role: SpaceRole | null) =>
@@ -51,11 +61,7 @@ export function SpaceMembers({ space }: { space: Space }): Child {
       action: "Save",
       send: ({ hide }) => api.patch(path, { hide_from: { [`${member.kind}:${member.id}`]: hide } } satisfies PatchSpace),
     });
-  const addTeam = async (): Promise<unknown> => {
-    const teams = await fetchAll<Team>(api, "/v1/teams");
-    if (teams.length === 0) return showMessage("Add a team", "You have no teams. Create one under Teams first.");
-    return setRole("Add a team", "team", choice("Team", Object.fromEntries(teams.map(({ id, name }) => [id, name]))));
-  };
+  const addTeam = () => setRole("Add a team", "team", choice("Team", Object.fromEntries(teams.map(({ id, name }) => [id, name]))));
   return tableSection<Member>(
     {
       label: "Members",
@@ -76,7 +82,7 @@ export function SpaceMembers({ space }: { space: Space }): Child {
     },
     [
       ["Add a user", () => setRole("Add a user", "user", personInput("User"))],
-      ["Add a team", addTeam],
+      teams.length > 0 && ["Add a team", addTeam],
     ],
   );
 }

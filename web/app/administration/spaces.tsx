@@ -51,6 +51,8 @@ export function SpacesPart(): Child {
 
 export function SpaceDetails({ id: name }: { id: string }): Child {
   const loaded = useLive(() => api.get<Space>(apiPath(name)), []);
+  // Those who can only upload get no key pair, and the server does not tell them their role.
+  const mayRead = useLive(() => api.get(`${apiPath(name)}/files?limit=1`), []).value !== undefined;
   const space = loaded.value;
   // Those from whom the space hides something read it only through links.
   const needsLink = useLive(() => space?.hide && api.get(`${apiPath(name)}/files?limit=1`), [space?.hide]).error !== undefined;
@@ -61,7 +63,7 @@ export function SpaceDetails({ id: name }: { id: string }): Child {
   const actions: Actions = [
     !needsLink && ["Open the files", () => navigate(folderPath(name))],
     (manages || needsLink) && [SHARE_ACTION, () => shareFiles(api, { space: name }, name, space.hide)],
-    ["S3 key pair", () => createS3Key(api, name)],
+    (space.hide !== undefined || manages || mayRead) && ["S3 key pair", () => createS3Key(api, name)],
     isAdministrator() && ["Edit", () => editSpace(space)],
     isAdministrator() && ["Delete", () => confirm(`Delete ${name}?`, "Only an empty space can be deleted. Its links, key pairs and schedules end with it.", "Delete", remove)],
   ];

@@ -14,7 +14,7 @@ import { confirm, openForm } from "../ui/dialog.tsx";
 import { choice, fixed, several, text } from "../ui/dialog_fields.tsx";
 import { useLive } from "../ui/hooks.ts";
 import type { TableOptions } from "../ui/table.tsx";
-import { invitationsSection } from "./invitations.tsx";
+import { Invitations } from "./invitations.tsx";
 import { itemLink, itemPath, properties, Section, tableSection } from "./layout.tsx";
 import { personInput, TEAM_ROLES } from "./user_and_team_lookup.ts";
 
@@ -61,10 +61,10 @@ export function TeamDetails({ me, id }: { me: Me; id: string }): Child {
     ...(manages && { actions: memberActions }),
   };
   return [
-    <Section title={team.name} buttons={actions}>{properties({ Created: localTime(team.created_at), ID: team.id })}</Section>,
+    <Section title={team.name} buttons={actions}>{properties({ Created: localTime(team.created_at) })}</Section>,
     tableSection(members, [manages && ["Add a member", () => setMember(team)]]),
     manages && <IntakeRuleSection team={team.id} />,
-    manages && invitationsSection(team),
+    manages && <Invitations team={team} />,
   ];
 }
 
@@ -94,7 +94,7 @@ function renameTeam(team: Team): Promise<unknown> {
 
 function setMember(team: Team, member?: TeamMember): Promise<unknown> {
   return openForm({
-    title: member ? `Role of ${member.name}` : `Add a member to ${team.name}`,
+    title: member ? `Role of ${nameOfLogin(member.name)}` : `Add a member to ${team.name}`,
     fields: { user: member ? fixed(member.user) : personInput("User"), role: choice("Role", TEAM_ROLES, member?.role) },
     action: "Save",
     send: ({ user, role }) => joinTeam(team, user, role),
@@ -103,7 +103,7 @@ function setMember(team: Team, member?: TeamMember): Promise<unknown> {
 
 function removeMember(team: Team, { name, user }: TeamMember): Promise<unknown> {
   const send = () => api.delete(`/v1/teams/${team.id}/members/${user}`);
-  return confirm(`Remove ${name}?`, `They lose access to the cases of ${team.name}.`, "Remove", send);
+  return confirm(`Remove ${nameOfLogin(name)}?`, `They lose access to the cases of ${team.name}.`, "Remove", send);
 }
 
 export function joinTeam({ id }: Team, user: string, role: TeamRole = "member"): Promise<unknown> {

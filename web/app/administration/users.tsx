@@ -12,7 +12,7 @@ import { checkbox, DAY_S, fixed, password, several, text } from "../ui/dialog_fi
 import { ChoiceFilter, TextFilter } from "../ui/filters.tsx";
 import { useLoad } from "../ui/hooks.ts";
 import { Table, type TableOptions } from "../ui/table.tsx";
-import { invitationsSection } from "./invitations.tsx";
+import { Invitations } from "./invitations.tsx";
 import { itemLink, itemPath, Section } from "./layout.tsx";
 import { joinTeam } from "./teams.tsx";
 import { userRole, userState } from "./user_details.tsx";
@@ -46,7 +46,7 @@ export function UsersPart(): Child {
       <div class="table-controls"><TextFilter title="Find a user" name="q" /><ChoiceFilter title="Show" name="unused" options={{ "": "All accounts", ...periods }} /></div>
       {typed && !all.value ? <Pending of={all} /> : <Table key={path + typed} {...table} />}
     </Section>,
-    invitationsSection(),
+    <Invitations />,
   ];
 }
 

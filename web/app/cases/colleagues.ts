@@ -23,6 +23,15 @@ export function nameOfLogin(login = ""): string {
   return colleagues.value.find(({ name }) => name === login)?.display_name ?? login;
 }
 
+export function colleagueId(login: string): string | undefined {
+  return colleagues.value.find(({ name }) => name.toLowerCase() === login.toLowerCase())?.id;
+}
+
+/** The login name and display name of each colleague. */
+export function colleagueLogins(): [string, string][] {
+  return colleagues.value.map((user) => [user.name, user.display_name ?? ""]);
+}
+
 /** Names by user id, of one team or of all. Namesakes get their login too. */
 export function colleagueChoices(team?: string): Record<string, string> {
   const people = colleagues.value.filter(({ teams }) => team === undefined || teams.includes(team)).sort((a, b) => personName(a).localeCompare(personName(b)));

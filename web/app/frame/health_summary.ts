@@ -1,8 +1,9 @@
 // The cluster's health in a few words.
 
+import { repairText } from "../administration/repair_status.ts";
 import type { Cluster } from "../api/types.ts";
 import type { Tone } from "../files/material_state.ts";
-import { bytes, capitalise, duration, plural } from "../format.ts";
+import { bytes, duration, plural } from "../format.ts";
 
 interface HealthSummary {
   tone: Tone;
@@ -18,11 +19,7 @@ export function healthSummary(cluster: Cluster): HealthSummary {
     return { tone: "bad", text: "No leader: changes are temporarily unavailable" };
   }
   if (healing.materials > 0) {
-    const left = healing.seconds_left === undefined ? "" : `, ${duration(healing.seconds_left)}`;
-    const bytesLeft = healing.bytes_left > 0 ? `: ${bytes(healing.bytes_left)} to copy${left}` : "";
-    const away = nodesOffline > 0 ? `${plural(nodesOffline, "node")} offline, ` : "";
-    const verb = healing.copies > 0 ? "repairing" : "waiting to repair";
-    return { tone: healing.copies > 0 ? "busy" : "warn", text: capitalise(`${away}${verb} ${plural(healing.materials, "file")}${bytesLeft}`) };
+    return { tone: healing.copies > 0 ? "busy" : "warn", text: repairText(healing, Date.now()) };
   }
   if (nodesOffline > 0) return { tone: "warn", text: `${plural(nodesOffline, "node")} of ${cluster.nodes} ${nodesOffline === 1 ? "is" : "are"} not responding` };
   if (live < coordinators.length) {

@@ -7,7 +7,7 @@ import type { Alerts } from "../api/generated.ts";
 import { leaveLink, logOut } from "../api/session.ts";
 import { Inbox } from "../cases/inbox.tsx";
 import { worklistPath } from "../cases/next_case.ts";
-import { bytes, dotted, plural } from "../format.ts";
+import { plural } from "../format.ts";
 import { isAdministrator } from "../live/identity.ts";
 import { api, isGuest, store } from "../services.ts";
 import { Button, type Child, IconButton, NavLinks } from "../ui/controls.tsx";
@@ -55,17 +55,11 @@ function AlertsLink(): Child {
 function Health(): Child {
   const { cluster, offline } = store.state;
   const summary = offline ? { tone: "bad", text: "Reconnecting …" } : cluster && isAdministrator() && healthSummary(cluster);
-  const facts = summary && cluster && !offline ? dotted(
-    cluster.auth === "off" && "No login needed: everybody who reaches this page sees everything",
-    `${cluster.nodes_up}/${plural(cluster.nodes, "node")}`,
-    `${cluster.coordinators.filter(({ live }) => live).length}/${plural(cluster.coordinators.length, "coordinator")}`,
-    `${plural(cluster.materials, "file")}, ${bytes(cluster.bytes)}`,
-  ) : "";
   return (
     <>
       <span class="cluster-name">{cluster?.name}</span>
+      {cluster?.auth === "off" && <a class="chip no-login" href="/docs/manual/logins.md#enabling-authentication" target="_blank" title="Everybody who reaches this page sees everything">No login needed</a>}
       {summary && <div class="health" role="status" title={offline?.message ?? summary.text}><span class={`dot ${summary.tone}`} /><span class="health-text">{summary.text}</span></div>}
-      {facts && <div class="health-facts" title={facts}>{facts}</div>}
     </>
   );
 }

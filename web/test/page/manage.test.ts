@@ -222,7 +222,7 @@ test("the header holds with long names on small and zoomed screens", async () =>
   // At 150 % and 200 % zoom, a window of 1280 pixels is 853 and 640 CSS pixels wide.
   for (const width of [320, 390, 640, 853, 901, 1101, DESKTOP.width]) {
     await admin.setViewportSize({ ...DESKTOP, width });
-    const broken = await admin.locator(".top-bar :is(a, button, .health, .health-facts, .cluster-name):visible").evaluateAll((all) =>
+    const broken = await admin.locator(".top-bar :is(a, button, .health, .cluster-name):visible").evaluateAll((all) =>
       all.flatMap((element) => {
         const a = element.getBoundingClientRect();
         const others = all.filter((other) => other !== element).map((other) => other.getBoundingClientRect());

@@ -69,7 +69,7 @@ test("the health summary reports the most severe condition", () => {
   assert.deepEqual(healthSummary({ ...healthy, nodes_up: 2 }), { tone: "warn", text: "1 node of 3 is not responding" });
   const healing = { ...healthy.healing, materials: 2, copies: 1, bytes_left: 3e9, bytes_per_s: 1e8, seconds_left: 30 };
   const healed = healthSummary({ ...healthy, nodes_up: 2, healing });
-  assert.deepEqual(healed, { tone: "busy", text: "1 node offline, repairing 2 files: 3 GB to copy, 30 s" });
+  assert.deepEqual(healed, { tone: "busy", text: "2 files lack a copy. Repairing: 3 GB to copy, 30 s" });
   const leaderless = healthy.coordinators.map((coordinator) => ({ ...coordinator, leader: false }));
   assert.equal(healthSummary({ ...healthy, coordinators: leaderless, healing }).tone, "bad");
 });

@@ -1,0 +1,12 @@
+// A link to the manual that the coordinator serves.
+
+import type { Child } from "../ui/controls.tsx";
+
+/** `page` is a path below `docs/`, with or without an anchor. A new tab keeps the problem in sight. */
+export function ManualLink({ page, children }: { page: string; children: Child }): Child {
+  return (
+    <a href={`/docs/manual/${page}`} target="_blank" rel="noopener">
+      {children}
+    </a>
+  );
+}
