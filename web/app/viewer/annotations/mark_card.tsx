@@ -1,11 +1,12 @@
 // The selected mark's comment, questions and replies, over the slide. A link to a mark opens with it.
 
 import { useLayoutEffect, useMemo } from "preact/hooks";
+import { colleagueChoices } from "../../cases/colleagues.ts";
 import { draftName, Thread, useNotes } from "../../cases/notes.tsx";
-import { isGuest } from "../../services.ts";
+import { isGuest, store } from "../../services.ts";
 import { Button, type Child, Disclosure, IconButton } from "../../ui/controls.tsx";
 import { drafts, setDraft } from "../../ui/drafts.ts";
-import { follow } from "../../ui/hooks.ts";
+import { follow, useLoad } from "../../ui/hooks.ts";
 import { copyText } from "../../ui/notices.tsx";
 import { namesHidden } from "../../ui/privacy.ts";
 import type { Pane } from "../pane.tsx";
@@ -15,6 +16,7 @@ import { moveBesideCard } from "./beside_card.ts";
 import type { AnnotationEditor } from "./editor.ts";
 import { CommentField } from "./form.tsx";
 import { titleOf } from "./list.tsx";
+import { peopleIn, writersOf } from "./people_to_ask.ts";
 import { storedIdOf } from "./server_versions.ts";
 
 export function MarkCard({ pane }: { pane: Pane }): Child {
@@ -51,10 +53,16 @@ export function MarkThread({ pane, id, isFolded }: { pane: Pane; id: string; isF
   const annotation = storedIdOf(id);
   const team = useCaseOf(pane)?.team;
   const path = !isGuest && sync?.mayChange ? `/v1/materials/${sync.slideId}/notes` : undefined;
-  const notes = useNotes(path).filter((note) => note.annotation === annotation);
+  const ofSlide = useNotes(path);
+  const notes = ofSlide.filter((note) => note.annotation === annotation);
+  const isInCase = pane.material?.case !== undefined;
+  const space = path && !isInCase ? pane.material?.space : undefined;
+  const writers = useLoad(() => (space ? writersOf(space) : undefined), [space, Object.keys(colleagueChoices()).join()]).value;
+  const choices = isInCase ? colleagueChoices(team) : { ...peopleIn(ofSlide), ...writers };
+  const hasOthers = space !== undefined && store.state.me?.user !== undefined;
   useLayoutEffect(() => focusTextOfArrow(pane.editor));
   if (!sync || !path) return null;
-  const thread = <Thread path={path} notes={notes} annotation={annotation} team={team} whenStored={() => sync.catchUp()} />;
+  const thread = <Thread path={path} notes={notes} annotation={annotation} choices={choices} hasOthers={hasOthers} whenStored={() => sync.catchUp()} />;
   if (!isFolded) return thread;
   return <Disclosure kind="versions" title="Questions" opens={pane.editor.wantsText || notes.length > 0 || drafts().has(draftName(path, annotation))}>{thread}</Disclosure>;
 }
