@@ -32,6 +32,7 @@ export class Trail {
   ) {
     overview?.setAttribute("title", "Green: what you have looked at. Darker is closer.");
     overview?.append(Object.assign(this.context.canvas, { className: "trail" }));
+    overview?.append(Object.assign(document.createElement("span"), { className: "trail-key", textContent: "seen" }));
     viewer.onSlide(() => this.open());
   }
 

@@ -159,7 +159,7 @@ test("an accession link leads through the provider's login to a sharp slide", as
   await atProvider(reader, "reader");
   await waitForTissue(reader, CANVAS, 0.02);
   await new ViewerPage(reader).expectTexts(".user-name, .slide-title", ["The reader", "A2 H&E"]);
-  await reader.locator(".list .card", { hasText: "A1_HE.svs" }).filter({ hasText: "Look at this" }).click();
+  await reader.locator(".list .card", { hasText: "A1_HE.svs" }).filter({ hasText: "Scan: " }).click();
   await showSidebar(reader, "Details and analysis");
   await reader.getByRole("button", { name: /Show where: .* blurred/ }).click();
   await reader.locator(".shape-overlay canvas").first().waitFor();

@@ -81,7 +81,7 @@ test("the tray has blocks and gaps, and one click compares a block's stains", as
   await page.locator(".card").nth(2).getByText("Has a rescan").waitFor();
   await inspect(page, "case");
   await follow(page, "Side by side: A1");
-  await expectTexts(page, ".pane-title", "S26-01234 A1 H&E A1_HE_rescan.svs Look at this Rescan", "A1 PR");
+  await expectTexts(page, ".pane-title", "S26-01234 A1 H&E A1_HE_rescan.svs Scan: blurred +2 Rescan", "A1 PR");
   await page.getByText("4 of 6, 2 seen").waitFor();
   await inspect(page, "tray");
   await page.keyboard.press("]");

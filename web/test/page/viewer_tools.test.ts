@@ -227,9 +227,12 @@ test("the picture has the slide, annotations, a true scale bar, name and date", 
   });
   const { name, bytes } = await view.download("Save a picture");
   assert.deepEqual([name, bytes.toString("latin1", 1, 4)], ["he.png", "PNG"]);
-  assert.match((await texts.jsonValue()).join("|"), /50 µm\|he\.tif · 20×\|.*20\d\d/);
+  assert.match((await texts.jsonValue()).join("|"), /50 µm\|he\.tif · 20×/);
+  assert.doesNotMatch((await texts.jsonValue()).join("|"), /20\d\d/);
+  await page.getByLabel("With the date and time").check();
   await view.button("Copy a picture").click();
   await expectNotice("Picture copied");
+  assert.match((await texts.jsonValue()).join("|"), /he\.tif · 20×\|.*20\d\d/);
   const copied = await page.locator(MAIN).evaluate(async ({ width, height }: HTMLCanvasElement) => {
     const image = await createImageBitmap(await (await navigator.clipboard.read())[0]!.getType("image/png"));
     const context = new OffscreenCanvas(image.width, image.height).getContext("2d")!;

@@ -1,7 +1,7 @@
 // Files slides by hand, and asks first if their names or barcodes say otherwise.
 
 import type { Write } from "../../api/edits.ts";
-import type { Case, LookupMatch, Mismatch, NumberReading, NumberSource, SlideIntake } from "../../api/generated.ts";
+import type { Case, LookupMatch, Mismatch, NumberReading, NumberSource, ScanDefect, SlideIntake } from "../../api/generated.ts";
 import { findCases } from "../../api/search.ts";
 import type { Material } from "../../api/types.ts";
 import { moveEach } from "../../files/selection_actions.tsx";
@@ -64,11 +64,17 @@ export function Candidates({ material, intake: { readings, doubt, folder }, of }
   );
 }
 
+/** The first defect, and how many others there are: "Scan: cut off +1". */
+function scanText(defects: ScanDefect[]): string {
+  const [first = "look at this", ...others] = new Set(defects.map(({ kind, exact_kind: exact }) => (exact ?? kind).replaceAll("_", " ")));
+  return others.length > 0 ? `Scan: ${first} +${others.length}` : `Scan: ${first}`;
+}
+
 export function IntakeChips({ intake }: { intake: SlideIntake | undefined }): Child {
   return (
     <>
       <Chip tone="bad" text={intake?.mismatch && "Names another case"} />
-      {intake?.scan?.verdict === "look" && <span class="chip warn" title={intake.scan.defects.map(({ text }) => text).join("\n")}>Look at this</span>}
+      {intake?.scan?.verdict === "look" && <span class="chip warn" title={intake.scan.defects.map(({ text }) => text).join("\n")}>{scanText(intake.scan.defects)}</span>}
       <Chip text={intake?.rescan_of && "Rescan"} />
     </>
   );

@@ -11,7 +11,7 @@ import { Button, type Child } from "../../ui/controls.tsx";
 import { useSending } from "../../ui/dialog.tsx";
 import { Labelled, SearchBox } from "../../ui/fields.tsx";
 import { useLoad } from "../../ui/hooks.ts";
-import { caseName, caseNameOf, fileName } from "../../ui/privacy.ts";
+import { caseName, caseNameOf, fileName, namesHidden } from "../../ui/privacy.ts";
 
 /** The most inputs of a run or batch. */
 const INPUTS_MAX = 1_000;
@@ -44,6 +44,15 @@ async function findInputs(q: string, limit: number): Promise<{ items: FoundMater
   return { items: [...slides.items, ...files], total: slides.total + others.total - (others.items.length - files.length) };
 }
 
+/** Tells namesakes apart. */
+function placeOf(item: FoundMaterial): string {
+  const { space, key = "" } = item.material;
+  const name = caseNameOf(item);
+  if (name !== undefined) return name;
+  if (space === undefined || namesHidden.value) return fileSize(item.material);
+  return [space, ...key.split("/").slice(0, -1)].join(" / ");
+}
+
 export function SlidePicker({ chosen, choose }: { chosen: string[]; choose: (ids: string[]) => void }): Child {
   const [words, find] = useState("");
   const { value, last: { items, total } = { items: [], total: 0 }, error } = useLoad(() => findInputs(words, SLIDES_LISTED_MAX), [words]);
@@ -61,7 +70,7 @@ export function SlidePicker({ chosen, choose }: { chosen: string[]; choose: (ids
     <label key={id} class="picker-row">
       <input type="checkbox" value={id} checked={chosen.includes(id)} onChange={(event) => set([id], event.currentTarget.checked)} />
       <span class="card-name">{fileName(item?.material ?? { id, name: names.of(id) })}</span>
-      <span class="muted">{item && (caseNameOf(item) ?? fileSize(item.material))}</span>
+      <span class="muted">{item && placeOf(item)}</span>
     </label>
   );
   const note = dotted(total === 0 && "No matches", `${plural(chosen.length, "slide")} selected`, total > SLIDES_LISTED_MAX && `the first ${SLIDES_LISTED_MAX} of ${count(total)} are listed`);

@@ -35,6 +35,9 @@ export interface NamedInput {
   name: string;
 }
 
+/** The thresholds of an immunostain, from 1+ to 3+. By their keys, 1+ would come last. */
+export const DAB_THRESHOLDS = ["dab_weak", "dab_moderate", "dab_strong"];
+
 /** Returns the fields, required ones first. The schema's keys are not in the author's order. */
 export function fieldsOf(form: FormSchema, inputs: readonly NamedInput[] = [], values: Values = {}): Field[] {
   const required = new Set(form.required);
@@ -42,7 +45,11 @@ export function fieldsOf(form: FormSchema, inputs: readonly NamedInput[] = [], v
     if (takesRegion(schema)) return regionField(name, schema, required.has(name), values[name] ?? schema.default);
     return fieldOf(name, schema, required.has(name), inputs, values[name]);
   });
-  return fields.sort((a, b) => Number(b.required) - Number(a.required));
+  return fields.sort((a, b) => Number(b.required) - Number(a.required) || rank(a) - rank(b));
+}
+
+function rank({ name }: Field): number {
+  return DAB_THRESHOLDS.includes(name) ? DAB_THRESHOLDS.indexOf(name) : DAB_THRESHOLDS.length;
 }
 
 /** Regions are drawn on the slide, so the form only offers to use or leave out the given one. */

@@ -8,7 +8,7 @@ import { outcomeText, pipelineTitle, runProgress, stateLabel } from "../../runs/
 import { IntendedUse, nodeName, progressText, Warnings } from "../../runs/run_parts.tsx";
 import { headline, resultTitle, warningsOf } from "../../runs/run_result_format.ts";
 import { runs, store } from "../../services.ts";
-import { Button, type Child, Chip, ErrorText, ProgressBar } from "../../ui/controls.tsx";
+import { Button, type Child, Chip, ErrorText, Facts, ProgressBar } from "../../ui/controls.tsx";
 import { useSending } from "../../ui/dialog.tsx";
 import { follow } from "../../ui/hooks.ts";
 import { attempt, notices } from "../../ui/notices.tsx";
@@ -16,6 +16,7 @@ import { namesHidden } from "../../ui/privacy.ts";
 import type { OverlaySource } from "../overlays/overlay_source.ts";
 import type { Overlays } from "../overlays/overlays.ts";
 import type { Pane } from "../pane.tsx";
+import { distinctSettings } from "./run_settings.ts";
 import { PREVIEW_NAME, ScorePreview } from "./score_preview.tsx";
 
 /** Older runs are on the runs board. */
@@ -52,7 +53,7 @@ export function AnalysisPanel({ pane }: { pane: Pane }): Child {
       </div>
       {scoring && <ScorePreview pane={pane} pipeline={scoring} />}
       <ErrorText text={error} />
-      <div class="runs" aria-live="polite">{all.slice(0, SHOWN_MAX).map((run) => runRow(run, overlays))}</div>
+      <div class="runs" aria-live="polite">{all.slice(0, SHOWN_MAX).map((run) => runRow(run, all, overlays))}</div>
       <IntendedUse />
     </section>
   );
@@ -64,21 +65,25 @@ function announceResult(run: Run, overlays: Overlays): void {
   else notices.show(`${resultTitle(run)} has finished.`, "plain", run.id, { label: "Show results", run: () => overlays.showOnly(run) });
 }
 
-function runRow(run: Run, overlays: Overlays): Child {
+function runRow(run: Run, all: Run[], overlays: Overlays): Child {
   const toggle = (source: OverlaySource): Child => {
     const isShown = overlays.active.has(source.key);
     return <Button icon="eye" aria-pressed={isShown} data-overlay={source.name} onClick={() => (isShown ? overlays.remove(source.key) : overlays.add(source))}>{capitalise(source.name)}</Button>;
   };
   const [node, showsResult] = [nodeName(run.node), run.state === "done" && !(namesHidden.value && run.pipeline.includes("@"))];
+  const form = store.state.pipelines?.find(({ name }) => name === run.pipeline)?.form;
+  // The parameters of an installed pipeline may hold names.
+  const settings = namesHidden.value && run.pipeline.includes("@") ? [] : distinctSettings(run, all, form);
   return (
     <article key={run.id} class="run" data-state={run.state}>
-      <div class="run-head"><a class="run-name" href={`/runs/${run.id}`} title={`${run.id}: parameters, files, log`}>{resultTitle(run)}</a><Chip {...stateLabel(run)} /></div>
+      <div class="run-head"><a class="run-name" href={`/runs/${run.id}`} title="Parameters, files and log">{resultTitle(run)}</a><Chip {...stateLabel(run)} /></div>
       <ProgressBar value={runProgress(run)} />
       <div class="run-foot">
         <strong class="run-figure">{showsResult && headline(run.result)}</strong>
         <span class="run-overlays">{overlays.sourcesOf(run).map(toggle)}</span>
         {!isFinal(run.state) && <Button icon="close" onClick={() => attempt(() => runs.perform(run.id, "cancel"))}>Cancel</Button>}
       </div>
+      {settings.length > 0 && <Facts kind="run-settings" of={settings} />}
       {showsResult && <Warnings texts={warningsOf(run.result)} />}
       {!namesHidden.value && <p class="muted">{isFinal(run.state) ? outcomeText(run, node) : dotted(progressText(run), node && `on ${node}`)}</p>}
     </article>

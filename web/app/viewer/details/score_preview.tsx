@@ -6,6 +6,7 @@ import { inputProblem } from "../../api/problem.ts";
 import { percent, plural } from "../../format.ts";
 import { type Rgb, toHex } from "../../pixels/adjustment.ts";
 import { startAnalysis } from "../../runs/form/analysis_dialog.tsx";
+import { DAB_THRESHOLDS } from "../../runs/form/schema.ts";
 import { runProgress } from "../../runs/run_format.ts";
 import { Warnings } from "../../runs/run_parts.tsx";
 import { warningsOf } from "../../runs/run_result_format.ts";
@@ -24,7 +25,6 @@ import type { SlideViewer } from "../slide_viewer.ts";
 export const PREVIEW_NAME = "Preview of thresholds";
 const AREA_MM2_MAX = 4;
 const FILE_BYTES_MAX = 100e6;
-const THRESHOLDS = ["dab_weak", "dab_moderate", "dab_strong"];
 const CLASSES: { name: string; color: Rgb }[] = [
   { name: "Negative", color: [0, 120, 255] },
   { name: "1+", color: [255, 215, 0] },
@@ -33,7 +33,7 @@ const CLASSES: { name: string; color: Rgb }[] = [
 ];
 
 export function ScorePreview({ pane: { id, viewer }, pipeline }: { pane: Pane; pipeline: Pipeline }): Child {
-  const [thresholds, setThresholds] = useState(THRESHOLDS.map((name) => Number(pipeline.form.properties?.[name]?.default)));
+  const [thresholds, setThresholds] = useState(DAB_THRESHOLDS.map((name) => Number(pipeline.form.properties?.[name]?.default)));
   const [[started, setStarted], { error, send }] = [useState<Run>(), useSending()];
   const run = runs.on(id).find((one) => one.id === started?.id);
   const cells = useLoad(() => (run?.state === "done" ? loadCells(run) : undefined), [run?.id, run?.state]);
@@ -46,7 +46,7 @@ export function ScorePreview({ pane: { id, viewer }, pipeline }: { pane: Pane; p
     return () => layer.remove();
   }, [intensities]);
 
-  const parameters = Object.fromEntries(THRESHOLDS.map((name, at) => [name, thresholds[at]]));
+  const parameters = Object.fromEntries(DAB_THRESHOLDS.map((name, at) => [name, thresholds[at]]));
   const preview = async (): Promise<void> => setStarted(await runs.start({ pipeline: pipeline.name, name: PREVIEW_NAME, inputs: [id], parameters: { ...parameters, region: visibleArea(viewer) }, parts: 1 }));
   // A threshold pushes the others along, so that they stay in order.
   const set = (moved: number, to: number): void => setThresholds(thresholds.map((value, at) => (at < moved ? Math.min(value, to) : at > moved ? Math.max(value, to) : to)));

@@ -4,7 +4,7 @@ import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { ifAbsent } from "../../api/problem.ts";
 import type { Material, SlideInfo } from "../../api/types.ts";
 import { useRetried } from "../../files/preview.tsx";
-import { count, dotted, expiry, fileSize, length, localTime } from "../../format.ts";
+import { count, dotted, expiry, fileSize, length, localTime, plural } from "../../format.ts";
 import type { MaterialSource } from "../../pixels/material_reader.ts";
 import { isGuest } from "../../services.ts";
 import { type Child, classes, Facts, FreshLink, IconButton } from "../../ui/controls.tsx";
@@ -20,6 +20,9 @@ const SLIDE_TAR = "application/vnd.microtome.slide+tar";
 /** Associated images to display, with their captions. */
 const IMAGES: Record<string, string> = { label: "Label", macro: "Overview" };
 
+/** A sheet can have hundreds of columns, which would push the analyses out of sight. */
+const ATTRIBUTES_SHOWN_MAX = 8;
+
 const IMAGE_TIMEOUT_MS = 30_000;
 /** Twice the panel's width, for dense screens. */
 const PICTURE_SIDE_MAX = 640;
@@ -27,18 +30,29 @@ const PICTURE_SIDE_MAX = 640;
 export function SlidePanel({ pane, slide, material }: { pane: Pane; slide: SlideInfo; material: Material }): Child {
   const [of, { source }] = [useCaseOf(pane), pane.open];
   const address = (): string | undefined => source.url(`/v1/materials/${material.id}/${material.media_type === SLIDE_TAR ? "files.zip" : "file?download=true"}`);
+  const attributes = namesHidden.value || isGuest ? [] : Object.entries(material.metadata ?? {});
   return (
     <section class="panel" aria-label="Slide">
       <h2>Slide</h2>
       <strong class="panel-subject">{dotted(of && caseName(of), pane.name)}</strong>
+      {attributes.length > 0 && <Attributes of={attributes} />}
       {/* The overview often has the label in it. */}
       {!namesHidden.value && <div class="pictures">{Object.keys(IMAGES).map((name) => <Picture name={name} slide={slide} source={source} />)}</div>}
       <Facts of={slideFacts(slide, material)} />
-      {material.metadata && !namesHidden.value && !isGuest && <details class="slide-technical"><summary>Attributes</summary><Facts of={material.metadata} /></details>}
       {slide.warnings?.map((warning) => <p class="muted">{warning}</p>)}
       <details class="slide-technical"><summary>Technical details</summary><Facts of={technicalFacts(slide, material)} /></details>
       {!namesHidden.value && !isGuest && <FreshLink class="button" target="_blank" address={address}><Icon name="download" />Original file</FreshLink>}
     </section>
+  );
+}
+
+function Attributes({ of }: { of: [string, string][] }): Child {
+  const rest = of.slice(ATTRIBUTES_SHOWN_MAX);
+  return (
+    <>
+      <Facts kind="facts attributes" of={of.slice(0, ATTRIBUTES_SHOWN_MAX)} />
+      {rest.length > 0 && <details class="slide-technical"><summary>{plural(rest.length, "more attribute")}</summary><Facts kind="facts attributes" of={rest} /></details>}
+    </>
   );
 }
 

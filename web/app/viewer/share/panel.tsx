@@ -9,7 +9,7 @@ import { copyLink } from "../../frame/connection_banner.tsx";
 import { api, isGuest, store } from "../../services.ts";
 import { Button, type Child, Disclosure } from "../../ui/controls.tsx";
 import { useSending } from "../../ui/dialog.tsx";
-import { Labelled, Select } from "../../ui/fields.tsx";
+import { Checkbox, Labelled, Select } from "../../ui/fields.tsx";
 import { useLoad } from "../../ui/hooks.ts";
 import { notices } from "../../ui/notices.tsx";
 import { namesHidden } from "../../ui/privacy.ts";
@@ -20,12 +20,13 @@ import { takePicture } from "./picture.ts";
 
 const WIDTHS = { "0": "As on the screen", "1000": "1000 pixels wide", "2000": "2000 pixels wide", "4000": "4000 pixels wide" };
 const width = signal<keyof typeof WIDTHS>("0");
+const isDated = signal(false);
 
 export function SharePanel({ pane, layout }: PaneProps): Child {
   const { isSending, error, send } = useSending((thrown) => `There is no picture: ${(thrown as Error).message}.`);
-  const save = (): void => send(async () => saveFile(await takePicture(layout, Number(width.value)), layout.main.name, "png"));
+  const save = (): void => send(async () => saveFile(await takePicture(layout, Number(width.value), isDated.value), layout.main.name, "png"));
   const copy = async (): Promise<void> => {
-    const picture = takePicture(layout, Number(width.value));
+    const picture = takePicture(layout, Number(width.value), isDated.value);
     try {
       // Safari only allows the write during the click, so it gets the promise.
       await navigator.clipboard.write([new ClipboardItem({ "image/png": picture })]);
@@ -41,6 +42,7 @@ export function SharePanel({ pane, layout }: PaneProps): Child {
   return (
     <>
       <Labelled title="Size of the picture" error={error}><Select options={WIDTHS} value={width.value} choose={(key) => (width.value = key)} /></Labelled>
+      <Checkbox label="With the date and time" checked={isDated.value} set={(checked) => (isDated.value = checked)} />
       <Button aria-disabled={isSending} onClick={save}>{isSending ? "Loading the details …" : "Save a picture"}</Button>
       <Button aria-disabled={isSending} onClick={() => send(copy)}>Copy a picture</Button>
       <Button onClick={() => window.print()}>Print</Button>

@@ -1,4 +1,4 @@
-// Draws the view as a picture: the slides with overlays, annotations and scale bars, above their names and the date.
+// Draws the view as a picture: the slides with overlays, annotations and scale bars, above their names.
 
 import { dotted, length } from "../../format.ts";
 import { isNeutral } from "../../pixels/adjustment.ts";
@@ -17,7 +17,7 @@ const PADDING = 10;
 const FONT = "13px system-ui, sans-serif";
 
 /** `width` is in pixels; 0 takes that of the screen. A larger picture has more detail, not larger pixels. */
-export async function takePicture(layout: ViewerLayout, width: number): Promise<Blob> {
+export async function takePicture(layout: ViewerLayout, width: number, isDated: boolean): Promise<Blob> {
   const viewers = layout.panes.map(({ viewer }) => viewer);
   const [slide, density, end] = [layout.main.viewer.slide, width / layout.element.getBoundingClientRect().width || devicePixelRatio, Date.now() + LOAD_TIMEOUT_MS];
   try {
@@ -29,7 +29,7 @@ export async function takePicture(layout: ViewerLayout, width: number): Promise<
     }
     if (layout.main.viewer.slide !== slide) throw new Error("another slide was opened meanwhile");
     if (viewers.some(({ state }) => state.name === "incomplete")) notices.show("The picture is incomplete: its hatched parts show no tissue.", "warn");
-    const blob = await new Promise<Blob | null>((resolve) => drawPicture(layout, density).toBlob(resolve));
+    const blob = await new Promise<Blob | null>((resolve) => drawPicture(layout, density, isDated).toBlob(resolve));
     if (!blob) throw new Error("the browser is short of memory. Choose a smaller size");
     return blob;
   } finally {
@@ -41,11 +41,11 @@ export async function takePicture(layout: ViewerLayout, width: number): Promise<
 export function preparePrint(layout: ViewerLayout): void {
   if (!layout.main.viewer.slide) return;
   const printed = document.querySelector(".printed-view") ?? Object.assign(document.createElement("div"), { className: "printed-view" });
-  document.body.appendChild(printed).replaceChildren(drawPicture(layout, devicePixelRatio));
+  document.body.appendChild(printed).replaceChildren(drawPicture(layout, devicePixelRatio, true));
   window.addEventListener("afterprint", () => printed.remove(), { once: true });
 }
 
-function drawPicture(layout: ViewerLayout, density: number): HTMLCanvasElement {
+function drawPicture(layout: ViewerLayout, density: number, isDated: boolean): HTMLCanvasElement {
   const slides = layout.panes.filter(({ viewer }) => viewer.slide);
   const over = layout.comparison.mode === "over";
   const numbered = slides.length > 1 && !over;
@@ -53,7 +53,7 @@ function drawPicture(layout: ViewerLayout, density: number): HTMLCanvasElement {
     const adjusted = !isNeutral(pane.viewer.colours.adjustment) && "colours adjusted";
     return dotted(`${numbered ? `${index + 1}: ` : ""}${pane.name}`, caseWarning(pane, layout.main), magnificationText(pane.viewer), adjusted, viewWarning(pane.viewer.state));
   });
-  lines.push(new Date().toLocaleString(undefined, { dateStyle: "medium", timeStyle: "short" }));
+  if (isDated) lines.push(new Date().toLocaleString(undefined, { dateStyle: "medium", timeStyle: "short" }));
 
   const area = layout.element.getBoundingClientRect();
   const height = area.height + lines.length * LINE + PADDING;

@@ -1,0 +1,211 @@
+// The page speaks for itself: names instead of ids, buttons that work, and no advice for a terminal.
+
+import assert from "node:assert/strict";
+import { after, before, test } from "node:test";
+import type { Browser, Page } from "playwright-core";
+import type { Cluster, Material, Note, Run, Space, Team, User } from "../../app/api/generated.ts";
+import { AuthCluster, PASSWORD } from "./auth_cluster.ts";
+import { launchBrowser } from "./browser.ts";
+import { screenshot } from "./canvas_and_tile_checks.ts";
+import { Mailbox } from "./mailbox.ts";
+import {
+  assertAccessible,
+  download,
+  logIn,
+  press,
+  row,
+  scriptErrors,
+  showSidebar,
+  submit,
+  visit,
+} from "./shared_steps.ts";
+import { isInL, makeTiff } from "./tiled_slide_generator.ts";
+import { eventually, until } from "./waiting.ts";
+
+const SLIDE = makeTiff({ isTissue: isInL, mpp: 0.5 });
+const PHONE = { viewport: { width: 360, height: 740 }, hasTouch: true, isMobile: true };
+
+const mailbox = new Mailbox();
+const ids: Record<string, string> = {};
+let cluster: AuthCluster;
+let browser: Browser;
+let admin: Page;
+let teacher: Page;
+let slide: string;
+
+before(async () => {
+  browser = await launchBrowser();
+  cluster = new AuthCluster({ ...(await mailbox.start()), MICROTOME_CLUSTER_POPULATION: "1" });
+  cluster.configure(
+    '[cluster]\nunreachable_after_ms = 2000\ndown_after_ms = 4000\n[alerts]\nto = ["ops@lab.example"]\n',
+  );
+  await cluster.start(SLIDE);
+  for (const name of ["Tess", "Will", "Rita", "Olga"]) {
+    const user = { name: name.toLowerCase(), display_name: `${name} <b>`, password: PASSWORD };
+    ids[user.name] = (await cluster.call<User>("POST", "/v1/users", user)).id;
+  }
+  const team = await cluster.call<Team>("POST", "/v1/teams", { name: "Anatomy", administrator: "admin" });
+  for (const name of ["tess", "will", "rita"]) {
+    await cluster.call("PUT", `/v1/teams/${team.id}/members/${name}`, { role: "member" });
+  }
+  const members = { [`user:${ids.tess}`]: "manager", [`user:${ids.olga}`]: "writer" };
+  await cluster.call("PUT", "/v1/spaces/course", { members });
+  slide = await cluster.put(
+    "a.tif",
+    SLIDE,
+    "--space",
+    "course",
+    "--key",
+    "week 1/a.tif",
+    "--metadata",
+    "Group=treated",
+  );
+  admin = await visit(browser, `${cluster.server}/manage/users`, "admin");
+  teacher = await visit(browser, `${cluster.server}/manage/spaces/course`, "tess");
+});
+
+after(async () => {
+  await browser?.close();
+  await cluster?.stop();
+  mailbox.stop();
+});
+
+test("a space's manager adds colleagues by name, and sees their names", async () => {
+  await press(teacher, "Add a user");
+  await submit(teacher, { User: "nobody" }, "nobody in your teams");
+  await submit(teacher, { User: "will", Role: "Can read and upload" });
+  await press(teacher, "Add a user");
+  await submit(teacher, { User: "Rita", Role: "Can read" });
+  const { members } = await cluster.call<Space>("GET", "/v1/spaces/course");
+  assert.equal(members?.[`user:${ids.rita}`], "reader");
+  await teacher.reload();
+  const expected = ["Rita <b>", `Somebody outside your teams (${ids.olga})`, "Tess <b>", "Will <b>"];
+  const names = teacher.locator("td[data-title=Name]");
+  await eventually(async () => assert.deepEqual((await names.allInnerTexts()).sort(), expected));
+});
+
+test("buttons that cannot work are left out", async () => {
+  const advice = admin.getByRole("link", { name: "How to allow invitations" });
+  assert.equal(await advice.getAttribute("href"), "/docs/manual/logins.md#registration");
+  assert.equal(await admin.getByRole("button", { name: "Invite" }).count(), 0);
+  await admin.goto(`${cluster.server}/manage/coordinators`);
+  await row(admin, "Leader").waitFor();
+  assert.deepEqual(await admin.locator(".manage button").allInnerTexts(), ["Add a coordinator"]);
+  await cluster.call("PUT", "/v1/spaces/inbox", { members: { [`user:${ids.tess}`]: "dropper" } });
+  const refusal = teacher.waitForResponse((response) => response.status() === 403);
+  await teacher.goto(`${cluster.server}/manage/spaces/inbox`);
+  await refusal;
+  await teacher.getByRole("heading", { name: "inbox" }).waitFor();
+  assert.equal(await teacher.getByRole("button", { name: "S3 key pair" }).count(), 0);
+});
+
+test("a question on a mark goes to those who work in the space", async () => {
+  const feature = { type: "Feature", geometry: { type: "Point", coordinates: [200, 200] }, properties: {} };
+  await cluster.call("POST", `/v1/materials/${slide}/annotations`, { changes: [{ id: "mark", feature }] });
+  await teacher.goto(`${cluster.server}/view/${slide}#annotation=mark`);
+  const whom = teacher.getByLabel("Person to notify");
+  const offered = ["Whom to ask?", "Will <b>", "Somebody else …", "Notify nobody"];
+  await eventually(async () => assert.deepEqual(await whom.locator("option").allTextContents(), offered));
+  await teacher.getByLabel("Ask a colleague").fill("Is this a fold?");
+  await whom.selectOption("Somebody else …");
+  await teacher.getByLabel("Their login name").fill("rita");
+  await press(teacher, "Send");
+  await teacher.getByText("rita cannot read the notes here").waitFor();
+  await assertAccessible(teacher);
+  await teacher.getByLabel("Their login name").fill("olga");
+  await press(teacher, "Send");
+  await teacher.locator(".note", { hasText: "to Olga <b>" }).waitFor();
+  const [note] = await cluster.call<Note[]>("GET", `/v1/materials/${slide}/notes`);
+  assert.equal(note?.to?.id, ids.olga);
+
+  // A writer is not told the space's members, but can answer.
+  const olga = await visit(browser, `${cluster.server}/view/${slide}#annotation=mark`, "olga");
+  await olga.getByLabel("Reply").waitFor();
+  assert.equal(await olga.getByLabel("Person to notify").inputValue(), ids.tess);
+  await olga.context().close();
+});
+
+test("beside the slide, its attributes are unfolded, and runs say how they differ", async () => {
+  for (const parameters of [{}, { dab_weak: 0.3 }]) {
+    const { id } = await cluster.call<Run>("POST", "/v1/runs", { pipeline: "ihc", inputs: [slide], parameters });
+    await until(async () => (await cluster.call<Run>("GET", `/v1/runs/${id}`)).state === "done");
+  }
+  await admin.goto(`${cluster.server}/view/${slide}`);
+  await showSidebar(admin, "Details and analysis");
+  await admin.locator(".side").getByText("treated").waitFor();
+  const values = admin.locator(".run-settings dd");
+  await eventually(async () => assert.deepEqual(await values.allInnerTexts(), ["0.3", "0.2"]));
+  assert.match(await admin.locator(".run-settings dt").first().innerText(), /^Positive \(1\+\)/);
+  await admin.locator(".node", { hasText: "storage-1" }).waitFor();
+  assert.doesNotMatch(await admin.locator(".side").innerText(), /CPU/);
+  await admin.locator(".navigator").getByText("seen").waitFor();
+  await assertAccessible(admin);
+});
+
+test("the analysis form asks for the thresholds in order, and names a slide's folder", async () => {
+  await press(admin, "Other …");
+  await admin.getByLabel("Pipeline", { exact: true }).selectOption("ihc");
+  const fields = await admin.locator("[data-parameter^=dab_]").allInnerTexts();
+  assert.deepEqual(fields.join().match(/\d\+/g), ["1+", "2+", "3+"]);
+  await admin.locator(".picker-row", { hasText: "course / week 1" }).waitFor();
+});
+
+test("the top bar has no statistics, and fits a phone with a browser of 2023", async () => {
+  await admin.goto(`${cluster.server}/manage/overview`);
+  await admin.getByText("Nodes that respond").waitFor();
+  assert.doesNotMatch(await admin.locator(".top-bar").innerText(), /\d (node|coordinator|file)/);
+
+  const phone = await visit(browser, "about:blank", undefined, PHONE);
+  await phone.addInitScript(() => {
+    Reflect.deleteProperty(AbortSignal, "any");
+    Reflect.deleteProperty(URL, "canParse");
+  });
+  const events = phone.waitForResponse((response) => response.url().includes("/v1/events") && response.ok());
+  await phone.goto(`${cluster.server}/view/${slide}`);
+  await logIn(phone, "admin");
+  await events;
+  await phone.locator(".scale-bar").waitFor();
+  let rightEdge = 0;
+  for (const control of await phone.locator(".top-bar :is(a, button):not(nav *):visible").all()) {
+    const box = await control.boundingBox();
+    assert.ok(box && box.x >= rightEdge, await control.innerHTML());
+    rightEdge = box.x + box.width;
+  }
+  assert.ok(rightEdge > 0 && rightEdge <= PHONE.viewport.width);
+  await phone.context().close();
+});
+
+test("the overview has buttons and links where the server names commands and files", async () => {
+  await row(admin, "No backup is on record").getByRole("button").waitFor();
+  assert.doesNotMatch(await admin.locator(".manage").innerText(), /\.md\b|cluster backup|cluster test|\(n-\d\)/);
+  for (const link of await admin.locator(".manage a[href^='/docs/']").all()) {
+    const address = new URL((await link.getAttribute("href")) ?? "", cluster.server);
+    const html = await (await fetch(address)).text();
+    assert.ok(html.includes(address.hash ? `id="${address.hash.slice(1)}"` : "<h1"), address.href);
+  }
+  await assertAccessible(admin);
+  await download(admin, "Download a backup");
+  await row(admin, "No backup is on record").waitFor({ state: "detached" });
+  await press(admin.locator(".board-head"), "Send a test message");
+  await admin.getByRole("dialog").getByText("Sending to ops@lab.example works").waitFor();
+  await admin.keyboard.press("Escape");
+});
+
+test("the loss of a node is told as one copy, then as repaired, and the node is removed beside its alert", async () => {
+  const lost = await cluster.startNode("storage-2");
+  await cluster.call("PATCH", `/v1/materials/${slide}`, { population: 2 });
+  await until(async () => (await cluster.call<Material>("GET", `/v1/materials/${slide}`)).population_live === 2);
+  await cluster.kill(lost);
+  await admin.locator(".repair", { hasText: /files? ha(s|ve) one copy/ }).waitFor();
+  await admin.locator(".health", { hasText: "one copy" }).waitFor();
+  await screenshot(admin, "one-copy");
+  await cluster.startNode("storage-3");
+  await admin.goto(`${cluster.server}/manage/nodes`);
+  await admin.getByText("Repaired: every file has all its copies").waitFor();
+  assert.doesNotMatch(await row(admin, "storage-2").innerText(), /Repair starts/);
+  await admin.goto(`${cluster.server}/manage/overview`);
+  await admin.getByRole("button", { name: "Remove storage-2" }).first().click();
+  await submit(admin);
+  assert.equal((await cluster.call<Cluster>("GET", "/v1/cluster")).nodes, 2);
+  assert.deepEqual(scriptErrors, []);
+});
