@@ -8,22 +8,12 @@ import { AuthCluster, PASSWORD } from "./auth_cluster.ts";
 import { launchBrowser } from "./browser.ts";
 import { screenshot } from "./canvas_and_tile_checks.ts";
 import { Mailbox } from "./mailbox.ts";
-import {
-  assertAccessible,
-  download,
-  logIn,
-  press,
-  row,
-  scriptErrors,
-  showSidebar,
-  submit,
-  visit,
-} from "./shared_steps.ts";
+import { assertAccessible, download, press, row, scriptErrors, showSidebar, submit, visit } from "./shared_steps.ts";
 import { isInL, makeTiff } from "./tiled_slide_generator.ts";
 import { eventually, until } from "./waiting.ts";
 
 const SLIDE = makeTiff({ isTissue: isInL, mpp: 0.5 });
-const PHONE = { viewport: { width: 360, height: 740 }, hasTouch: true, isMobile: true };
+const PHONE = { width: 360, height: 740 };
 
 const mailbox = new Mailbox();
 const ids: Record<string, string> = {};
@@ -155,14 +145,16 @@ test("the top bar has no statistics, and fits a phone with a browser of 2023", a
   await admin.getByText("Nodes that respond").waitFor();
   assert.doesNotMatch(await admin.locator(".top-bar").innerText(), /\d (node|coordinator|file)/);
 
-  const phone = await visit(browser, "about:blank", undefined, PHONE);
+  // On a phone, an alert about the test machine's disk would hide the name for which the login waits.
+  const phone = await visit(browser, cluster.server, "admin", { hasTouch: true, isMobile: true });
+  await phone.goto("about:blank");
+  await phone.setViewportSize(PHONE);
   await phone.addInitScript(() => {
     Reflect.deleteProperty(AbortSignal, "any");
     Reflect.deleteProperty(URL, "canParse");
   });
   const events = phone.waitForResponse((response) => response.url().includes("/v1/events") && response.ok());
   await phone.goto(`${cluster.server}/view/${slide}`);
-  await logIn(phone, "admin");
   await events;
   await phone.locator(".scale-bar").waitFor();
   let rightEdge = 0;
@@ -171,7 +163,7 @@ test("the top bar has no statistics, and fits a phone with a browser of 2023", a
     assert.ok(box && box.x >= rightEdge, await control.innerHTML());
     rightEdge = box.x + box.width;
   }
-  assert.ok(rightEdge > 0 && rightEdge <= PHONE.viewport.width);
+  assert.ok(rightEdge > 0 && rightEdge <= PHONE.width);
   await phone.context().close();
 });
 
