@@ -50,7 +50,12 @@ pub(super) async fn run(context: &Context, options: &StatusArgs) -> anyhow::Resu
             context.terminal.line("")?;
             context.terminal.table(&["TOPIC", "STATE", "AGE", "EVIDENCE"], evidence.iter().map(row).collect(), &[2])?;
         }
-        context.terminal.lines(if problems.is_empty() { verdict(&evidence) } else { describe(&problems) })?;
+        if problems.is_empty() {
+            context.terminal.lines(verdict(&evidence))?;
+        } else {
+            context.terminal.lines(doubts_about_sources(&evidence, &problems))?;
+            context.terminal.lines(describe(&problems))?;
+        }
     }
     match problems.len() {
         0 => Ok(()),
@@ -130,6 +135,19 @@ fn verdict(evidence: &[Evidence]) -> Vec<String> {
     if unknown.count() > SHOWN_MAX {
         lines.push("  --verbose lists more.".to_owned());
     }
+    lines
+}
+
+/// Most of what is unknown follows from a problem. A file that waits in a source does not, so no problem hides it.
+fn doubts_about_sources(evidence: &[Evidence], problems: &[&Alert]) -> Vec<String> {
+    let mut lines = Vec::new();
+    for item in evidence {
+        let is_doubt = item.topic.starts_with("source") && item.state == EvidenceState::Unknown;
+        if is_doubt && problems.iter().all(|alert| alert.summary != item.summary) {
+            lines.extend([String::new(), format!("{}.", item.summary)]);
+        }
+    }
+    lines.truncate(2 * SHOWN_MAX);
     lines
 }
 
