@@ -60,7 +60,9 @@ pub(crate) fn evidence(
     let read = check.as_ref().and_then(|check| check.created_at);
     let (state, summary, remedy) =
         match (check.as_ref().and_then(|check| check.error.as_ref()), read, backup_at.max(read)) {
-            (Some(error), ..) => (Failed, format!("The last backup cannot be read: {error}"), back_up),
+            (Some(error), ..) => {
+                (Failed, format!("The last backup has failed: {error}"), "Remove the cause, and take another.")
+            }
             (_, Some(made), _) if !is_old(made) => (Good, format!("The backup of {made} was read back whole"), ""),
             (.., None) => (NotSetUp, "No backup is on record".to_owned(), back_up),
             (.., Some(made)) if is_old(made) => (Failed, format!("The last backup was made at {made}"), back_up),

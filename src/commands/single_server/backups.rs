@@ -36,8 +36,8 @@ impl Settings {
         );
         self.set("serve", "backups", value(unicode(&folder)?));
         self.check_backups_are_not_served()?;
-        let tried = fs::create_dir_all(&folder).and_then(|()| tempfile::tempfile_in(&folder));
-        tried.map(drop).with_context(|| format!("cannot write backups to {}", folder.display()))
+        fs::create_dir_all(&folder).with_context(|| format!("cannot write backups to {}", folder.display()))?;
+        check_writable(&folder)
     }
 
     /// Readers of the slides would get everybody's annotations and password hashes.
@@ -54,6 +54,10 @@ impl Settings {
         }
         Ok(())
     }
+}
+
+fn check_writable(folder: &Path) -> anyhow::Result<()> {
+    tempfile::tempfile_in(folder).map(drop).with_context(|| format!("cannot write backups to {}", folder.display()))
 }
 
 /// Returns the nightly backups in a folder with their clusters, the oldest first.
@@ -87,15 +91,25 @@ fn day_of_backup() -> jiff::civil::Date {
     (Timestamp::now() - NIGHT).to_zoned(zone.unwrap_or(TimeZone::UTC)).date()
 }
 
-/// Takes today's backup, unless it is there. The name has the cluster, so a new server never replaces those of a lost one.
-pub(super) async fn take_if_due(server: &OwnServer, folder: &Path) -> anyhow::Result<()> {
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum When {
+    Now,
+    UnlessTakenToday,
+}
+
+/// Takes today's backup. The name has the cluster, so a new server never replaces those of a lost one.
+pub(super) async fn take(server: &OwnServer, folder: &Path, when: When) -> anyhow::Result<()> {
     let client = server.client()?;
     let cluster = client.cluster().await?.id.to_string();
     let file = folder.join(format!("{}.{cluster}.backup", day_of_backup()));
-    if file.exists() {
+    if when == When::UnlessTakenToday && file.exists() {
         return Ok(());
     }
-    let written = backup::write(client.backup().await?, None, &file).await;
+    // The coordinator notes each backup that it gives out as the last one.
+    let written = match check_writable(folder) {
+        Ok(()) => backup::write(client.backup().await?, None, &file).await,
+        Err(error) => Err(error),
+    };
     let result = match &written {
         Ok(opened) => backup::readable(opened),
         Err(error) => BackupCheck::Unreadable { cause: format!("{error:#}") },
@@ -114,7 +128,7 @@ pub(super) async fn each_night(server: &OwnServer, folder: &Reloadable<Option<Pa
         tokio::time::sleep(LOOK_INTERVAL).await;
         if let Some(folder) = &*folder.get()
             && failed_at.is_none_or(|at| at.elapsed() > RETRY_INTERVAL)
-            && let Err(error) = Box::pin(take_if_due(server, folder)).await
+            && let Err(error) = Box::pin(take(server, folder, When::UnlessTakenToday)).await
         {
             tracing::warn!("the nightly backup has failed, and will be tried again: {error:#}");
             failed_at = Some(Instant::now());

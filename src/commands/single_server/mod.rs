@@ -116,7 +116,7 @@ impl Plan<'_> {
             server.attach(settings, space).await.with_context(|| format!("the space '{space}' is not served"))?;
         }
         if let Some(folder) = settings.backups().filter(|_| self.args.backups.is_some()) {
-            Box::pin(backups::take_if_due(server, &folder)).await.context("the first backup has failed")?;
+            Box::pin(backups::take(server, &folder, backups::When::Now)).await.context("the backup has failed")?;
         }
         if self.args.add_machine {
             // Two coordinators survive less than one.
