@@ -22,7 +22,13 @@ impl Settings {
 
     /// Returns the folder's space.
     pub(super) fn add_folder(&mut self, moved_from: Option<&Path>) -> anyhow::Result<Option<String>> {
-        let Some(folder) = &self.folder else { return Ok(None) };
+        let Some(folder) = self.folder.clone() else { return Ok(None) };
+        if let Some(old) = moved_from
+            && let Some(space) = self.move_share(&resolved(old)?, &folder)?
+        {
+            return Ok(Some(space));
+        }
+        let folder = &folder;
         let roots = self.layers()?.source_roots()?;
         let served = || roots.iter().filter(|root| root.space.is_some());
         if let Some(old) = moved_from
@@ -101,12 +107,47 @@ impl Settings {
                 inner.location
             ));
         }
+        if let Some(namesake) = served().find(|root| Path::new(&root.location).file_name() == folder.file_name()) {
+            note(&format!(
+                "{} is served too. If this is a copy of it, bring its work into '{space}' with: microtome spaces detach '{}'",
+                namesake.location,
+                namesake.space.as_deref().unwrap_or_default()
+            ));
+        }
         let mut all = Table::new();
         all.set_implicit(true);
         let section = Table::from_iter([("location", unicode(folder)?), ("space", &space)]);
         self.document.entry("sources").or_insert(all.into())[&space] = section.into();
         mark.map(|mark| fs::write(mark, &space)).transpose()?;
         Ok(Some(space))
+    }
+
+    /// Moves the served folders within `old`, if it is not served itself. Returns the space of the first.
+    fn move_share(&mut self, old: &Path, new: &Path) -> anyhow::Result<Option<String>> {
+        let mut roots = self.layers()?.source_roots()?;
+        roots.retain(|root| root.space.is_some());
+        if roots.iter().any(|root| [old, new].contains(&Path::new(&root.location))) {
+            return Ok(None);
+        }
+        let mut first = None;
+        for root in roots {
+            let location = Path::new(&root.location);
+            // The command may be repeated. One of the two folders may lie within the other.
+            let is_there = location.starts_with(new) && (new.starts_with(old) || !location.starts_with(old));
+            if is_there {
+                note(&format!("--moved-from changes nothing for {}, which is served already", root.location));
+            } else if let Ok(within) = location.strip_prefix(old) {
+                let moved = new.join(within);
+                fs::read_dir(&moved).with_context(|| format!("cannot read the folder {}", moved.display()))?;
+                note(&format!("{} has moved to {}", root.location, moved.display()));
+                self.document["sources"][&root.name]["location"] = value(unicode(&moved)?);
+                self.mark_of(&moved).map(|mark| fs::write(mark, &root.name)).transpose()?;
+            } else {
+                continue;
+            }
+            first = first.or(root.space);
+        }
+        Ok(first)
     }
 
     /// The file with the name of a folder's source. It is found again after a renaming. An inode alone may be reused.

@@ -1,7 +1,7 @@
 //! The `cluster.toml` in the data folder of `serve`. It is an ordinary configuration, which its user may extend.
 
 use crate::config::{ConfigFlags, ConfigLayers};
-use anyhow::{Context as _, ensure};
+use anyhow::{Context as _, bail, ensure};
 use std::{
     env, fs,
     io::{self, Write as _},
@@ -52,6 +52,15 @@ impl Settings {
     pub(super) fn locate(data: Option<PathBuf>, folder: Option<&Path>) -> anyhow::Result<Self> {
         let is_default = data.is_none();
         let data = resolved(&data.map_or_else(default_data, Ok)?)?;
+        if let Some(bucket) = folder.filter(|folder| folder.starts_with("s3:")) {
+            bail!(
+                "a bucket needs its address and keys in {}: add the lines below, start 'microtome serve' again, and see \
+                 sources.md in the manual\n\n[sources.bucket]\nlocation = \"{}\"\nspace = \"bucket\"\n\
+                 # Unless it is at Amazon:\nendpoint = \"https://…\"\n# Unless it is public:\ncredentials_file = \"…/.aws/credentials\"",
+                data.join("cluster.toml").display(),
+                bucket.display()
+            );
+        }
         let folder = folder.map(resolved).transpose()?;
         if let Some(folder) = &folder {
             // The default is hidden, so scans of a home folder leave it out.

@@ -91,6 +91,7 @@ def test_it_fails_without_the_coordinators_state(tmp_path):
 
 def test_mistakes_are_refused(tmp_path):
     assert "cannot read the folder" in run("serve", "mistyped", listen()).stderr
+    assert 'location = "s3://slides/scans"' in run("serve", "s3://slides/scans").stderr
     assert "overlap" in run("serve", "my slides", "--data=my slides/data").stderr
     assert "secret" in run("serve", "--listen=0.0.0.0:0").stderr
     assert "would be served" in run("serve", "my slides", listen(), "--backups=my slides/backups").stderr
@@ -128,6 +129,28 @@ def test_another_folder_is_not_taken_for_a_moved_one(tmp_path):
     assert "--moved-from" in run("serve", "disk/my slides").stderr
     with serving("serve", "disk/my slides", "--moved-from=my slides"):
         assert only_slide(url) == material
+
+
+def test_a_share_moves_with_the_folders_that_are_served(tmp_path):
+    (tmp_path / "nas/empty").mkdir(parents=True)
+    shutil.move("my slides", "nas")
+    with serving("serve", "nas/my slides", listen()) as url:
+        material = only_slide(url)
+        assert run("serve", "nas/empty", "--no-browser").returncode == 0
+    shutil.copytree("nas", "new nas")
+    shutil.rmtree("nas")
+    for _ in range(2):
+        with serving("serve", "new nas", "--moved-from=nas"):
+            assert only_slide(url) == material
+            assert requests.get(f"{url}/v1/sources/empty").json()["location"].endswith("new nas/empty")
+
+
+def test_each_backup_that_is_asked_for_is_taken(tmp_path):
+    with serving("serve", "my slides", "--backups=backups", listen()):
+        [backup] = (tmp_path / "backups").iterdir()
+        first = backup.read_bytes()
+        assert run("serve", "--backups=backups").returncode == 0
+        assert list((tmp_path / "backups").iterdir()) == [backup] and backup.read_bytes() != first
 
 
 def test_turning_logins_on_leaves_an_administrator(tmp_path):
