@@ -61,7 +61,7 @@ pub(crate) struct ScanArgs {
     /// Confirm that all known files are really gone; otherwise the scan assumes that the disk is not mounted
     #[arg(long)]
     accept_missing: bool,
-    /// Bring back files that were deleted in Microtome but are still in the source, as new materials
+    /// Bring back files that were deleted in Microtome but are still in the source
     #[arg(long)]
     restore_deleted: bool,
 }

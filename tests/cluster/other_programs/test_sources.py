@@ -201,9 +201,11 @@ def test_patterns_links_and_a_lasting_population(lab, source):
         source.write(path, slide(43))
     source.attach()
     assert list(source.keys()) == ["old/a.svs"] and "may be slides: far.svs" in str(source.evidence("not_set_up"))
-    lab.run("spaces", "attach", source.space, "--exclude", source.folder / "old", "--follow-links", "--population=2")
+    lab.run("spaces", "attach", source.space, "--exclude", source.folder / "old", "--follow-links")
+    lab.run("spaces", "attach", source.space, "--population=2")
     assert source.findings() == {"old": "left_out", "~snapshot": "left_out", "secret.svs": "overlooked"}
-    [far] = source.keys().values()
+    assert list(source.keys()) == ["far.svs"]
+    far = source.keys()["far.svs"]
     eventually(lambda: lab.shows_pixels(far, 41) and lab.material(far)["population_live"] == 2)
     (source.folder / "far.svs").unlink()
     source.write("later.svs", slide(44))

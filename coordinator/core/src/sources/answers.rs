@@ -1,6 +1,7 @@
 //! Carries out what a person says about a finding.
 
 use super::{
+    deleted::{deleted_files, list_again},
     files::FileWriter,
     findings::Subject,
     joining::Served,
@@ -39,7 +40,11 @@ pub fn refusal(
     if !original.is_gone {
         return Ok(Some("the earlier slide has its own file again".to_owned()));
     }
-    if let (Some([width, height]), Some([new_width, new_height])) = (original.file.picture, question.picture)
+    let picture = match &subject {
+        Subject::Listed(copy, _) => question.picture.or(copy.file.picture),
+        _ => question.picture,
+    };
+    if let (Some([width, height]), Some([new_width, new_height])) = (original.file.picture, picture)
         && [width, height] != [new_width, new_height]
     {
         return Ok(Some(format!(
@@ -108,11 +113,10 @@ impl FileWriter<'_, '_> {
         answer: FindingAnswer,
         new_id: &MaterialId,
     ) -> Result<(), ApplyError> {
-        let key = (self.space.clone(), file.material);
+        let key = (self.space.clone(), file.material.clone());
         self.txn.remove::<SourceQuestions>(&key);
         if answer == FindingAnswer::New {
-            // The next scan lists it.
-            self.txn.remove::<SourceFiles>(&key);
+            list_again(self.txn, self.at, self.space, vec![file])?;
         } else if answer == FindingAnswer::Same
             && let Some(Question { earlier, withheld: Some(new), .. }) = question
             // The same as a deleted slide stays deleted.
@@ -129,6 +133,8 @@ impl FileWriter<'_, '_> {
 
     fn stop_ignoring(&mut self, path: &str) -> Result<(), ApplyError> {
         self.txn.remove::<ScanNotes>(&(self.space.clone(), path.to_owned()));
-        Ok(super::apply::forget_deleted(self.txn, self.space, |file| file.item.path == path)?)
+        let mut deleted = deleted_files(self.txn, self.space)?;
+        deleted.retain(|file| file.item.path == path);
+        list_again(self.txn, self.at, self.space, deleted)
     }
 }

@@ -2,8 +2,10 @@
 
 use super::{
     commands::SourceCommand,
+    deleted::{deleted_files, list_again},
     files::FileWriter,
     findings::prune_questions,
+    joining::follow_detached,
     records::{ScanNotes, Scans, SourceFiles, SourceQuestions, SourceRecord, SourceSettings, Sources},
 };
 use crate::{
@@ -22,7 +24,6 @@ use crate::{
 };
 use microtome_proto::{
     Code, MaterialId, Timestamp,
-    internal::sources::KnownFile,
     limits::SCAN_EXAMPLES_MAX,
     source::{SourceScan, path_within},
     space::PatchSpace,
@@ -65,7 +66,8 @@ pub(crate) fn apply(
         SourceCommand::RequestScan(request) => {
             scans.requested += 1;
             if request.restore_deleted {
-                forget_deleted(txn, space, |_| true)?;
+                let deleted = deleted_files(txn, space)?;
+                list_again(txn, at, space, deleted)?;
                 scans.begin_anew(at);
             }
             if request.accept_missing {
@@ -112,6 +114,9 @@ pub(crate) fn apply(
         source.scans.outside_changes = stored.scans.outside_changes;
     }
     txn.put::<Sources>(space, &source)?;
+    if *command == SourceCommand::Detach {
+        follow_detached(txn, at, space)?;
+    }
     Ok(Outcome::Done)
 }
 
@@ -179,30 +184,14 @@ impl Scans {
     }
 }
 
-/// Has the next scan list these deleted files again.
-pub(super) fn forget_deleted(
-    txn: &mut StateTransaction<'_>,
-    space: &str,
-    is_meant: impl Fn(&KnownFile) -> bool,
-) -> Result<(), StateError> {
-    let mut deleted = Vec::new();
-    for entry in txn.scan_records::<SourceFiles>(&key_encoding::text(space), None) {
-        if let (key, Some(file)) = entry?
-            && is_meant(&file)
-        {
-            deleted.push(key);
-        }
-    }
-    deleted.iter().for_each(|key| txn.remove::<SourceFiles>(key));
-    Ok(())
-}
-
 /// Removes the source of a space that is being deleted.
 pub(crate) fn remove(txn: &mut StateTransaction<'_>, space: &String) -> Result<(), ApplyError> {
     if txn.get_record::<Sources>(space)?.is_none() {
         return Ok(());
     }
-    forget_deleted(txn, space, |_| true)?;
+    for file in deleted_files(txn, space)? {
+        txn.remove::<SourceFiles>(&(space.clone(), file.material));
+    }
     for key in txn.scan_keys::<ScanNotes>(&key_encoding::text(space), None).collect::<Result<Vec<_>, _>>()? {
         txn.remove::<ScanNotes>(&key);
     }

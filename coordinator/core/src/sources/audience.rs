@@ -1,4 +1,4 @@
-//! Whether work would reach other people in another place.
+//! Whether other people would read work in another place.
 
 use super::work::has_links;
 use crate::{
@@ -11,7 +11,7 @@ use microtome_proto::{
 };
 
 /// `None` stands for an uploader's own files. Where it is hard to tell, the answer is yes.
-pub(super) fn has_new_readers(
+pub(super) fn has_other_readers(
     view: &dyn StateReader,
     from: Option<&CaseOrSpace>,
     to: Option<&CaseOrSpace>,
@@ -35,8 +35,11 @@ pub(super) fn has_new_readers(
     Ok(match (from.visibility, to.visibility) {
         (Visibility::Anonymous, _) | (Visibility::Public, Visibility::Public | Visibility::Private) => false,
         (Visibility::Private, Visibility::Private) => {
-            let reads = |role: &SpaceRole| *role != SpaceRole::Dropper;
-            to.members.iter().any(|(member, role)| reads(role) && !from.members.get(member).is_some_and(reads))
+            // Fewer count too: they would lose their work, and a new space gets its members later.
+            let reads = |(_, role): &(_, &SpaceRole)| **role != SpaceRole::Dropper;
+            let before = from.members.iter().filter(reads).map(|(member, _)| member);
+            let after = to.members.iter().filter(reads).map(|(member, _)| member);
+            before.ne(after)
         }
         _ => true,
     })

@@ -10,7 +10,8 @@ use microtome_proto::{
 };
 
 const CHECK_THE_MOUNT: &str = "Check its mount or server, and [sources] on the nodes. Nothing is deleted meanwhile. If its files are really gone, run 'microtome spaces scan SPACE --accept-missing'.";
-const ATTACH_AGAIN: &str = "Attach it again with 'microtome spaces attach', or delete their materials.";
+const ATTACH_AGAIN: &str =
+    "Attach it again with 'microtome spaces attach'. Deleting their materials also deletes the work on them.";
 const MAKE_COPIES: &str =
     "Back the source up, or give them replicas with 'microtome spaces attach SPACE --population 1'.";
 /// Files that one line names.
@@ -75,7 +76,7 @@ pub(crate) fn evidence(snapshot: &ClusterSnapshot<'_>, at: Timestamp) -> Result<
         if offline > 0 {
             evidence.push(Check::new("source_files", space, at).not_set_up(
                 format!("Files that are missing or have changed in the source of '{space}', and so offline: {offline}"),
-                "Put them back, or delete their materials. The filter 'file.offline is not empty' selects them.",
+                "Put them back, or delete their materials with the work on them. The filter 'file.offline is not empty' selects them.",
             ));
         }
     }

@@ -54,7 +54,8 @@ impl FileWriter<'_, '_> {
         match change {
             FileChange::New(new) => {
                 self.add(new_id, new)?;
-                self.ask_if_replaced(new_id, new)
+                let Some(earlier) = new.earlier.clone() else { return Ok(()) };
+                self.ask_if_replaced(new_id, earlier, new.picture)
             }
             FileChange::Found { material, item, key, is_unsure, copy, sample } => {
                 if let Some(copy) = copy {
@@ -171,6 +172,13 @@ impl FileWriter<'_, '_> {
         };
         let mut after = before.clone();
         if file.item.path != item.path || file.state == SourceFileState::Changed {
+            // A rescan is often saved under another name first.
+            if let Some(holder) = self.txn.get_record::<FilesByKey>(&(self.space.clone(), key.to_owned()))?
+                && holder != *id
+                && self.load(&holder)?.is_some_and(|(_, held)| held.item.path == item.path)
+            {
+                self.ask_if_replaced(id, holder, file.picture)?;
+            }
             self.change_key(id, &before, &mut after, item, key)?;
         }
         file.item = item.clone();

@@ -1,13 +1,15 @@
 //! Notices that a slide which has gone is still served as another material, in any source, and joins the two or asks.
 
 use super::{
-    audience::has_new_readers,
+    audience::has_other_readers,
     merging::Pair,
-    records::{Question, SourceFile, SourceQuestions, SourceSamples, Sources},
-    work::{has_links, has_work_or_links, is_annotated, want},
+    records::{Question, SourceFile, SourceFiles, SourceQuestions, SourceSamples, Sources},
+    work::{has_links, has_work, has_work_or_links, is_annotated, want},
 };
 use crate::{
     apply_error::ApplyError,
+    cluster::id_allocation::meta,
+    compat::since,
     materials::records::{MaterialRecord, Materials},
     spaces::records::CaseOrSpace,
     state::{
@@ -82,16 +84,20 @@ fn doubt(view: &dyn StateReader, pair: &Pair) -> Result<Option<String>, StateErr
             return Ok(Some("it seems to have the bytes of a slide that has gone, but no hash proves that".to_owned()));
         }
         let has_guests = original.place() != copy.place() && has_links(view, &ShareTarget::Material(copy.id.clone()))?;
-        if has_guests || has_new_readers(view, original.place().as_ref(), place.as_ref())? {
+        if has_guests || has_other_readers(view, original.place().as_ref(), place.as_ref())? {
             return Ok(Some(
-                "it has the bytes of a slide that has gone, whose work would reach other people here".to_owned(),
+                "it has the bytes of a slide that has gone, whose work would have other readers here".to_owned(),
             ));
         }
+        if original.place() != place && is_asked_about(view, original)? {
+            return Ok(Some("it has the bytes of a slide that has gone, about which a question is open".to_owned()));
+        }
     }
-    if has_work_or_links(view, &copy.id, &copy.record)? && has_new_readers(view, copy.place().as_ref(), place.as_ref())?
+    if has_work_or_links(view, &copy.id, &copy.record)?
+        && has_other_readers(view, copy.place().as_ref(), place.as_ref())?
     {
         return Ok(Some(
-            "it has the bytes of a slide that has gone, where its own work would reach other people".to_owned(),
+            "it has the bytes of a slide that has gone, where its own work would have other readers".to_owned(),
         ));
     }
     if is_annotated(view, &original.id)? && is_annotated(view, &copy.id)? {
@@ -100,16 +106,33 @@ fn doubt(view: &dyn StateReader, pair: &Pair) -> Result<Option<String>, StateErr
     Ok(pair.conflict(view)?.map(|conflict| format!("it has the bytes of a slide that has gone, but {conflict}")))
 }
 
-/// Returns the pairs that a file may form, those within one source first.
-fn pairs_of(view: &dyn StateReader, own: &Served) -> Result<Vec<Pair>, StateError> {
+fn is_asked_about(view: &dyn StateReader, original: &Served) -> Result<bool, StateError> {
+    for twin in twins_of(view, original)? {
+        let question = view.get_record::<SourceQuestions>(&(twin.file.space, twin.id))?;
+        if question.is_some_and(|question| question.earlier == original.id) {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
+fn twins_of(view: &dyn StateReader, own: &Served) -> Result<Vec<Served>, StateError> {
     let Some(sample) = &own.file.sample else { return Ok(Vec::new()) };
-    let mut pairs = Vec::new();
+    let mut twins = Vec::new();
     for key in view.scan_keys::<SourceSamples>(&key_encoding::text(sample), None).take(TWINS_MAX) {
         let (_, id) = key?;
-        if id != own.id
-            && let Some(twin) = Served::load(view, &id)?
-            && twin.is_gone != own.is_gone
-        {
+        if id != own.id {
+            twins.extend(Served::load(view, &id)?);
+        }
+    }
+    Ok(twins)
+}
+
+/// Returns the pairs that a file may form, those within one source first.
+fn pairs_of(view: &dyn StateReader, own: &Served) -> Result<Vec<Pair>, StateError> {
+    let mut pairs = Vec::new();
+    for twin in twins_of(view, own)? {
+        if twin.is_gone != own.is_gone {
             let (original, copy) = if own.is_gone { (own.clone(), twin) } else { (twin, own.clone()) };
             pairs.push(Pair { original, copy });
         }
@@ -149,4 +172,22 @@ pub(super) fn follow_bytes(
         txn.put::<SourceQuestions>(&(copy.file.space, copy.id), &question)?;
     }
     Ok(None)
+}
+
+/// Looks for the twins of the slides with work in a source that has been detached.
+pub(super) fn follow_detached(txn: &mut StateTransaction<'_>, at: Timestamp, space: &str) -> Result<(), ApplyError> {
+    if meta(txn)?.protocol() < since::FINDINGS {
+        return Ok(());
+    }
+    let prefix = key_encoding::text(space);
+    let keys = txn.scan_keys::<SourceFiles>(&prefix, None);
+    for (_, id) in keys.collect::<Result<Vec<_>, _>>()? {
+        if let Some(served) = Served::load(txn, &id)?
+            && !twins_of(txn, &served)?.is_empty()
+            && has_work(txn, &id, &served.record)?
+        {
+            follow_bytes(txn, at, &id)?;
+        }
+    }
+    Ok(())
 }

@@ -169,12 +169,17 @@ impl Pair {
             move_to_case(txn, at, &staying.id, Some(case), Mover::Person(at))?;
         }
         results::apply::gather(txn, at, &staying.id)?;
+        let question = txn.get_record::<SourceQuestions>(&(copy.file.space.clone(), copy.id.clone()))?;
         for Served { id, file, .. } in [original, copy] {
             txn.remove::<SourceQuestions>(&(file.space.clone(), id.clone()));
             if let Some(mut source) = txn.get_record::<Sources>(&file.space)? {
                 source.scans.outside_changes += 1;
                 txn.put::<Sources>(&file.space, &source)?;
             }
+        }
+        // The file has still replaced a third slide.
+        if let Some(question) = question.filter(|question| question.earlier != original.id) {
+            txn.put::<SourceQuestions>(&(copy.file.space.clone(), staying.id.clone()), &question)?;
         }
         append_automatic(txn, at, AuditEvent::new("join_slides", &staying.id).with(format!("with {}", leaving.id)))?;
         Ok(staying.id.clone())

@@ -7,6 +7,7 @@ pub mod answers;
 pub mod apply;
 mod audience;
 pub mod commands;
+mod deleted;
 pub(crate) mod evidence;
 mod files;
 pub mod findings;

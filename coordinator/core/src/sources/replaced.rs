@@ -33,8 +33,12 @@ impl FileWriter<'_, '_> {
         self.txn.get_record::<SourceQuestions>(&(self.space.clone(), id.clone()))
     }
 
-    pub(super) fn ask_if_replaced(&mut self, id: &MaterialId, new: &NewFile) -> Result<(), ApplyError> {
-        let Some(mut earlier) = new.earlier.clone() else { return Ok(()) };
+    pub(super) fn ask_if_replaced(
+        &mut self,
+        id: &MaterialId,
+        mut earlier: MaterialId,
+        picture: Option<[u64; 2]>,
+    ) -> Result<(), ApplyError> {
         if meta(self.txn)?.protocol() < since::FINDINGS {
             return Ok(());
         }
@@ -46,7 +50,7 @@ impl FileWriter<'_, '_> {
             earlier = open.earlier;
         }
         let reason = "it has replaced a slide that somebody has worked on".to_owned();
-        let question = Question { earlier, reason, picture: new.picture, withheld: None };
+        let question = Question { earlier, reason, picture, withheld: None };
         Ok(self.txn.put::<SourceQuestions>(&(self.space.clone(), id.clone()), &question)?)
     }
 

@@ -3,17 +3,17 @@
 mod facility;
 mod histories;
 
-use super::support::*;
+use super::{accounts::create_user, support::*};
 use crate::{command::Command, sources::commands::SourceCommand};
 use facility::{Bytes, Facility};
 use microtome_proto::{
-    MaterialId,
+    MaterialId, UserId,
     internal::sources::FileTask,
     source_findings::{
         FindingAnswer::{Ignore, New, Same},
         FindingKind,
     },
-    space::{PatchSpace, Visibility},
+    space::{Member, PatchSpace, SpaceRole, Visibility},
 };
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -159,6 +159,71 @@ fn work_reaches_new_readers_only_after_an_answer() {
     assert_eq!([space_of(&lab, &slide), space_of(&lab, &output)], ["one", "one"]);
     answer_only_question(&mut lab, "other", Same);
     assert_eq!([space_of(&lab, &slide), space_of(&lab, &output)], ["other", "other"]);
+}
+
+#[test]
+fn a_space_without_members_gets_no_work_unasked_that_others_could_read_or_were_asked_about() {
+    let reader = |nth| {
+        let members = [(Member::User(UserId::from_counter(nth)), Some(SpaceRole::Reader))].into();
+        PatchSpace { members, ..PatchSpace::default() }
+    };
+    for with_members in ["one", "third"] {
+        let (mut lab, slide) = annotated(Known::Hash);
+        lab.attach("third", "third");
+        lab.world.accept(create_user("ada", true));
+        lab.configure(with_members, reader(1));
+        lab.rename("one/a.svs", "third/a.svs");
+        lab.settle();
+        lab.write("other/a.svs", Bytes::of(1));
+        lab.settle();
+        assert_eq!(lab.world.material(&slide).spec.terms.space.as_deref(), Some("one"));
+        assert_eq!((lab.questions("third").len(), lab.questions("other").len()), (1, 1));
+    }
+}
+
+#[test]
+fn detaching_a_source_takes_its_work_to_the_copies() {
+    let (mut lab, slide) = annotated(Known::Hash);
+    lab.write("other/a.svs", Bytes::of(1));
+    lab.settle();
+    lab.step("one", SourceCommand::Detach);
+    lab.check();
+    assert_eq!(lab.at("other/a.svs"), Some(slide));
+}
+
+#[test]
+fn a_rescan_that_was_listed_under_another_name_is_asked_about() {
+    let replacements: [fn(&mut Facility); 2] = [
+        |lab| lab.rename("one/new.svs", "one/a.svs"),
+        |lab| {
+            lab.write("one/a.svs", Bytes::of(2));
+            lab.settle();
+            lab.remove("one/new.svs");
+        },
+    ];
+    for replace in replacements {
+        let (mut lab, _) = annotated(Known::Hash);
+        lab.write("one/new.svs", Bytes::of(2));
+        lab.settle();
+        replace(&mut lab);
+        lab.settle();
+        assert_eq!(answer_only_question(&mut lab, "one", Same), None);
+        assert_eq!(lab.annotations(&lab.at("one/a.svs").unwrap()), ["tumour"]);
+    }
+}
+
+#[test]
+fn a_deleted_slide_that_is_listed_again_returns_from_the_trash_with_its_work() {
+    let (mut lab, slide) = annotated(Known::Hash);
+    lab.world.limits.keep_deleted_s = Some(86_400);
+    let node = lab.world.node("reader", None);
+    lab.world.run_for(4, &[&node]);
+    lab.world.accept(delete(&slide));
+    lab.settle();
+    let [deleted] = &lab.findings("one")[..] else { panic!() };
+    assert_eq!(lab.answer("one", deleted, New), None);
+    lab.settle();
+    assert_eq!((lab.annotations(&slide), lab.at("one/a.svs")), (vec!["tumour".to_owned()], Some(slide)));
 }
 
 #[test]
