@@ -1,6 +1,6 @@
 //! Selections, which say which files are meant.
 
-use crate::{MaterialId, columns::ColumnDescription, material::FullMaterial};
+use crate::{BatchId, MaterialId, columns::ColumnDescription, intake::DefectKind, material::FullMaterial};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -39,6 +39,70 @@ pub struct SelectionOrder {
     pub around: Option<MaterialId>,
     /// Gives the cells as their columns are described, and adds the main figures of each file's results.
     pub described: Option<bool>,
+    /// Begins the page after so many files. A cursor, and a file that `around` finds, go first.
+    pub offset: Option<u32>,
+    /// Only the inputs of this batch's runs.
+    pub batch: Option<BatchId>,
+    /// Adds `values`, which sums up this column.
+    pub values: Option<String>,
+    /// Adds `points`, with the numbers in this column.
+    pub plot: Option<String>,
+    /// With `plot`: the column that gives each point its `x`.
+    pub against: Option<String>,
+}
+
+/// What all selected files have in one column.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[non_exhaustive]
+pub struct ColumnValues {
+    /// The 100 most frequent values, in natural order. Values that differ only in letter case are one.
+    pub counts: Vec<ValueCount>,
+    /// Number of different values.
+    pub distinct: u64,
+    /// Number of files without a value.
+    pub empty: u64,
+    /// Number of files whose value is a number.
+    pub numbers: u64,
+    /// The least of the numbers.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub least: Option<f64>,
+    /// The greatest of the numbers.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub greatest: Option<f64>,
+}
+
+/// A value of a column.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[non_exhaustive]
+pub struct ValueCount {
+    /// As one of its files spells it.
+    pub value: String,
+    /// Number of files that have it.
+    pub files: u64,
+}
+
+/// A slide in a plot.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[non_exhaustive]
+pub struct PlotPoint {
+    /// The slide.
+    pub material: MaterialId,
+    /// Its path.
+    pub path: String,
+    /// Its number in the column `plot`.
+    pub y: f64,
+    /// Its value in the column `against`. Empty if it has none.
+    pub x: String,
+    /// That value, if it is a number.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub x_number: Option<f64>,
+}
+
+impl PlotPoint {
+    /// Each argument is the field of its name.
+    pub const fn new(material: MaterialId, path: String, y: f64) -> Self {
+        Self { material, path, y, x: String::new(), x_number: None }
+    }
 }
 
 /// A page of a selection.
@@ -58,12 +122,27 @@ pub struct SelectionPage {
     /// With `described`: how the attributes among them are read, as far as that is known.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub descriptions: Vec<ColumnDescription>,
+    /// With `described`: the columns that have results.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub result_columns: Vec<String>,
+    /// With `described` and a space: whether the caller may upload there.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub may_upload: Option<bool>,
+    /// With `described` and a space: whether the caller may analyse its files.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub may_analyse: Option<bool>,
     /// The first 1,000 folders directly below the prefix, with their numbers of selected files.
     pub folders: BTreeMap<String, u64>,
     /// Number of all such folders.
     pub folder_count: u64,
     /// What was left out, or could not be compared.
     pub notes: Vec<String>,
+    /// With `values`: what that column has.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub values: Option<ColumnValues>,
+    /// With `plot`: the slides that have a number there. More than 5,000 are refused.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub points: Option<Vec<PlotPoint>>,
     /// Cursor of the next page. Absent on the last page.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub next_cursor: Option<String>,
@@ -77,12 +156,18 @@ pub struct SelectionRow {
     pub material: FullMaterial,
     /// Its values by column, without empty ones.
     pub cells: BTreeMap<String, String>,
+    /// With `described`: whether the caller may change it and its attributes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub may_change: Option<bool>,
+    /// With `described`: what the check of its scan has found.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub defects: Vec<DefectKind>,
 }
 
 impl SelectionRow {
     /// Each argument is the field of its name.
     pub const fn new(material: FullMaterial, cells: BTreeMap<String, String>) -> Self {
-        Self { material, cells }
+        Self { material, cells, may_change: None, defects: Vec::new() }
     }
 }
 

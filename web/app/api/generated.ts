@@ -1542,17 +1542,43 @@ export interface SelectionPage {
     [k: string]: number;
   };
   items: SelectionRow[];
+  may_analyse?: boolean;
+  may_upload?: boolean;
   next_cursor?: string;
   notes: string[];
   offset: number;
+  points?: PlotPoint[];
+  result_columns?: string[];
   slides: number;
   total: number;
+  values?: ColumnValues;
 }
 export interface SelectionRow {
   cells: {
     [k: string]: string;
   };
+  defects?: DefectKind[];
   material: Material;
+  may_change?: boolean;
+}
+export interface PlotPoint {
+  material: MaterialId;
+  path: string;
+  x: string;
+  x_number?: number;
+  y: number;
+}
+export interface ColumnValues {
+  counts: ValueCount[];
+  distinct: number;
+  empty: number;
+  greatest?: number;
+  least?: number;
+  numbers: number;
+}
+export interface ValueCount {
+  files: number;
+  value: string;
 }
 export interface AttachSource {
   location: string;

@@ -3,6 +3,7 @@
 pub mod apply;
 pub mod backlog;
 pub mod input_folder_summary;
+pub mod inputs_of_runs;
 pub mod progress;
 pub mod records;
 pub mod retry;

@@ -2,18 +2,13 @@
 
 use super::{
     columns::{ATTRIBUTE_PREFIX, Column, FIELD_PREFIX, Field, KnownColumns},
-    comparison::{Comparison, Literal, Test},
+    comparison::{Comparison, Test},
     rows::SelectedFile,
+    slips::impossible_value,
+    words::Words,
 };
-use microtome_proto::{
-    attributes::{ATTACHED_MARK, comparable},
-    columns::{ColumnDescription, ValueType},
-    search::MaterialKind,
-};
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    ops::Bound,
-};
+use microtome_proto::{attributes::ATTACHED_MARK, columns::ValueType, search::MaterialKind};
+use std::{collections::BTreeSet, ops::Bound};
 
 #[derive(Debug)]
 pub(super) enum Logic {
@@ -22,6 +17,7 @@ pub(super) enum Logic {
     Not(Box<Self>),
     /// Its position among the filter's conditions.
     Condition(usize),
+    Words(Words),
 }
 
 /// The default takes every file.
@@ -61,63 +57,6 @@ impl Filter {
             name.trim_start_matches(FIELD_PREFIX).eq_ignore_ascii_case("kind")
                 && values.iter().any(|value| value.text.eq_ignore_ascii_case("output"))
         })
-    }
-
-    /// Says so if a value seems to mean another column, as in `er != pr`. In `stain = ER` it does not, if a file has that stain.
-    pub(super) fn mistaken_column(&self, known: &KnownColumns, files: &[SelectedFile]) -> Option<String> {
-        if self.bare_words.is_empty() {
-            return None;
-        }
-        let names: BTreeSet<_> = known.names().iter().map(|name| comparable(name)).collect();
-        let mut tried = BTreeSet::new();
-        for (position, word) in &self.bare_words {
-            if !names.contains(&comparable(word)) || !tried.insert((position, comparable(word))) {
-                continue;
-            }
-            let (name, test) = &self.conditions[*position];
-            let Some(column) = known.lookup(name) else { continue };
-            let literal = Literal { text: word.clone(), is_quoted: true };
-            let as_text = match test {
-                Test::OneOf(_) | Test::Range(..) => Test::OneOf(vec![literal]),
-                other => other.clone(),
-            };
-            let Ok(comparison) = Comparison::new(&as_text, column.field) else { continue };
-            if column.field != Some(Field::Kind)
-                && !files.iter().any(|it| comparison.holds(&column.of(it), None) == Some(true))
-            {
-                return Some(format!(
-                    "'{word:.100}' is taken as text, although a column has that name: a filter cannot compare two columns. \
-                     If the text is meant, put it in quotes"
-                ));
-            }
-        }
-        None
-    }
-
-    /// Names the texts that `=` or `in` asks for in vain, which are often slips.
-    pub(super) fn absent_values(&self, known: &KnownColumns, files: &[SelectedFile]) -> Vec<String> {
-        let mut notes = Vec::new();
-        for (name, test) in &self.conditions {
-            let Test::OneOf(values) = test else { continue };
-            let Some(column) = known.lookup(name).filter(|column| column.field.is_none()) else { continue };
-            if known.described.get(&column.form).is_none_or(|it| it.value_type != ValueType::Text) {
-                continue;
-            }
-            let texts = values.iter().map(|value| &value.text).filter(|text| !text.is_empty());
-            let mut absent: BTreeMap<_, _> = texts.map(|text| (comparable(text), text)).collect();
-            for cell in files.iter().filter_map(|file| file.attribute(&column.spellings)) {
-                if absent.is_empty() {
-                    break;
-                }
-                absent.remove(&comparable(cell));
-            }
-            let Some(first) = absent.values().next() else { continue };
-            let others =
-                if absent.len() > 1 { format!(" or {} more of the list", absent.len() - 1) } else { String::new() };
-            let advice = if first.contains(['&', '|']) { ". Conditions are joined by 'and' and 'or'" } else { "" };
-            notes.push(format!("no file has '{first:.60}'{others} as its '{name}'{advice}"));
-        }
-        notes
     }
 
     pub(super) fn bind(&self, known: &KnownColumns, allows_unknown: bool) -> Result<BoundFilter<'_>, String> {
@@ -170,13 +109,6 @@ fn has_percent_sign(test: &Test) -> bool {
     [from, to].iter().any(|end| matches!(end, Bound::Included(text) | Bound::Excluded(text) if text.ends_with('%')))
 }
 
-/// Says so if `=` or `in` asks for what a column of this type does not have.
-fn impossible_value(name: &str, test: &Test, column: &ColumnDescription) -> Option<String> {
-    let Test::OneOf(values) = test else { return None };
-    let value = values.iter().find(|it| !column.is_missing(&it.text) && !column.value_type.fits(&it.text))?;
-    Some(format!("'{:.40}' is no {}, although the values of '{name}' are", value.text, column.value_type.noun()))
-}
-
 pub(super) struct BoundFilter<'a> {
     logic: &'a Logic,
     conditions: Vec<BoundCondition<'a>>,
@@ -207,6 +139,7 @@ impl BoundFilter<'_> {
             Logic::Any(parts) => parts.iter().any(|part| self.holds(part, file)),
             Logic::Not(part) => !self.holds(part, file),
             Logic::Condition(position) => self.conditions[*position].holds(file),
+            Logic::Words(words) => words.are_in(file),
         }
     }
 

@@ -6,14 +6,17 @@
 pub mod columns;
 mod comparison;
 pub mod filter;
+mod overview;
 pub mod page;
 pub mod page_cells;
 mod parser;
 mod result_cache;
 mod result_columns;
 pub mod rows;
+mod slips;
 mod tokens;
 pub(crate) mod values;
+mod words;
 
 use self::{
     columns::KnownColumns,
@@ -51,6 +54,8 @@ pub struct Selector {
     pub allows_unknown_columns: bool,
     /// The column by which the files will be sorted.
     pub sort: Option<String>,
+    /// The columns whose values will be counted or plotted.
+    pub summarised: Vec<String>,
 }
 
 #[derive(Default)]
@@ -75,6 +80,7 @@ impl Selector {
             among: Among::Current,
             allows_unknown_columns: false,
             sort: None,
+            summarised: Vec::new(),
         })
     }
 
@@ -136,7 +142,8 @@ impl Selector {
         for (nth, file) in (0..).zip(&mut selected.files) {
             file.nth = nth;
         }
-        for name in self.filter.column_names().chain(self.sort.as_deref()) {
+        let summarised = self.summarised.iter().map(String::as_str);
+        for name in self.filter.column_names().chain(self.sort.as_deref()).chain(summarised) {
             if !name.contains('.') || selected.columns.lookup(name).is_some() {
                 continue;
             }

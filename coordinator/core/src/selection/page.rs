@@ -66,6 +66,12 @@ impl Selected {
             let start = before.saturating_sub(limit / 2);
             rest.select_nth_unstable_by(start, |one, other| compare(&one.0, &other.0));
             rest.drain(..start);
+        } else if let Some(offset) = order.offset {
+            let start = rest.len().min(offset as usize);
+            if start < rest.len() {
+                rest.select_nth_unstable_by(start, |one, other| compare(&one.0, &other.0));
+            }
+            rest.drain(..start);
         }
         let mut page = self.summary(prefix);
         page.offset = (count - rest.len()) as u64;

@@ -7,11 +7,16 @@ use super::{
 };
 use crate::{
     access::Subject,
+    materials::records::Materials,
     results::{figures::RUN_COLUMNS, of_slide::ResultFinder},
-    state::reader::{StateError, StateReader},
+    state::reader::{StateError, StateReader, TableReader as _},
 };
 use indexmap::IndexSet;
-use microtome_proto::{pipeline::BUILT_IN, selection::SelectionPage};
+use microtome_proto::{
+    intake::{DefectKind, Verdict},
+    pipeline::BUILT_IN,
+    selection::SelectionPage,
+};
 use std::collections::BTreeMap;
 
 /// Of each analysis. A filter or a sorting adds any other, and the table has all.
@@ -84,10 +89,12 @@ impl<'a> PageCells<'a> {
             values.retain(|(name, value)| match name.as_str() {
                 "state" => true,
                 "outdated" => *value == true,
+                "reason" | "warnings" => !value.is_null(),
                 name if is_built_in && CIRCUMSTANCES.contains(&name) => false,
                 _ => !RUN_COLUMNS.contains(&name.as_str()) && !name.contains('.') && !value.is_array(),
             });
-            values.truncate(FIGURES_MAX + 1);
+            let about_the_run = values.iter().filter(|(name, _)| RUN_COLUMNS.contains(&name.as_str())).count();
+            values.truncate(about_the_run + FIGURES_MAX);
             figures.extend(values.into_iter().map(|(name, value)| (format!("{analysis}.{name}"), text_of(value))));
         }
         Ok(figures)
@@ -96,6 +103,19 @@ impl<'a> PageCells<'a> {
     /// Adds the columns of the results that were met, and the descriptions.
     pub fn complete(&self, page: &mut SelectionPage) {
         page.columns.extend(self.columns.iter().cloned());
+        page.result_columns = self.columns.iter().cloned().collect();
         page.descriptions = self.selected.columns.described.values().cloned().collect();
+    }
+}
+
+impl SelectedFile {
+    /// Returns why its scan should be looked at.
+    pub fn defects(&self, view: &dyn StateReader) -> Result<Vec<DefectKind>, StateError> {
+        if self.verdict != Some(Verdict::Look) {
+            return Ok(Vec::new());
+        }
+        let Some(record) = view.get_record::<Materials>(&self.id)? else { return Ok(Vec::new()) };
+        let Some(scan) = record.scan() else { return Ok(Vec::new()) };
+        Ok(scan.defects.iter().map(|defect| defect.kind).collect())
     }
 }

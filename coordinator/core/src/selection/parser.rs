@@ -5,6 +5,7 @@ use super::{
     filter::{Filter, Logic},
     tokens::{Token, split_first},
     values,
+    words::Words,
 };
 use microtome_proto::limits::{FILTER_LEN_MAX, FILTER_TERMS_MAX};
 use std::ops::Bound::{Excluded, Included, Unbounded};
@@ -68,7 +69,26 @@ impl Parser<'_> {
             self.require(")")?;
             return Ok(inner);
         }
+        let start = self.rest;
+        if self.takes("words") && self.takes("(") {
+            return self.words();
+        }
+        // A column may be called `words`.
+        self.rest = start;
         self.condition()
+    }
+
+    fn words(&mut self) -> Result<Logic, String> {
+        let words = Words::new(&self.text(&[], "a word")?.text);
+        self.require(")")?;
+        if words.count() == 0 {
+            return Err("words() has no word".to_owned());
+        }
+        self.terms += words.count();
+        if self.terms > FILTER_TERMS_MAX {
+            return Err(format!("there are more than {FILTER_TERMS_MAX} words and conditions"));
+        }
+        Ok(Logic::Words(words))
     }
 
     fn condition(&mut self) -> Result<Logic, String> {

@@ -2,23 +2,28 @@
 
 use crate::{
     core::{
-        access::Action,
+        access::{Action, Resource, Subject},
+        batches::{inputs_of_runs::inputs_of_runs, records::Batches},
         cluster::records::awaits_review,
         selection::{Among, Selected, Selector, page_cells::PageCells},
     },
     http::{
-        App, Shared, audit::clinical_data::Reader, compute, list_problem, response_url_rewriting::json_for,
+        App, Shared,
+        audit::clinical_data::{Reader, places_of_rows},
+        compute, list_problem,
+        response_url_rewriting::json_for,
         spaces::unicode::has_space,
     },
 };
 use axum::{Extension, extract::State};
 use microtome_proto::{
-    Code, Problem,
+    BatchId, Code, MaterialId, Problem,
     page::PageQuery,
     selection::{Selection, SelectionOrder, SelectionPage, SelectionRow},
     space::PUBLIC,
 };
 use microtome_server::{ClientAddresses, auth::Caller, extract::Query};
+use std::collections::BTreeSet;
 
 pub(super) async fn list(
     State(app): Shared,
@@ -31,7 +36,12 @@ pub(super) async fn list(
 ) -> Result<axum::Json<SelectionPage>, Problem> {
     let subject = app.subject(&caller)?;
     let prefix = selection.prefix.clone().unwrap_or_default();
-    let selected = app.select_for_sorting(&caller, selection, Among::Current, order.sort.clone()).await?;
+    let space = selection.space.clone();
+    let mut selected = app.select_for_page(&caller, selection, Among::Current, &order).await?;
+    if let Some(batch) = &order.batch {
+        let inputs = inputs_of(&app, &subject, batch.clone()).await?;
+        selected.files.retain(|file| inputs.contains(&file.id));
+    }
     compute(move || {
         let (mut page, files) = selected.page(&prefix, &order, &query).map_err(list_problem)?;
         let is_described = order.described == Some(true);
@@ -42,10 +52,28 @@ pub(super) async fn list(
             };
             let cells =
                 if is_described { app.read_state(|view| described.of(view, &subject, file))? } else { file.cells() };
-            page.items.push(SelectionRow::new(json_for(&client, material).0, cells));
+            let mut row = SelectionRow::new(json_for(&client, material).0, cells);
+            if is_described {
+                row.may_change = Some(file.rights.may_change);
+                row.defects = app.read_state(|view| file.defects(view))?;
+            }
+            page.items.push(row);
+        }
+        if let Some(column) = &order.values {
+            page.values = Some(selected.column_values(column).map_err(list_problem)?);
+            reader.got_table(places_of_rows(&selected.files), &format!("values of {column:.100}"));
+        }
+        if let Some(column) = &order.plot {
+            page.points = Some(selected.points(column, order.against.as_deref()).map_err(list_problem)?);
+            reader.got_table(places_of_rows(&selected.files), &format!("plot of {column:.100}"));
         }
         if is_described {
             described.complete(&mut page);
+            if let Some(space) = space {
+                let stored = app.stored_space(&caller, &space)?;
+                page.may_upload = Some(app.may(&subject, Action::Upload, Resource::Space(&stored))?);
+                page.may_analyse = Some(app.may(&subject, Action::Analyse, Resource::Space(&stored))?);
+            }
         }
         // Which files are listed, and in what order, says something about their results too.
         reader.got_results(if selected.compared_result().is_some() { files } else { described.with_results });
@@ -55,6 +83,11 @@ pub(super) async fn list(
     .await
 }
 
+async fn inputs_of(app: &App, subject: &Subject, batch: BatchId) -> Result<BTreeSet<MaterialId>, Problem> {
+    app.allowed::<Batches>("batch", batch.as_str(), |it| app.require(subject, Action::See, Resource::Batch(it)))?;
+    app.scan(move |snapshot| inputs_of_runs(snapshot.view, &batch)).await
+}
+
 impl App {
     pub(in crate::http) async fn select(
         &self,
@@ -62,15 +95,15 @@ impl App {
         selection: Selection,
         among: Among,
     ) -> Result<Selected, Problem> {
-        self.select_for_sorting(caller, selection, among, None).await
+        self.select_for_page(caller, selection, among, &SelectionOrder::default()).await
     }
 
-    async fn select_for_sorting(
+    async fn select_for_page(
         &self,
         caller: &Caller,
         mut selection: Selection,
         among: Among,
-        sort: Option<String>,
+        order: &SelectionOrder,
     ) -> Result<Selected, Problem> {
         self.group.linearize().await?;
         let subject = self.subject(caller)?;
@@ -90,7 +123,8 @@ impl App {
         }
         let mut selector = Selector::new(&selection).map_err(list_problem)?;
         selector.among = among;
-        selector.sort = sort;
+        selector.sort.clone_from(&order.sort);
+        selector.summarised = [&order.values, &order.plot, &order.against].into_iter().flatten().cloned().collect();
         let mut selected = self.control.select(&subject, Action::Read, selector).await.map_err(list_problem)?;
         if self.read_state(|view| awaits_review(view))? {
             selected.notes.push(String::from(
