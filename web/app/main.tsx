@@ -11,6 +11,7 @@ import { Frame } from "./frame/frame.tsx";
 import { registerServiceWorker } from "./live/service_worker_registration.ts";
 import { startFeeds } from "./live/store_updates.ts";
 import { accountLink, api, batches, isGuest, openMaterial, runs, searches, store } from "./services.ts";
+import { startAtOwnSlides } from "./slide_list/start.ts";
 import { keepDrafts } from "./ui/drafts.ts";
 
 keepDrafts();
@@ -19,6 +20,7 @@ if (!isGuest) {
   startFeeds(api, store, runs, batches, openMaterial, searches);
   registerServiceWorker(store);
   reportFailover();
+  startAtOwnSlides();
   followLinks(accountLink);
   // A link to one slide gives access to nothing else.
   store.watch(["access", "route"], ({ access }) => access === "slide" && location.pathname !== linkPath() && leaveLink());

@@ -80,6 +80,7 @@ const PAGES: &[(&str, &str)] = pages![
     "selections.md",
     "settings.md",
     "shares.md",
+    "slide-list.md",
     "sources.md",
     "spaces.md",
     "swift.md",

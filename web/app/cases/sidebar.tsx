@@ -1,4 +1,4 @@
-// The list beside an open slide: its case, or a search of all slides, results or other files.
+// The list beside an open slide: the list that it came from, its case, or a search of all slides, results or other files.
 
 import { signal } from "@preact/signals";
 import { useLayoutEffect, useState } from "preact/hooks";
@@ -19,7 +19,8 @@ import { CaseHeader } from "./case_header.tsx";
 import { finishAndOpenNext } from "./next_case.ts";
 import { CaseNotes, draftName } from "./notes.tsx";
 import { openTray } from "./tray/tray_slides.ts";
-import { stepWithin, usePlaceInSelection, walkedSelection } from "../studies/walk.ts";
+import { ListSidebar } from "../slide_list/sidebar.tsx";
+import { currentWalk, stepWithin, usePlaceInList } from "../slide_list/walk.ts";
 
 const FILES_PER_PAGE = 50;
 type Tab = "case" | MaterialKind;
@@ -28,6 +29,11 @@ const search = searches.create("materials");
 const chosenTab = signal<Tab>("slide");
 
 export function Sidebar(): Child {
+  const walk = currentWalk();
+  return walk ? <ListSidebar walk={walk} /> : <CaseOrSearch />;
+}
+
+function CaseOrSearch(): Child {
   follow(openCase.summary);
   const [{ material, me }, { found }, [words, find]] = [store.state, openCase, useState("")];
   const own = material && tabOf(material);
@@ -73,7 +79,7 @@ function sequence(): string[] {
 
 /** Opens the next or previous slide. This never leaves a case. */
 export function stepSlide(by: 1 | -1): void {
-  const selection = walkedSelection();
+  const selection = currentWalk()?.selection;
   if (selection) return stepWithin(selection, by);
   const { openId, material, problem } = store.state;
   if (openId !== undefined && !material && !problem) return; // Its case is not known yet.
@@ -87,7 +93,7 @@ export function stepSlide(by: 1 | -1): void {
 export function SlideStepper(): Child {
   follow(openCase.slides);
   const [{ page, offset }, ids] = [openCase.slides, sequence()];
-  const place = usePlaceInSelection();
+  const place = usePlaceInList().last;
   const at = place?.position ?? ids.indexOf(store.state.openId ?? "");
   const count = place?.total ?? ids.length;
   return (page || isGuest || place) && at >= 0 && count > 1 && (

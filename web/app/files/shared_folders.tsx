@@ -7,15 +7,16 @@ import { SourceLine, useSource } from "../administration/space_source.tsx";
 import { fetchAll } from "../api/paging.ts";
 import type { Space } from "../api/types.ts";
 import { bytes, plural } from "../format.ts";
-import { isAdministrator } from "../live/identity.ts";
 import { api, navigate, store } from "../services.ts";
+import { mayChangeAny } from "../slide_list/actions.tsx";
+import type { Rows } from "../slide_list/rows.ts";
+import { SlideList } from "../slide_list/slide_list.tsx";
 import { isSheet, offerToAttach } from "../studies/attach_dialog.tsx";
-import { SpaceTable } from "../studies/space_table.tsx";
 import { offerToUndoSheet } from "../studies/undo_sheet.tsx";
-import { ActionButtons, type Actions, Pending } from "../ui/actions.tsx";
-import type { Child } from "../ui/controls.tsx";
+import { type Actions, Pending } from "../ui/actions.tsx";
+import { Button, type Child } from "../ui/controls.tsx";
 import { filterItems } from "../ui/filters.tsx";
-import { useLive, useLoad } from "../ui/hooks.ts";
+import { useLive } from "../ui/hooks.ts";
 import { attempt } from "../ui/notices.tsx";
 import { chooseFiles, dropHandler } from "../upload/file_selection.tsx";
 import type { Folder } from "../upload/file_upload.ts";
@@ -27,7 +28,7 @@ export function SharedFolders(): Child {
   const { item = "" } = store.state.route;
   const folder = parseFolderPath(item);
   const uploading = useComputed(() => store.state.uploads.length).value;
-  return <section class="board" aria-label="Spaces">{folder ? <FolderPage key={item} folder={folder} uploading={uploading} /> : <SpaceList uploading={uploading} />}</section>;
+  return <section class="board" aria-label="Spaces">{folder ? <FolderPage key={folder.space} folder={folder} uploading={uploading} /> : <SpaceList uploading={uploading} />}</section>;
 }
 
 function SpaceList({ uploading }: { uploading: number }): Child {
@@ -51,7 +52,6 @@ function SpaceList({ uploading }: { uploading: number }): Child {
 }
 
 function FolderPage({ folder, uploading }: { folder: Folder; uploading: number }): Child {
-  const space = useLoad(() => api.get<Space>(`/v1/spaces/${encodeURIComponent(folder.space)}`), []).value;
   const source = useSource(folder.space);
   const parts = [folder.space, ...folder.prefix.split("/").slice(0, -1)];
   const crumbs = parts.map((name, at) => <> / <a href={folderPath(parts[0] ?? "", [...parts.slice(1, at + 1), ""].join("/"))}>{name}</a></>);
@@ -62,21 +62,25 @@ function FolderPage({ folder, uploading }: { folder: Folder; uploading: number }
     if (takesFiles) dropHandler.value = (files) => (files.length === 1 && files.every(isSheet) ? attach(files) : upload(files));
     return () => void (dropHandler.value = undefined);
   });
-  // The server does not tell members whether they may upload, so all of them get these buttons.
-  const actions: Actions = [
-    takesFiles && ["Upload here", () => chooseFiles(upload)],
-    takesFiles && ["Choose a folder", () => chooseFiles(upload, true)],
-    takesFiles && ["Attach a sheet", () => chooseFiles(attach)],
-    folder.prefix === "" && ["Undo the last sheet", () => offerToUndoSheet(folder.space)],
-    folder.prefix !== "" && ["Notify people", () => notifyOfFiles(folder)],
-    ["About this space", () => navigate(itemPath("spaces", folder.space))],
-  ];
+  const placeActions = (rows: Rows): { button: Child; rare: Actions } => {
+    // Somebody who may only upload cannot load the list.
+    const mayUpload = takesFiles && (rows.page ? rows.page.may_upload === true : rows.error !== undefined);
+    const mayChange = takesFiles && mayChangeAny(rows);
+    const rare: Actions = [
+      mayChange && ["Attach a sheet", () => chooseFiles(attach)],
+      mayChange && folder.prefix === "" && ["Undo the last sheet", () => offerToUndoSheet(folder.space)],
+      mayUpload && ["Upload files", () => chooseFiles(upload)],
+      mayUpload && ["Upload a folder", () => chooseFiles(upload, true)],
+      mayUpload && folder.prefix !== "" && ["Notify people", () => notifyOfFiles(folder)],
+      ["About this space", () => navigate(itemPath("spaces", folder.space))],
+    ];
+    return { button: mayUpload && <Button kind="wide-only" onClick={() => chooseFiles(upload)}>Upload here</Button>, rare };
+  };
+  const version = JSON.stringify([uploading, source?.totals, source?.readers, source?.last_changes?.ended_at]);
   return (
-    <>
-      <header class="board-head"><h1><a href="/spaces">Spaces</a>{crumbs}</h1><ActionButtons of={actions} /></header>
-      <UploadProgress />
+    <SlideList place={folder} title={<><a href="/spaces">Spaces</a>{crumbs}</>} version={version} placeActions={placeActions}>
       {source && <SourceLine source={source} />}
-      <SpaceTable folder={folder} version={JSON.stringify([uploading, source?.totals, source?.readers, source?.last_changes?.ended_at])} mayDelete={isAdministrator() || space?.members !== undefined} />
-    </>
+      <UploadProgress />
+    </SlideList>
   );
 }

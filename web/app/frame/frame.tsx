@@ -71,7 +71,7 @@ export function Frame(): Child {
 
 function Screen({ board }: { board: Board }): Child {
   const Content = SCREENS[board];
-  // Paths, logs and the audit log can have a name anywhere.
-  if (namesHidden.value) return <MessageCard icon="hidden" title="Names are hidden" kind="empty"><Button onClick={toggleNames}>Show names and this page</Button></MessageCard>;
+  // Paths, logs and the audit log can have a name anywhere. A space numbers its slides instead.
+  if (namesHidden.value && !(board === "spaces" && store.state.route.item)) return <MessageCard icon="hidden" title="Names are hidden" kind="empty"><Button onClick={toggleNames}>Show names and this page</Button></MessageCard>;
   return <>{`/${board}` in ANALYSES && <NavLinks label="Analyses" links={ANALYSES} current={`/${board}`} />}<Content /></>;
 }

@@ -3,14 +3,12 @@
 import { useRef, useState } from "preact/hooks";
 import type { Run } from "../api/analysis_types.ts";
 import { age, dotted, plural } from "../format.ts";
-import { parameter, setParameters } from "../router.ts";
 import { names, runs, store } from "../services.ts";
 import { Button, type Child, Chip, classes, ProgressBar } from "../ui/controls.tsx";
 import { filterItems } from "../ui/filters.tsx";
 import { useLoad, useNow } from "../ui/hooks.ts";
 import { attempt } from "../ui/notices.tsx";
 import { StartButton } from "./board.tsx";
-import { ResultsDialog } from "./results_dialog.tsx";
 import { RunDetails } from "./run_details.tsx";
 import { customName, failureText, runProgress, STATE_LABELS, stateLabel } from "./run_format.ts";
 import { nodeName, progressText, RunActions } from "./run_parts.tsx";
@@ -38,9 +36,8 @@ export function RunsBoard(): Child {
   return (
     <section class={classes({ "board split": true, "has-selection": route.item })} aria-label="Runs">
       <div class="board-list">
-        <header class="board-head"><h1>Runs</h1>{matching.length > 1 && <Button onClick={() => setParameters({ results: "runs" })}>Table</Button>}<StartButton /></header>
+        <header class="board-head"><h1>Runs</h1><StartButton /></header>
         {filter}
-        {all && parameter("results") && <ResultsDialog name="the listed runs" file="results" load={async () => matching} />}
         <div class="rows">{matching.slice(0, shownMax).map((run) => <RunRow key={run.id} run={run} isCurrent={run.id === id} now={now} />)}</div>
         <p class="muted board-note">{none}{runsTruncated && ` Only searching the newest ${plural(listed.length, "run")}.`}</p>
         {(matching.length > shownMax || runsTruncated) && <Button onClick={showMore}>Show more</Button>}

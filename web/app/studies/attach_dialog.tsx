@@ -178,7 +178,7 @@ function Report({ report }: { report: AttachReport }): Child {
         </p>
       ))}
       {report.descriptions?.length ? (
-        <Disclosure title="Types and missing values, which “Columns” corrects later" kind="findings" opens>
+        <Disclosure title="Types and missing values, which “Types of columns” corrects later" kind="findings" opens>
           <ColumnTable columns={report.descriptions} />
         </Disclosure>
       ) : (

@@ -11,8 +11,6 @@ import { type Column, Table } from "./table.tsx";
 export interface ValueRow {
   id: string;
   cells: string[];
-  /** Where the first cell leads. */
-  link?: string;
 }
 
 /** Numbers come first and empty cells last, in both directions. */
@@ -31,7 +29,7 @@ export function sortRows(rows: readonly ValueRow[], column: number, descending: 
 export function ValueTable({ label, titles, rows }: { label: string; titles: readonly string[]; rows: readonly ValueRow[] }): Child {
   const [words, column, descending] = [parameter("find").trim().toLowerCase(), Number(parameter("column") || -1), parameter("descending") !== ""];
   const shown = useMemo(() => sortRows(rows.filter(({ cells }) => cells.some((cell) => cell.toLowerCase().includes(words))), column, descending), [rows, words, column, descending]);
-  const columns = titles.map((title, at): Column<ValueRow> => [title, ({ cells, link }) => (at === 0 && link ? <a href={link}>{cells[0]}</a> : cells[at])]);
+  const columns = titles.map((title, at): Column<ValueRow> => [title, ({ cells }) => cells[at]]);
   const by = (chosen: number): void => setParameters({ column: String(chosen), descending: chosen === column && !descending ? "1" : "" });
   return (
     <div class="stack value-table">

@@ -20,7 +20,7 @@ before(async () => {
   await cluster.start(SLIDE);
   await cluster.put("a.tif", SLIDE, "--space", "study");
   page = await visit(browser, `${cluster.server}/spaces/study/`, "admin");
-  await page.locator("tbody .row-link").click();
+  await page.locator(".slide-link").click();
   await page.locator(".scale-bar").waitFor();
   if (!(await page.locator("aside.side").isVisible())) await page.keyboard.press("i");
 });
@@ -53,7 +53,10 @@ test("the scale follows a correction, also one that is made elsewhere for a whol
   await page.locator(".analysis-panel").getByText("made with another pixel size").waitFor();
 
   const table = await newTab(page, `${cluster.server}/spaces/study/`);
+  await table.locator(".slide-link").waitFor();
+  await press(table, "More");
   await press(table, "Correct pixel size");
+  await table.getByLabel("Pixel size in µm").waitFor();
   await submit(table);
   await table.close();
   await page.getByText("0.5 µm, from the file").waitFor();

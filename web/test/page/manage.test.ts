@@ -181,18 +181,22 @@ test("a CSV file is uploaded to a space, opens as a table, and is deleted", asyn
   await ada.getByRole("link", { name: "lab/skin" }).press("Enter");
   const buffer = Buffer.from('\ufeffRegion;Fläche\r\n"<i>a;b</i>";10,5\r\nc;9,75\r\n');
   await chooseFiles(ada, "Upload here", { name: "AREAS.CSV", mimeType: "text/csv", buffer });
-  await ada.locator(".row-link", { hasText: "AREAS.CSV" }).press("Enter");
+  await ada.locator(".slide-link", { hasText: "AREAS.CSV" }).press("Enter");
   await press(ada, "Fläche");
   assert.deepEqual(await ada.locator(".csv-card td").allInnerTexts(), ["c", "9,75", "<i>a;b</i>", "10,5"]);
   await screenshot(ada, "53-csv");
   await ada.goBack();
-  await act(ada, "Delete: AREAS.CSV");
+  await ada.getByLabel("Select AREAS.CSV").check();
+  await press(ada, "More for the selected");
+  await act(ada, "Delete");
   assert.deepEqual(await list("/v1/spaces/lab%2Fskin/files"), []);
 });
 
 test("people are notified of the files in a folder", async () => {
   await cluster.put("notes.txt", "12345", "--space", "lab/skin", "--key", "monday/notes.txt");
   await ada.goto(`${cluster.server}/spaces/lab%2Fskin/monday/`);
+  await ada.locator(".slide-link").waitFor();
+  await press(ada, "More");
   const [request] = await Promise.all([ada.waitForRequest(/arrivals$/), act(ada, "Notify people", { Recipients: "bob@lab.example" })]);
   assert.deepEqual(request.postDataJSON(), { prefix: "monday/", notify: ["mailto:bob@lab.example"], files: 1, bytes: 5 });
 });
@@ -243,18 +247,23 @@ test("a batch has one table and one download", async () => {
   await press(admin.locator(`[data-id="${id}"][data-state=done]`), "Results table");
   const runs = await list<Run>(`/v1/batches/${id}/runs`);
   const [half, quarter] = inputs.map((input) => String(runs.find((run) => run.inputs[0] === input)?.result?.["fraction"]));
-  assert.equal(await row(admin, "=quarter.tif").locator("[data-title=Fraction]").innerText(), quarter);
+  const fractions = admin.locator("[data-column='tissue.fraction']");
+  const rounded = [quarter, half].map((fraction) => String(Number(Number(fraction).toPrecision(3))));
+  assert.equal(await row(admin, "=quarter.tif").locator(fractions).innerText(), rounded[0]);
+  // These slides state no pixel size.
+  await row(admin, "=quarter.tif").locator(".remark", { hasText: "pixel" }).waitFor();
+  await row(admin, "letter.txt").locator(".remark", { hasText: "Failed" }).waitFor();
   await assertAccessible(admin);
   await screenshot(admin, "54-batch-results");
-  const [, ...rows] = readCsv(await download(admin, "Download as CSV")).map((cells) => cells.toSpliced(1, 1).slice(0, 3));
-  // These slides state no pixel size.
-  assert.deepEqual(rows.sort(), [["'=quarter.tif", "Check the input", quarter], ["letter.txt", "Failed", ""], ["slide.svs", "Check the input", half]]);
-  await press(admin, "Fraction");
-  await follow(row(admin, "S26-7"), "=quarter.tif");
+  await press(admin, "More");
+  const [titles = [], ...rows] = readCsv(await download(admin, "Download table"));
+  assert.deepEqual(rows.map((cells) => cells[titles.indexOf("tissue.fraction")]).sort(), ["", quarter, half]);
+  await press(admin, "Tissue Fraction");
+  await row(admin, "S26-7").getByRole("link").press("Enter");
+  await admin.getByRole("link", { name: "Back to the batch" }).waitFor({ state: "attached" });
   await admin.goBack();
   await row(admin, "S26-7").waitFor();
-  assert.deepEqual(await admin.locator("[data-title=Fraction]").allInnerTexts(), [quarter, half, ""]);
-  await admin.keyboard.press("Escape");
+  assert.deepEqual(await fractions.allInnerTexts(), [...rounded, ""]);
 });
 
 test("schedules are set in local time, or follow another schedule", async () => {

@@ -49,9 +49,9 @@ test("a missing file is offline, and a changed one leads to its earlier version"
   await settings.getByText("1 changed, 1 missing").first().waitFor();
 
   const page = await newTab(settings, `${cluster.server}/spaces/study/`);
-  await page.locator("tbody tr", { hasText: "b.tif" }).getByText("Offline").waitFor();
+  await page.locator(".slide-link", { hasText: "b.tif" }).getByText("Offline").waitFor();
   await screenshot(page, "source-files");
-  await page.locator("tbody .row-link", { hasText: "a.tif" }).click();
+  await page.locator(".slide-link", { hasText: "a.tif" }).click();
   await page.locator(".scale-bar").waitFor();
   if (!(await page.locator("aside.side").isVisible())) await page.keyboard.press("i");
   await page.getByRole("region", { name: "Source" }).getByText("In its source only").waitFor();

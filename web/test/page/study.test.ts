@@ -32,7 +32,7 @@ before(async () => {
   browser = await launchBrowser();
   await cluster.start(smallSlide());
   await cluster.call("PUT", "/v1/spaces/study", {});
-  page = await visit(browser, `${cluster.server}/spaces/study/`, "admin");
+  page = await visit(browser, `${cluster.server}/spaces/study/?view=table`, "admin");
 });
 
 after(async () => {
@@ -44,14 +44,25 @@ after(async () => {
 function showsRows(...paths: string[]): Promise<void> {
   return until(
     async () =>
-      String(saw(await page.locator("tbody .row-link").allInnerTexts())) ===
-      String(paths.map((path) => `slides/${path}.tif`)),
+      String(
+        saw(await page.locator("tbody a").evaluateAll((links) => links.map((link) => link.getAttribute("title")))),
+      ) === String(paths.map((path) => `slides/${path}.tif`)),
   );
 }
 
-async function filter(label: string, text: string): Promise<void> {
-  await page.getByLabel(label, { exact: true }).fill(text);
-  await page.keyboard.press("Enter");
+function search(text: string): Promise<void> {
+  return page.getByRole("searchbox", { name: "Search" }).fill(text);
+}
+
+async function tick(column: string, value: string): Promise<void> {
+  await press(page, `Filter by ${column}`);
+  await page.getByRole("checkbox", { name: new RegExp(`^${value} `) }).check();
+  await press(page, "Done");
+}
+
+async function showAll(): Promise<void> {
+  await page.goto(`${cluster.server}/spaces/study/?view=table`);
+  await page.locator("tbody a").nth(3).waitFor();
 }
 
 async function dropSheet(): Promise<void> {
@@ -68,7 +79,9 @@ test("a dropped sheet shows what matches, and becomes columns", async () => {
     mkdirSync(join(folder, "slides", path, ".."), { recursive: true });
     writeFileSync(join(folder, "slides", `${path}.tif`), smallSlide((at + 1) / 8));
   }
-  await chooseFiles(page, "Choose a folder", join(folder, "slides"));
+  await page.getByText("No files yet.").waitFor();
+  await press(page, "More");
+  await chooseFiles(page, "Upload a folder", join(folder, "slides"));
   await showsRows(...paths);
   await dropSheet();
   await page.getByText(/cell E4 has 03\/04\/2026/).waitFor();
@@ -89,11 +102,12 @@ test("a dropped sheet shows what matches, and becomes columns", async () => {
 });
 
 test("columns filter and sort, and the address keeps that", async () => {
-  await filter("Filter", "Grösse > 2 and sx = male");
+  await search("Grösse > 2 and sx = male");
   await page.getByText("the nearest is 'Sex'").waitFor();
   await showsRows();
-  await filter("Filter", "Größe > 2");
-  await filter("Filter by Sex", "male");
+  await search("Größe > 2");
+  await showsRows("site-a/001", "site-a/002", "site-b/001");
+  await tick("Sex", "male");
   await press(page, "Größe");
   await showsRows("site-a/001", "site-b/001");
   await press(page, "Größe");
@@ -103,8 +117,8 @@ test("columns filter and sort, and the address keeps that", async () => {
 
 test("the next key follows the selection", async () => {
   const table = page.url();
-  const second = await page.locator("tbody .row-link").nth(1).getAttribute("href");
-  await page.getByRole("cell", { name: "10.25" }).click();
+  const second = await page.locator("tbody a").nth(1).getAttribute("href");
+  await page.locator("tbody a").first().click();
   await page.locator(".stepper", { hasText: "1 of 2" }).waitFor();
   await page.keyboard.press("]");
   await page.locator(".stepper", { hasText: "2 of 2" }).waitFor();
@@ -113,11 +127,12 @@ test("the next key follows the selection", async () => {
 });
 
 test("the selection is analysed, and its table has attributes and results", async () => {
-  await press(page, "Analyse these 2 slides");
+  await press(page, "Analyse 2 slides");
   await press(page, "Start the batch");
   await page.locator("[data-state=done]", { hasText: "2 done" }).waitFor();
   await page.goBack();
   await showsRows("site-b/001", "site-a/001");
+  await press(page, "More");
   const table = readFileSync(await download(page, "Download table"), "utf8");
   const [header = "", first = "", second = "", ...rest] = table.trim().split("\r\n");
   assert.match(header, /^path,name,case,.*Patient ID,.*Größe,.*tissue\.state,.*tissue\.fraction/);
@@ -127,22 +142,31 @@ test("the selection is analysed, and its table has attributes and results", asyn
 });
 
 test("results filter and sort like other columns, and reach a workbook", async () => {
-  await page.goto(page.url().split("?")[0] ?? "");
-  await filter("Filter by tissue.state", "done");
+  await showAll();
+  await tick("Tissue: Remark", "done");
   await showsRows("site-a/001", "site-b/001");
-  await filter("Filter", "tissue.fraction > 1");
+  await search("tissue.fraction > 1");
   await showsRows();
-  await filter("Filter", "tissue.fraction <= 1");
+  await search("tissue.fraction <= 1");
+  await showsRows("site-a/001", "site-b/001");
+  await press(page, "Filter by Größe");
+  await page.getByText("2 numbers from 9.5 to 10.3").waitFor();
+  await page.getByLabel("At least").fill("10");
+  await press(page, "Done");
+  await showsRows("site-b/001");
+  await press(page, "Remove Größe: at least 10");
   await showsRows("site-a/001", "site-b/001");
   await screenshot(page, "study-results");
+  await press(page, "More");
   const parts = unzipSync(readFileSync(await download(page, "Download for Excel")));
   assert.match(strFromU8(parts["xl/sharedStrings.xml"] ?? new Uint8Array()), /<t>00123<.*<t>=1\+1</s);
   assert.match(strFromU8(parts["xl/worksheets/sheet1.xml"] ?? new Uint8Array()), /<v>10\.25</);
 });
 
 test("a column is corrected, and the sheet is undone", async () => {
-  await page.goto(page.url().split("?")[0] ?? "");
-  await press(page, "Columns");
+  await showAll();
+  await press(page, "More");
+  await press(page, "Types of columns");
   await press(page, "Correct: Größe");
   await page.getByLabel("Texts that mean a missing value").fill("10.25");
   await page.getByRole("button", { name: "Correct", exact: true }).click();
@@ -151,6 +175,7 @@ test("a column is corrected, and the sheet is undone", async () => {
   await screenshot(page, "study-columns");
   await press(page, "Close");
   await page.getByRole("cell", { name: "10.25" }).waitFor({ state: "detached" });
+  await press(page, "More");
   await press(page, "Undo the last sheet");
   await page.getByText("has changed 4 files").waitFor();
   await screenshot(page, "study-undo");

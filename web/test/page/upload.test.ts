@@ -235,7 +235,7 @@ test("a folder that is dropped on a space keeps its paths", async () => {
   await page.getByRole("button", { name: "Upload here" }).waitFor();
   await dropPaths(study);
   await page.locator("a[href='/spaces/dropped/study/']").first().click();
-  for (const name of ["a.mrxs.zip", "notes.txt"]) await page.locator(".space-table").getByText(name).waitFor();
+  for (const name of ["a.mrxs.zip", "notes.txt"]) await page.locator(".gallery").getByText(name).waitFor();
   await screenshot(page, "dropped-folder");
   for (const path of ["a.mrxs", "a/Index.dat", "notes.txt"]) assert.deepEqual(await get(`/v1/spaces/dropped/files/study/${path}`), readFileSync(join(study, path)));
 

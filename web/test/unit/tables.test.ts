@@ -1,9 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Run } from "../../app/api/analysis_types.ts";
 import type { Api } from "../../app/api/api.ts";
 import { fetchAll, serverPages } from "../../app/api/paging.ts";
-import { plainTitle, resultRows } from "../../app/runs/result_rows.ts";
 import { COLUMNS_MAX, decodeText, formatCsv, parseCsv } from "../../app/ui/csv.ts";
 import { parseAmount } from "../../app/ui/dialog_fields.tsx";
 import { sortRows } from "../../app/ui/sortable_table.tsx";
@@ -34,15 +32,6 @@ test("rows sort by value, with empty cells last", () => {
   const rows = ["", "0.5", "n/a", "-2", "0,25"].map((id) => ({ id, cells: [id] }));
   assert.deepEqual(sortRows(rows, 0, false).map(({ id }) => id), ["-2", "0,25", "0.5", "n/a", ""]);
   assert.deepEqual(sortRows(rows, 0, true).map(({ id }) => id), ["0.5", "0,25", "-2", "n/a", ""]);
-});
-
-test("a batch's table has a column for each value of any run", () => {
-  const results = [{ eosin: { mean: 0.123456789 }, legend: [] }, { nuclei: 0 }];
-  const runs = results.map((result) => ({ id: "r", state: "done", inputs: ["m"], result }) as unknown as Run);
-  const { titles, rows } = resultRows(runs, () => ["a.svs", "S26-1"]);
-  assert.deepEqual(titles.slice(3, -3), ["nuclei", "eosin.mean"]);
-  assert.deepEqual(["nuclei_per_mm2", "area_um2", "eosin.mean"].map(plainTitle), ["Nuclei per mm²", "Area µm²", "Eosin mean"]);
-  assert.deepEqual(rows.map(({ cells }) => cells.slice(3, -3)), [["", "0.123456789"], ["0", ""]]);
 });
 
 test("paging goes on after an empty page", async () => {

@@ -2,7 +2,7 @@
 
 import type { Batch, BatchFailure } from "../../api/analysis_types.ts";
 import { age, count, dotted, duration } from "../../format.ts";
-import { parameter, setParameters } from "../../router.ts";
+import { parameter } from "../../router.ts";
 import { batches, navigate, runs, store } from "../../services.ts";
 import { ActionButton } from "../../ui/actions.tsx";
 import { Button, type Child, Chip, ConfirmButton, IconButton } from "../../ui/controls.tsx";
@@ -13,12 +13,10 @@ import { CardBoard, StartButton } from "../board.tsx";
 import { failureText, STATE_LABELS, type StateLabel } from "../run_format.ts";
 import { resultTitle } from "../run_result_format.ts";
 import { progressSegments, progressSummary } from "./batch_progress.ts";
-import { BatchResults } from "../results_dialog.tsx";
+import { SlideList } from "../../slide_list/slide_list.tsx";
 import { downloadTable } from "../../studies/table_download.ts";
 
 const SHOWN_MAX = 100;
-/** The dialog loads each run's slide. A larger batch has only the download. */
-const RESULTS_SHOWN_MAX = 1_000;
 
 function stateOf({ state, runs: { failed } }: Batch): StateLabel {
   if (state === "running") return { tone: "busy", text: "In progress" };
@@ -31,12 +29,17 @@ export function BatchesBoard(): Child {
   const none = all?.length === 0 ? "No batches yet. Start an analysis on several slides to create one." : all && "No matching batches.";
   const note = matching.length === 0 ? none : matching.length > SHOWN_MAX && `The newest ${SHOWN_MAX} of ${count(matching.length)} are listed.`;
   const opened = all?.find(({ id }) => id === parameter("results"));
+  if (opened) return <BatchResults key={opened.id} batch={opened} />;
   return (
     <CardBoard title="Batches" action={<StartButton />} above={filter} note={note}>
       {matching.sort((a, b) => Number(b.id === route.item) - Number(a.id === route.item)).slice(0, SHOWN_MAX).map((batch) => <BatchCard key={batch.id} batch={batch} />)}
-      {opened && <BatchResults key={opened.id} batch={opened} />}
     </CardBoard>
   );
+}
+
+function BatchResults({ batch }: { batch: Batch }): Child {
+  const title = <><a href="/batches">Batches</a> / {batch.name === batch.pipeline ? resultTitle(batch) : batch.name}</>;
+  return <section class="board" aria-label="Results"><SlideList place={{ batch: batch.id }} title={title} version={batch.state} /></section>;
 }
 
 function BatchCard({ batch }: { batch: Batch }): Child {
@@ -63,7 +66,7 @@ function BatchCard({ batch }: { batch: Batch }): Child {
       <p class="batch-summary">{summary}</p>
       {failures.length > 0 && <ul class="failures">{failures.map(failure)}{failed > failures.length && <li class="muted">and {count(failed - failures.length)} more in the run list</li>}</ul>}
       <div class="actions">
-        {batch.runs.total <= RESULTS_SHOWN_MAX && <Button onClick={() => setParameters({ results: id })}>Results table</Button>}
+        <Button onClick={() => navigate(`/batches?results=${id}&view=table`)}>Results table</Button>
         <ActionButton label="Download table" run={() => downloadTable({ batches: id }, `${name} ${id}`)} />
         {state !== "running" && failed > 0 && <ActionButton label="Retry failed runs" run={async () => navigate(`/batches/${(await batches.retryFailed(id)).id}`)} />}
         <Button onClick={() => navigate(`/runs?q=${id}`)}>View runs</Button>

@@ -17,7 +17,7 @@ const REGION_SHARE = 0.55;
 const PREPARE_AFTER_MS = 1_000;
 
 /** The address of a run's slide, at its region and with its overlays. */
-export function addressOnSlide(run: Run): string {
+function addressOnSlide(run: Run): string {
   const region = regionOf(run.parameters) as { plane?: { z?: number; t?: number } } | undefined;
   const entries = firstOverlaysOf(run, store.state.pipelines).map((output) => ["overlay", overlayKey(run, output)]);
   const bounds = region && regionBounds(region);

@@ -1,0 +1,41 @@
+// Sorts the points of a plot into groups.
+
+import type { PlotPoint } from "../api/generated.ts";
+import { COLLATOR } from "../files/slide_names.ts";
+
+/** So many different numbers are doses or grades, and so groups. */
+const NUMERIC_GROUPS_MAX = 6;
+
+export interface Group {
+  name: string;
+  points: PlotPoint[];
+  median: number;
+}
+
+function medianOf(points: PlotPoint[]): number {
+  const sorted = points.map(({ y }) => y).sort((one, other) => one - other);
+  const middle = (sorted.length - 1) / 2;
+  return ((sorted[Math.floor(middle)] ?? 0) + (sorted[Math.ceil(middle)] ?? 0)) / 2;
+}
+
+function inOrder(one: PlotPoint, other: PlotPoint): number {
+  if (one.x_number !== undefined && other.x_number !== undefined) return one.x_number - other.x_number;
+  return Number(one.x === "") - Number(other.x === "") || COLLATOR.compare(one.x, other.x);
+}
+
+/** As in filters, `Control` is `control`. Slides without a value come last. */
+export function groupsOf(points: PlotPoint[]): Group[] {
+  const groups = new Map<string, PlotPoint[]>();
+  for (const point of [...points].sort(inOrder)) {
+    const key = point.x.toLowerCase();
+    if (!groups.has(key)) groups.set(key, []);
+    groups.get(key)?.push(point);
+  }
+  return [...groups.values()].map((all) => ({ name: all[0]?.x ?? "", points: all, median: medianOf(all) }));
+}
+
+export function isAgainstNumbers(points: PlotPoint[]): boolean {
+  const numbers = points.flatMap(({ x_number: number }) => number ?? []);
+  const texts = points.filter(({ x }) => x !== "").length - numbers.length;
+  return new Set(numbers).size > NUMERIC_GROUPS_MAX && numbers.length > texts;
+}

@@ -1,0 +1,78 @@
+// The list from which the open slide came, beside it.
+
+import { useLayoutEffect, useRef } from "preact/hooks";
+import { store } from "../services.ts";
+import { onlySlides } from "../studies/selection.ts";
+import { type Child, ErrorText } from "../ui/controls.tsx";
+import { follow } from "../ui/hooks.ts";
+import { Icon } from "../ui/icons.tsx";
+import { namesHidden } from "../ui/privacy.ts";
+import { UploadProgress } from "../upload/uploads_panel.tsx";
+import { cellOf } from "./columns.ts";
+import { useRows } from "./live_rows.ts";
+import type { Rows } from "./rows.ts";
+import { useDrawnPart, useViewport } from "./scrolling.ts";
+import { nameInList, SlideLink } from "./slide_link.tsx";
+import { SlideValues, scoredColumn } from "./slide_values.tsx";
+import { usePlaceInList, type Walk } from "./walk.ts";
+
+const ROW_HEIGHT = 64;
+
+function titleOf({ space, prefix = "" }: Walk["selection"]): string {
+  if (namesHidden.value) return "the list";
+  if (space === undefined) return "the batch";
+  return [space, ...prefix.split("/").slice(0, -1)].join(" / ");
+}
+
+export function ListSidebar({ walk }: { walk: Walk }): Child {
+  const place = usePlaceInList();
+  // A filter on a typed value changes the list from slide to slide.
+  const rows = useRows(onlySlides(walk.selection), String(place.last?.total));
+  return (
+    <nav class="list walked-list" aria-label="Slides and files">
+      <a class="back-link" href={walk.from}>
+        <Icon name="previous" />
+        <span>Back to {titleOf(walk.selection)}</span>
+      </a>
+      <UploadProgress />
+      {!namesHidden.value && <SlideValues walk={walk} rows={rows} place={place.value} />}
+      {!namesHidden.value && <ErrorText text={rows.error} />}
+      <Slides rows={rows} walk={walk} position={place.value?.position} />
+    </nav>
+  );
+}
+
+function Slides({ rows, walk, position }: { rows: Rows; walk: Walk; position: number | undefined }): Child {
+  follow(rows);
+  const scroller = useRef<HTMLDivElement>(null);
+  const viewport = useViewport(scroller);
+  const { indexes, above, below } = useDrawnPart(rows, viewport, ROW_HEIGHT);
+  useLayoutEffect(() => {
+    const element = scroller.current;
+    if (!element || position === undefined) return;
+    const top = position * ROW_HEIGHT;
+    const isInView = top >= element.scrollTop && top + ROW_HEIGHT <= element.scrollTop + element.clientHeight;
+    if (!isInView) element.scrollTop = top - (element.clientHeight - ROW_HEIGHT) / 2;
+  }, [store.state.openId, position, rows.total > 0, viewport.height]);
+  const line = (index: number): Child => {
+    const row = rows.at(index);
+    if (!row) return <li key={index} />;
+    const score = namesHidden.value ? "" : cellOf(row, scoredColumn.value);
+    const name = nameInList(row, index, walk.selection);
+    return (
+      <li key={row.material.id}>
+        <SlideLink
+          row={row}
+          name={name}
+          selection={walk.selection}
+          detail={score && `${scoredColumn.value}: ${score}`}
+        />
+      </li>
+    );
+  };
+  return (
+    <div ref={scroller} class="list-scroller">
+      <ul style={{ gridAutoRows: `${ROW_HEIGHT}px`, paddingBlock: `${above}px ${below}px` }}>{indexes.map(line)}</ul>
+    </div>
+  );
+}

@@ -1,0 +1,45 @@
+// A file's picture and name in a list, as a link that takes the list along.
+
+import type { SelectionRow } from "../api/generated.ts";
+import { Preview } from "../files/preview.tsx";
+import { store } from "../services.ts";
+import type { Query } from "../studies/selection.ts";
+import type { Child } from "../ui/controls.tsx";
+import { namesHidden } from "../ui/privacy.ts";
+import { Badge } from "./badges.tsx";
+import { cellOf } from "./columns.ts";
+import { openOnClick } from "./walk.ts";
+
+/** The path below the list's folder. While names are hidden, the position in the list. */
+export function nameInList(row: SelectionRow, index: number, selection: Query): string {
+  if (namesHidden.value) return `Slide ${index + 1}`;
+  const depth = (selection["prefix"] ?? "").split("/").length - 1;
+  return cellOf(row, "path").split("/").slice(depth).join("/") || row.material.name;
+}
+
+interface Props {
+  row: SelectionRow;
+  name: string;
+  selection: Query;
+  /** Takes the place of the folder. */
+  detail?: string | undefined;
+}
+
+export function SlideLink({ row, name, selection, detail }: Props): Child {
+  const { id } = row.material;
+  const slash = name.lastIndexOf("/");
+  return (
+    <a
+      class="slide-link"
+      href={`/view/${id}`}
+      title={name}
+      aria-current={id === store.state.openId ? "page" : undefined}
+      onClick={openOnClick(selection, id)}
+    >
+      <Preview material={row.material} />
+      <span class="slide-name">{name.slice(slash + 1)}</span>
+      <span class="slide-detail">{detail || name.slice(0, Math.max(0, slash))}</span>
+      <Badge row={row} />
+    </a>
+  );
+}

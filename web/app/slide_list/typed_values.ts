@@ -1,0 +1,50 @@
+// Stores values that people type, and starts a column for them.
+
+import type { AttributeChanges } from "../api/generated.ts";
+import { inputProblem } from "../api/problem.ts";
+import { count, plural } from "../format.ts";
+import { api } from "../services.ts";
+import { openForm } from "../ui/dialog.tsx";
+import { text } from "../ui/dialog_fields.tsx";
+import { attributeOf, type Column, columnOf } from "./columns.ts";
+
+const AT_ONCE = 1_000;
+
+/** An empty value removes the attribute. Throws if a file keeps its old value. */
+export async function storeValue(ids: string[], column: string, value: string): Promise<void> {
+  for (let start = 0; start < ids.length; start += AT_ONCE) {
+    const request = { materials: ids.slice(start, start + AT_ONCE), values: { [attributeOf(column)]: value } };
+    const { refused } = await api.post<AttributeChanges>("/v1/attributes", request);
+    const [reason] = refused.first;
+    if (reason === undefined) continue;
+    const what = ids.length === 1 ? "Not saved" : `Not saved for ${count(refused.count)} of ${count(ids.length)}`;
+    throw inputProblem(what, reason, "");
+  }
+}
+
+/** The server takes names in any letter case, so `score` means the column `Score` if there is one. */
+function columnNamed(typed: string, known: Column[]): string {
+  const name = columnOf(typed.normalize());
+  return known.find((column) => column.name.toLowerCase() === name.toLowerCase())?.name ?? name;
+}
+
+/** The column exists on the server from its first value on. */
+export function askForNewColumn(known: Column[]): Promise<string | undefined> {
+  return openForm({
+    title: "Add a column",
+    text: ["Type its values into the table, or beside each slide. Everybody who sees the sheet sees them."],
+    fields: { name: text("Name", { hint: "Such as Score or Exclude" }) },
+    action: "Add",
+    send: async ({ name }) => columnNamed(name, known),
+  });
+}
+
+export function askForValue(ids: string[], known: Column[]): Promise<unknown> {
+  return openForm({
+    title: `Set a value for ${plural(ids.length, "file")}`,
+    text: ["It replaces what they have in this column. An empty value clears it."],
+    fields: { column: text("Column"), value: text("Value", { optional: true }) },
+    action: "Set",
+    send: ({ column, value }) => storeValue(ids, columnNamed(column, known), value),
+  });
+}

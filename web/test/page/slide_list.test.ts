@@ -1,0 +1,232 @@
+// A whole study without a terminal: from a served folder and a sheet with a row for each animal, to a table.
+
+import assert from "node:assert/strict";
+import { type ChildProcess, spawn } from "node:child_process";
+import { once } from "node:events";
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { after, before, test } from "node:test";
+import type { Browser, Page } from "playwright-core";
+import type { SelectionPage } from "../../app/api/generated.ts";
+import { parseCsv } from "../../app/ui/csv.ts";
+import { launchBrowser } from "./browser.ts";
+import { screenshot } from "./canvas_and_tile_checks.ts";
+import { binary } from "./demo.ts";
+import { reservePort } from "./ports.ts";
+import { assertAccessible, chooseFiles, download, press, scriptErrors, submit, visit } from "./shared_steps.ts";
+import { makeTiff } from "./tiled_slide_generator.ts";
+import { saw, until } from "./waiting.ts";
+
+const ANIMALS = { M1: "control", M2: "treated", M3: "Control", M10: "treated" };
+const LIVERS = Object.keys(ANIMALS).map((animal) => `${animal}_liver.svs`);
+const SHEET = `Animal,Group,Dose (mg/kg),Notes\n${Object.entries(ANIMALS)
+  .map(([animal, group], at) => `${animal},${group},${group === "treated" ? 10 : 0},${at === 1 ? "fold at edge" : ""}`)
+  .join("\n")}\n`;
+
+const folder = mkdtempSync(join(tmpdir(), "microtome-list-"));
+let program: ChildProcess;
+let server: string;
+let browser: Browser;
+let page: Page;
+
+function writeSlides(): void {
+  for (const [nth, organ] of ["liver", "skin"].entries()) {
+    mkdirSync(join(folder, "mice", organ), { recursive: true });
+    for (const [at, animal] of Object.keys(ANIMALS).entries()) {
+      const right = animal === "M10" ? 900 : 400 + 20 * at;
+      const isTissue = (x: number, y: number): boolean => x > 200 && x < right && y > 200 && y < 800 + nth;
+      writeFileSync(join(folder, "mice", organ, `${animal}_${organ}.svs`), makeTiff({ isTissue, mpp: 2 }));
+    }
+  }
+}
+
+async function selection(query = ""): Promise<SelectionPage> {
+  const response = await fetch(`${server}/v1/selection?space=mice&described=true&${query}`);
+  return (await response.json()) as SelectionPage;
+}
+
+before(async () => {
+  browser = await launchBrowser();
+  writeSlides();
+  const address = `127.0.0.1:${await reservePort()}`;
+  server = `http://${address}`;
+  const words = ["serve", join(folder, "mice"), "--data", join(folder, "data"), "--listen", address, "--no-browser"];
+  program = spawn(binary(), words, { stdio: ["ignore", "ignore", "inherit"] });
+  await until(async () => {
+    const { items = [] } = await selection().catch(() => ({ items: [] }));
+    return saw(items.filter(({ material }) => material.content?.kind === "slide").length) === 8;
+  });
+  page = await visit(browser, server, undefined, { viewport: { width: 1440, height: 900 } });
+});
+
+after(async () => {
+  await browser?.close();
+  if (program?.exitCode === null && program.kill()) await once(program, "exit");
+  rmSync(folder, { recursive: true });
+});
+
+function shows(...names: string[]): Promise<void> {
+  return until(async () => String(saw(await page.locator(".slide-name").allInnerTexts())) === String(names));
+}
+
+async function search(text: string, ...names: string[]): Promise<void> {
+  await page.getByRole("searchbox", { name: "Search" }).fill(text);
+  await shows(...names);
+}
+
+async function storedScores(): Promise<string> {
+  return String((await selection("prefix=liver/")).items.map(({ cells }) => cells["Score"] ?? "-"));
+}
+
+test("the page starts at the gallery, in natural order", async () => {
+  await shows(...LIVERS, ...LIVERS.map((name) => name.replace("liver", "skin")));
+  assert.equal(new URL(page.url()).pathname, "/spaces/mice/");
+  await page.locator(".gallery img").nth(7).waitFor();
+  await assertAccessible(page);
+  await screenshot(page, "list-gallery");
+});
+
+test("a row reaches all slides of its animal, and words and values find them", async () => {
+  await press(page, "More");
+  await chooseFiles(page, "Attach a sheet", { name: "animals.csv", mimeType: "text/csv", buffer: Buffer.from(SHEET) });
+  await press(page, "Attach to 8 files");
+  await page.locator("dialog").waitFor({ state: "detached" });
+  await search("m1 ", "M1_liver.svs", "M1_skin.svs");
+  await search("fold LIVER", "M2_liver.svs");
+  await search("Dose (mg/kg) > 5 and path contains skin", "M2_skin.svs", "M10_skin.svs");
+  await search("liver", ...LIVERS);
+  await press(page, "Filter");
+  await page.getByLabel("Column", { exact: true }).selectOption("Group");
+  await page.getByRole("checkbox", { name: "control 2" }).check();
+  await assertAccessible(page);
+  await press(page, "Done");
+  await page.reload();
+  await shows("M1_liver.svs", "M3_liver.svs");
+  await press(page, "Remove Group: control");
+  await page.getByRole("navigation", { name: "Folders" }).getByRole("link", { name: "liver 4" }).click();
+  await search("", ...LIVERS);
+  await page.waitForURL(`${server}/spaces/mice/liver/`);
+});
+
+test("slide after slide is scored by keyboard, and a cell is corrected", async () => {
+  await page.getByRole("link", { name: "M1_liver.svs" }).click();
+  await press(page, "Add a column");
+  await submit(page, { Name: "Score" });
+  for (const [at, score] of ["0", "2", "1", "33"].entries()) {
+    await page.locator(".stepper", { hasText: `${at + 1} of 4` }).waitFor();
+    await page.locator("#value-Score:focus:not([readonly])").waitFor();
+    await page.keyboard.type(`${score}\n`);
+  }
+  await page.getByText("The list has no further slide").waitFor();
+  assert.equal(await storedScores(), "0,2,1,33");
+  await shows(...LIVERS);
+  await assertAccessible(page);
+  await screenshot(page, "list-scoring");
+  await page.getByRole("link", { name: "Back to mice / liver" }).click();
+  await press(page, "Table");
+  await page.getByLabel("Score of M3_liver.svs").focus();
+  await page.keyboard.press("Enter");
+  await page.keyboard.type("3\n");
+  await until(async () => saw(await storedScores()) === "0,2,1,3");
+});
+
+test("a value that does not arrive says so, and ticked slides get one value", async () => {
+  await page.route("**/v1/attributes", (route) => route.fulfill({ status: 403, body: "" }));
+  await page.getByLabel("Score of M1_liver.svs").fill("9");
+  await page.keyboard.press("Enter");
+  await page.getByText("Score of M1_liver.svs is not saved").waitFor();
+  await page.unrouteAll();
+  await page.locator(".value-input[aria-invalid=true]").press("Escape");
+  assert.equal(await page.getByLabel("Score of M1_liver.svs").inputValue(), "0");
+  await page.getByLabel("Select M1_liver.svs").check();
+  await page.getByLabel("Select M3_liver.svs").click({ modifiers: ["Shift"] });
+  await press(page, "Set a value");
+  await submit(page, { Column: "Reader", "Value (optional)": "Ada" });
+  await page.getByLabel("Reader of M1_liver.svs").waitFor();
+  assert.equal((await selection("filter=Reader=Ada")).total, 3);
+  await press(page, "Select none");
+});
+
+test("the slides are analysed and compared, the outlier is opened, and the table is downloaded", async () => {
+  await press(page, "Analyse 4 slides");
+  await press(page, "Start the batch");
+  await page.locator("[data-state=done]", { hasText: "4 done" }).waitFor();
+  await page.goBack();
+  assert.match(await page.locator("[data-column='tissue.fraction']").first().innerText(), /^0\.\d{1,3}$/);
+  await assertAccessible(page);
+  await screenshot(page, "list-table");
+  await press(page, "Plot");
+  await page.getByLabel("By", { exact: true }).selectOption("Group");
+  await until(async () => {
+    const labels = await page.locator(".plot-group text").allTextContents();
+    return String(saw(labels)) === "control,2 slides,treated,2 slides";
+  });
+  await assertAccessible(page);
+  await screenshot(page, "list-plot");
+  const plot = page.url();
+  const dots = page.locator(".plot-drawing circle");
+  const heights = await dots.evaluateAll((all) => all.map((dot) => Number(dot.getAttribute("cy"))));
+  await dots.nth(heights.indexOf(Math.min(...heights))).click();
+  await page.locator(".slide-link[aria-current]", { hasText: "M10_liver.svs" }).waitFor();
+  await page.goBack();
+  assert.equal(page.url(), plot);
+  await dots.first().waitFor();
+  await press(page, "More");
+  const [titles = [], ...lines] = parseCsv(readFileSync(await download(page, "Download table"), "utf8").trim());
+  const column = (title: string): unknown[] => lines.map((line) => line[titles.indexOf(title)]);
+  assert.deepEqual(column("Group"), Object.values(ANIMALS));
+  assert.deepEqual(column("Score"), ["0", "2", "1", "3"]);
+  assert.ok(column("tissue.fraction").every((fraction) => Number(fraction) > 0));
+});
+
+test("hidden names leave numbered pictures, and a phone shows slides first", async () => {
+  await page.goto(`${server}/spaces/mice/liver/?view=table`);
+  await shows(...LIVERS);
+  await press(page, "Hide labels, names and case numbers");
+  await shows("Slide 1", "Slide 2", "Slide 3", "Slide 4");
+  assert.doesNotMatch(await page.locator(".boards").innerText(), /liver|mice|control/);
+  await press(page, "Hide labels, names and case numbers");
+  const phone = await visit(browser, `${server}/spaces/mice/`, undefined, { viewport: { width: 390, height: 800 } });
+  const first = await phone.locator(".gallery .thumb").first().boundingBox();
+  assert.ok(first && first.y < 300, `the first picture is at ${first?.y}`);
+  await press(phone, "Folders");
+  await phone.getByRole("link", { name: "skin 4" }).waitFor();
+  await assertAccessible(phone);
+  await screenshot(phone, "list-phone");
+  await phone.context().close();
+});
+
+test("100,000 slides scroll without pages, and Back returns to the same place", async () => {
+  // The server's offsets have a test in the core. Here a mock repeats one real row, which the reader may not change.
+  const real = await selection("limit=1");
+  const [row] = real.items;
+  assert.ok(row);
+  await page.route(/\/v1\/selection\?.*offset=/, (route) => {
+    const offset = Number(new URL(route.request().url()).searchParams.get("offset"));
+    const items = Array.from({ length: 100 }, (_, at) => ({
+      material: { ...row.material, id: `m-${offset + at}`, state: "unavailable", source: undefined },
+      cells: { path: `${offset + at + 1}.svs` },
+    }));
+    return route.fulfill({ json: { ...real, items, offset, total: 100_000, slides: 100_000, may_upload: false } });
+  });
+  await page.goto(`${server}/spaces/mice/`);
+  await page.getByText(/^100.000 slides$/).waitFor();
+  const pictures = await page.locator(".gallery .thumb").evaluateAll((all) => {
+    return all.filter((picture) => picture.getBoundingClientRect().bottom <= innerHeight).length;
+  });
+  assert.ok(pictures >= 24, `${pictures} pictures`);
+  await page.locator(".gallery .chip", { hasText: "Offline" }).first().waitFor();
+  await press(page, "More");
+  assert.doesNotMatch(await page.locator("dialog").innerText(), /Upload|Attach|Add a column/);
+  await page.keyboard.press("Escape");
+  await page.locator(".list-scroller").evaluate((list) => list.scrollTo(0, list.scrollHeight));
+  const last = page.getByRole("link", { name: "100000.svs" });
+  const place = await last.boundingBox();
+  assert.ok((await page.locator(".gallery li").count()) < 100);
+  await last.click();
+  await page.waitForURL(/view\/m-99999/);
+  await page.goBack();
+  assert.deepEqual(await last.boundingBox(), place);
+  assert.deepEqual(scriptErrors, []);
+});
