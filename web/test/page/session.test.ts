@@ -74,7 +74,7 @@ test("tabs that need a new token together refresh it once", async () => {
   });
   await page.evaluate((login) => (localStorage["microtome.login"] = JSON.stringify({ ...login, access: "expired" })), old);
   await Promise.all([...addresses].map(([tab, address]) => tab.goto(address)));
-  for (const tab of [page, second]) await tab.locator(".card:visible").getByText("Miller HE.tif").waitFor();
+  for (const tab of [page, second]) await tab.locator(".slide-link:visible").getByText("Miller HE.tif").waitFor();
   assert.equal(refreshes, 1);
   assert.notEqual((await storedLogin()).refresh, old.refresh);
   await context.unroute("**/v1/login/refresh");
@@ -135,6 +135,7 @@ test("an upload whose node dies says so, and begins again on another node", asyn
     await cluster.kill(failing);
     await route.continue();
   });
+  await page.getByRole("link", { name: "Cases", exact: true }).click();
   await chooseFiles(page, "Upload", { name: "new.tif", mimeType: "image/tiff", buffer: Buffer.from(smallSlide()) });
   const upload = page.locator(".upload-row", { hasText: "is not responding" });
   await upload.waitFor();
