@@ -54,7 +54,7 @@ export function Plot({ rows, columns, version }: { rows: Rows; columns: Column[]
   const points = loaded.value?.points ?? [];
   const titles = { x: titleOf(against), y: titleOf(plot) };
   const chooseNumber = (name: string): void => setParameters({ plot: name });
-  const chooseOther = (name: string): void => setParameters({ against: name });
+  const chooseOther = (name: string): void => setParameters({ plot, against: name });
   return (
     <div class="plot">
       <div class="plot-controls">

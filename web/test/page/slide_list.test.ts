@@ -169,8 +169,9 @@ test("the slides are analysed and compared, the outlier is opened, and the table
   const heights = await dots.evaluateAll((all) => all.map((dot) => Number(dot.getAttribute("cy"))));
   await dots.nth(heights.indexOf(Math.min(...heights))).click();
   await page.locator(".slide-link[aria-current]", { hasText: "M10_liver.svs" }).waitFor();
+  await page.waitForURL(/#x=/);
   await page.goBack();
-  assert.equal(page.url(), plot);
+  await page.waitForURL(plot);
   await dots.first().waitFor();
   await press(page, "More");
   const [titles = [], ...lines] = parseCsv(readFileSync(await download(page, "Download table"), "utf8").trim());
