@@ -257,7 +257,8 @@ test("a batch has one table and one download", async () => {
   await screenshot(admin, "54-batch-results");
   await press(admin, "More");
   const [titles = [], ...rows] = readCsv(await download(admin, "Download table"));
-  assert.deepEqual(rows.map((cells) => cells[titles.indexOf("tissue.fraction")]).sort(), ["", quarter, half]);
+  const column = titles.findIndex((title) => /(^|\.)fraction$/.test(title));
+  assert.deepEqual(rows.map((cells) => cells[column]).sort(), ["", quarter, half], String(titles));
   await press(admin, "Tissue Fraction");
   await row(admin, "S26-7").getByRole("link").press("Enter");
   await admin.getByRole("link", { name: "Back to the batch" }).waitFor({ state: "attached" });
