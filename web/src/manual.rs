@@ -81,6 +81,7 @@ const PAGES: &[(&str, &str)] = pages![
     "serve.md",
     "settings.md",
     "shares.md",
+    "slide-list.md",
     "sources.md",
     "spaces.md",
     "swift.md",
