@@ -25,10 +25,10 @@ use driver::Driver;
 use futures_util::{StreamExt, stream};
 use generator::Generator;
 use probes::{Form, Probe, events::EventStreams};
-use std::env;
+use std::{env, ops::Range};
 use steps::{Action, Step};
 use violations::{Violations, mismatch, variant};
-use world::{PEOPLE, World};
+use world::{Hide, PEOPLE, Place, Scope, Target, World};
 
 /// Together they reach all [situations]. If they no longer do, the failure names others.
 const SHORT_FORM_SEEDS: [u64; 2] = [163, 166];
@@ -48,6 +48,7 @@ async fn every_credential_gets_what_the_model_allows_and_no_more() {
     // Each prints its violations when it is dropped.
     let failed: Vec<_> = histories.iter().filter(|it| !it.has_passed).map(|it| it.seed).collect();
     assert!(failed.is_empty(), "the histories with the seeds {failed:?} differ from the model");
+    assert!(form == Form::Long || histories.iter().any(|it| it.reading_links > 0), "no reader is under a policy");
     let missing = situations::missing(histories.iter().map(|history| &history.world));
     assert!(
         form == Form::Long || missing.is_empty(),
@@ -62,6 +63,7 @@ struct History {
     /// One for each step.
     lines: Vec<String>,
     violations: Violations,
+    reading_links: usize,
     has_passed: bool,
 }
 
@@ -70,7 +72,14 @@ impl History {
         let relays = seed % 2 == 1;
         let mut driver = Driver::start(relays).await;
         let world = World::initial();
-        let mut history = Self { seed, world, lines: Vec::new(), violations: Violations::default(), has_passed: false };
+        let mut history = Self {
+            seed,
+            world,
+            lines: Vec::new(),
+            violations: Violations::default(),
+            reading_links: 0,
+            has_passed: false,
+        };
         let (mut generator, mut events) = (Generator::new(seed), EventStreams::default());
         while let Some(step) = generator.next_step(&history.world) {
             history.take(&mut driver, &step).await;
@@ -82,8 +91,26 @@ impl History {
             Probe::new(&driver, &history.world, credential, &history.violations).ask_everything(&routes, form).await;
         }
         events.check(&driver, &history.world, &history.violations).await;
+        for credential in history.add_reading_links(&mut driver).await {
+            Probe::new(&driver, &history.world, credential, &history.violations).ask_everything(&routes, form).await;
+        }
         history.has_passed = history.violations.report().is_empty();
         history
+    }
+
+    /// Returns the new credentials. The model knows them only as links that their readers could have made themselves.
+    async fn add_reading_links(&mut self, driver: &mut Driver) -> Range<usize> {
+        let earlier = self.world.credentials.len();
+        for credential in 0..earlier {
+            let links = Probe::new(driver, &self.world, credential, &self.violations).open_reading_links().await;
+            for (space, secret) in links {
+                let scope = Scope::Link(Target::Place(Place::Space(space)), Hide::Nothing);
+                self.world.add_credential(self.world.credentials[credential].person, scope, Some(credential));
+                driver.secrets.push(secret);
+            }
+        }
+        self.reading_links = self.world.credentials.len() - earlier;
+        earlier..self.world.credentials.len()
     }
 
     async fn take(&mut self, driver: &mut Driver, step: &Step) {

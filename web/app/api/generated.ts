@@ -94,6 +94,8 @@ export type AnySchema =
   | CreatedConsultation
   | LoginOptions
   | BrowserLogin
+  | LinkedSlides
+  | ReadingLink
   | SentConsultation
   | BrowserKey
   | AttachReport
@@ -1480,6 +1482,21 @@ export interface BrowserLogin {
   state: string;
   url: string;
   verifier: string;
+}
+export interface LinkedSlides {
+  items: LinkedSlide[];
+  next_cursor?: string;
+}
+export interface LinkedSlide {
+  id: MaterialId;
+  path: string;
+}
+export interface ReadingLink {
+  hide: Redaction;
+  key: string;
+  may_upload: boolean;
+  slide?: MaterialId;
+  space: string;
 }
 export interface SentConsultation {
   answered: boolean;

@@ -1,6 +1,7 @@
 //! Shares: links that give read access to files. A link works only while its creator may still share its target.
 
 pub(crate) mod apply;
+pub mod browsing;
 pub mod commands;
 pub mod consultations;
 pub mod file_tree;

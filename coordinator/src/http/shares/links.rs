@@ -3,7 +3,7 @@
 //! The redirect keeps the link's token, and the node asks what the path leads to. A material token would also give
 //! access to the material's annotations, and would hide nothing.
 
-use super::dicom_search;
+use super::{dicom_search, gallery};
 use crate::{
     core::{
         command::Command,
@@ -48,6 +48,10 @@ pub(in crate::http) async fn serve(
     OriginalUri(uri): OriginalUri,
     request: Parts,
 ) -> Result<Response, Problem> {
+    // Before the link is checked, so that the page can say that it has ended.
+    if let Some(page) = gallery::redirect_person(&token, &rest, &request) {
+        return Ok(page);
+    }
     let headers = &request.headers;
     let (link, representation) = SharedPath::parse(token, &rest)?;
     let share = valid_share(&app, &link).await?;
@@ -135,7 +139,7 @@ pub(super) fn token_hash(token: &str) -> String {
 }
 
 /// Checks the link's token and records its use.
-async fn valid_share(app: &Arc<App>, link: &SharedPath) -> Result<ValidShare, Problem> {
+pub(super) async fn valid_share(app: &Arc<App>, link: &SharedPath) -> Result<ValidShare, Problem> {
     app.group.linearize_by_lease().await?;
     let share = local_share(app, link)?;
     app.record_use(&share).await.map(|()| share)

@@ -3,7 +3,9 @@
 pub(super) mod consultations;
 mod dicom_search;
 pub(super) mod follower_redirects;
+mod gallery;
 pub(super) mod handlers;
 pub(super) mod links;
 mod listing;
+mod reading_link;
 pub(super) mod routes;

@@ -1,6 +1,6 @@
 //! `/v1/shares`.
 
-use super::handlers;
+use super::{gallery, handlers, reading_link};
 use crate::{
     core::access::Action,
     http::{
@@ -40,6 +40,8 @@ pub(crate) fn api_tag() -> ApiTag {
                 .with([Parameter::path("id", "The share.", SchemaRef::of::<ShareId>(), "share-0123456789abc")])
                 .returns_empty(204, "The link no longer works.")
                 .errors(&[Code::NotFound]),
+            gallery::route(),
+            reading_link::route(),
         ],
     }
 }

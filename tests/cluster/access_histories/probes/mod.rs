@@ -2,6 +2,7 @@
 
 mod consultations;
 pub mod events;
+mod galleries;
 mod links;
 pub mod rest;
 mod s3;
@@ -70,6 +71,7 @@ impl<'a> Probe<'a> {
         self.ask_rest(routes, form).await;
         self.ask_listings().await;
         self.ask_as_guest().await;
+        self.ask_gallery().await;
         self.ask_swift(form).await;
         self.ask_tes(form).await;
         for server in self.servers(form, 0) {
