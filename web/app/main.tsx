@@ -10,11 +10,18 @@ import { reportFailover } from "./frame/failover_notices.ts";
 import { Frame } from "./frame/frame.tsx";
 import { registerServiceWorker } from "./live/service_worker_registration.ts";
 import { startFeeds } from "./live/store_updates.ts";
-import { accountLink, api, batches, isGuest, openMaterial, runs, searches, store } from "./services.ts";
+import { accountLink, api, batches, isGuest, openMaterial, runs, searches, store, visit } from "./services.ts";
 import { keepDrafts } from "./ui/drafts.ts";
+import { followAddress } from "./visits/address.ts";
+import { keepVisit } from "./visits/upkeep.ts";
+import { VisitPage } from "./visits/visit_page.tsx";
 
 keepDrafts();
-render(isGuest ? <GuestPage /> : <Frame />, document.body);
+if (visit) {
+  followAddress(visit);
+  keepVisit(visit);
+  render(<VisitPage visit={visit} />, document.body);
+} else render(isGuest ? <GuestPage /> : <Frame />, document.body);
 if (!isGuest) {
   startFeeds(api, store, runs, batches, openMaterial, searches);
   registerServiceWorker(store);

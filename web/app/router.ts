@@ -28,7 +28,7 @@ const BOARD = /^\/([a-z]+)(?:\/([a-z0-9-]+))?\/?$/;
 
 /** Returns undefined if the path is not a console route. */
 export function parseRoute(path: string): Route | undefined {
-  if (path === "/") return {};
+  if (path === "/" || path === "/shared") return {};
   if (path === "/open") return { lookup: true };
   const material = VIEW.exec(path)?.[1];
   if (material !== undefined) return { material };

@@ -8,6 +8,7 @@ import { MaterialTokens } from "./api/material_tokens.ts";
 import { nodeWays } from "./api/node_ways.ts";
 import { returnFromProvider } from "./api/provider_login.ts";
 import { keepLoggedIn } from "./api/session.ts";
+import { findVisit } from "./api/visit.ts";
 import { Batches } from "./live/batches.ts";
 import { Downloads } from "./live/downloads.ts";
 import { Searches } from "./live/live_search_registry.ts";
@@ -23,7 +24,9 @@ import { startRouter } from "./router.ts";
 import { imageInAddress } from "./viewer/url_fragment.ts";
 
 export const loginFailure = await returnFromProvider();
-export const isGuest = consultationKey() !== undefined || location.pathname === "/consult";
+export const visit = findVisit();
+/** A guest has slides, but no records of them, and no login is used to read them. */
+export const isGuest = visit !== undefined || consultationKey() !== undefined || location.pathname === "/consult";
 takeTokenFromUrl();
 export const accountLink = takeLinkFromUrl();
 export const store = new Store<State>({ ...EMPTY, ...(isGuest && { access: "slide" }) });

@@ -58,6 +58,7 @@ const PAGES: &[&str] = &[
     "/open",
     "/login",
     "/consult",
+    "/shared",
     "/slides",
     "/files",
     "/trash",

@@ -4,8 +4,6 @@ import { signal } from "@preact/signals";
 import type { AnnotationApi } from "../viewer/annotations/server_versions.ts";
 import type { Api } from "./api.ts";
 import type { AnnotationPage, Consultation } from "./generated.ts";
-import { Problem } from "./problem.ts";
-import type { Material, Replica } from "./types.ts";
 
 const KEY = "microtome.consultation";
 
@@ -25,14 +23,6 @@ export async function unlockConsultation(api: Api, passcode: string | undefined)
 
 export function consultedPath(tree: "slides" | "files", name: string): string {
   return `/t/${consultationKey()}/${tree}/${encodeURIComponent(name)}`;
-}
-
-/** The coordinator stands in for the replicas. It redirects each request to a node that has the slide now. */
-export function consultedMaterial(api: Api, id: string): Material {
-  const name = consulted.value?.slides.find((slide) => slide.id === id)?.name;
-  if (name === undefined) throw new Problem(404, "not_found", "Not found", "the case has no such slide", "Choose one from the list.");
-  const replicas: Replica[] = [{ node: "", url: api.server, state: "verified", live: true, generation: 0 }];
-  return { id, name, replicas, state: "ready", created_at: "", media_type: "", size: 0, population: 1, population_live: 1, view: "" };
 }
 
 export function guestAnnotations(api: Api, id: string): AnnotationApi {

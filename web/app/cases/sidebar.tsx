@@ -7,7 +7,7 @@ import type { Material } from "../api/types.ts";
 import { FileCards } from "../files/file_cards.tsx";
 import { inNaturalOrder } from "../files/slide_names.ts";
 import { showSide } from "../frame/sidebars.ts";
-import { isGuest, navigate, openCase, searches, store } from "../services.ts";
+import { isGuest, navigate, openCase, searches, store, visit } from "../services.ts";
 import { type Child, Disclosure, IconButton, Tabs } from "../ui/controls.tsx";
 import { drafts } from "../ui/drafts.ts";
 import { SearchBox } from "../ui/fields.tsx";
@@ -15,6 +15,7 @@ import { follow, useSearch } from "../ui/hooks.ts";
 import { namesHidden } from "../ui/privacy.ts";
 import { dropTarget } from "../upload/file_selection.tsx";
 import { UploadProgress, UploadsPanel } from "../upload/uploads_panel.tsx";
+import { chosenSlides } from "../visits/address.ts";
 import { CaseHeader } from "./case_header.tsx";
 import { finishAndOpenNext } from "./next_case.ts";
 import { CaseNotes, draftName } from "./notes.tsx";
@@ -65,6 +66,7 @@ export function focusSearch(): void {
 }
 
 function sequence(): string[] {
+  if (visit) return chosenSlides.value.map(({ id }) => id);
   const tray = openTray();
   if (tray) return tray.map(({ material }) => material.id);
   const files = openCase.id === undefined ? search.materials.filter(({ material }) => !material.case) : inNaturalOrder(openCase.slides.materials);

@@ -2,7 +2,7 @@
 
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { loadPreview } from "../api/archive.ts";
-import { consultedPath } from "../api/consultation.ts";
+import { guestBase } from "../api/guest_slides.ts";
 import { NO_AUTH } from "../api/material_tokens.ts";
 import { ifAbsent } from "../api/problem.ts";
 import type { Material, SlideInfo } from "../api/types.ts";
@@ -84,7 +84,7 @@ async function load(material: Material, kind: Kind): Promise<string | undefined>
   source.update(holdersOf(material));
   if (isPlainImage(material)) return kind === "label" || material.size > IMAGE_BYTES_MAX ? undefined : pictureAddress(await source.image(`/v1/materials/${id}/file`, signal));
   if (material.origin || (content && content.kind !== "slide")) return undefined;
-  const slide = await source.json<SlideInfo>(isGuest ? `${consultedPath("slides", material.name)}/-/slide` : `/v1/materials/${id}/slide`, signal);
+  const slide = await source.json<SlideInfo>(isGuest ? `${guestBase(material)}/slide` : `/v1/materials/${id}/slide`, signal);
   const path = kind === "label" ? slide.associated.find(({ name }) => name === "label")?.url : thumbnailPath(slide);
   if (path === undefined) return undefined;
   // A damaged profile leaves the colours as they are stored.

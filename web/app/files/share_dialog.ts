@@ -1,4 +1,4 @@
-// Creates share links and S3 key pairs, with which other programs use files.
+// Creates share links and S3 key pairs, with which other people and programs use files.
 
 import type { Api } from "../api/api.ts";
 import type { CreatedShare, CreateShare, Redaction, S3Access, ShareTarget } from "../api/generated.ts";
@@ -22,7 +22,7 @@ function create(api: Api, { label, ...body }: CreateShare): Promise<CreatedShare
 export async function shareFiles(api: Api, target: ShareTarget, name: string, hidden?: Redaction): Promise<void> {
   const created = await openForm({
     title: `Share ${name}`,
-    text: ["The link lets other programs read the files without a login. If it hides anything, it has only the slides.", REVOKING],
+    text: ["Anybody with the link can view the slides in a browser, and download the files, without a login. If it hides anything, it has only the slides.", REVOKING],
     fields: {
       label: text("Purpose", { optional: true }),
       hide: choice("Hide", HIDDEN, hidden),

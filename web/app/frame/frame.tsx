@@ -17,7 +17,7 @@ import { BatchesBoard } from "../runs/batches/batches_board.tsx";
 import { PipelinesBoard } from "../runs/pipelines/pipelines_board.tsx";
 import { RunsBoard } from "../runs/runs_board.tsx";
 import { SchedulesBoard } from "../runs/schedules/schedules_board.tsx";
-import { isGuest, store } from "../services.ts";
+import { isGuest, store, visit } from "../services.ts";
 import { Button, type Child, classes, MessageCard, NavLinks } from "../ui/controls.tsx";
 import { useListener } from "../ui/hooks.ts";
 import { Notices } from "../ui/notices.tsx";
@@ -28,6 +28,8 @@ import { Details } from "../viewer/details/details.tsx";
 import { SlideMessage } from "../viewer/slide_message.tsx";
 import { Viewer } from "../viewer/viewer.tsx";
 import type { ViewerLayout } from "../viewer/viewer_layout.ts";
+import { useEntrance, VisitOffer } from "../visits/entrance.tsx";
+import { VisitGallery, VisitSidebar, visitTitle } from "../visits/gallery.tsx";
 import { ConnectionBanner } from "./connection_banner.tsx";
 import { createShortcuts } from "./shortcut_definitions.ts";
 import { runShortcut } from "./shortcut_listener.ts";
@@ -44,27 +46,30 @@ export function Frame(): Child {
   const [layout, setLayout] = useState<ViewerLayout>();
   const shortcuts = useMemo(() => (layout ? createShortcuts(layout) : []), [layout]);
   useListener("keydown", (event) => access !== "none" && runShortcut(shortcuts, event));
-  const board = access === "none" ? undefined : route.board;
-  const title = dotted(board ? TITLES[board] : material && fileName(material), "Microtome");
+  const entrance = useEntrance();
+  const board = access === "none" || visit ? undefined : route.board;
+  const title = dotted(board ? TITLES[board] : material ? fileName(material) : visit && visitTitle(visit), "Microtome");
   useLayoutEffect(() => void (isRestarting() || (document.title = title)), [title]);
   const isViewing = access !== "none" && openId !== undefined;
   const has = { list: isViewing && (isGuest || access !== "slide"), side: isViewing && (isAdministrator() || problem?.retryable !== false) };
   const [list, side] = [has.list && isSideShown("list"), has.side && isSideShown("side")];
   const messages = <Notices><UploadSummary /></Notices>;
+  const gallery = visit && !isViewing && <VisitGallery visit={visit} />;
   return (
     <div class={classes({ frame: true, "no-list": !list, "no-side": !side })}>
       <TopBar has={has} help={() => showShortcuts(shortcuts)} />
       <ConnectionBanner />
       <IdleLogout />
-      {has.list && (consulted.value ? <GuestSidebar of={consulted.value} /> : <Sidebar />)}
+      {has.list && (visit ? <VisitSidebar visit={visit} /> : consulted.value ? <GuestSidebar of={consulted.value} /> : <Sidebar />)}
       <main class="stage" aria-label="Viewer" onPointerDown={closeDrawers}>
         <Viewer layout={layout} onReady={setLayout} />
-        {access === "none" ? <div class="stage-message"><LoginCard /></div> : isViewing ? <SlideMessage key={openId} /> : !board && <Library />}
-        {!board && messages}
+        {entrance.isPending ? null : access === "none" ? <div class="stage-message"><LoginCard /></div> : isViewing ? <SlideMessage key={openId} /> : !board && !visit && <Library />}
+        {!board && !gallery && messages}
       </main>
       {has.side && layout && <Details layout={layout} />}
-      {board && <main class="boards board-column"><Screen board={board} />{messages}</main>}
-      <DropZone />
+      {board && <main class="boards board-column">{entrance.offer && <VisitOffer link={entrance.offer} />}<Screen board={board} />{messages}</main>}
+      {gallery && <main class="boards board-column">{gallery}{messages}</main>}
+      {!visit && <DropZone />}
     </div>
   );
 }

@@ -1,7 +1,7 @@
 // Decides which panel is beside the slide. There is one at a time, and an open tool takes its place.
 
 import { signal } from "@preact/signals";
-import { isGuest, store } from "../services.ts";
+import { isGuest, store, visit } from "../services.ts";
 
 export type Side = "list" | "side";
 
@@ -10,8 +10,8 @@ const NONE = "none";
 
 /** Below this width the sidebars overlap the slide. Must match the style sheet. */
 const narrow = matchMedia("(max-width: 1100px)");
-// A guest has to see the question.
-const wanted = signal(isGuest ? "list" : remembered());
+// The guest of a consultation has to see the question.
+const wanted = signal(isGuest && !visit ? "list" : remembered());
 narrow.addEventListener("change", () => (wanted.value = remembered()));
 
 /** The key of the tool whose panel is open. */

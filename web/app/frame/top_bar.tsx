@@ -9,11 +9,12 @@ import { Inbox } from "../cases/inbox.tsx";
 import { worklistPath } from "../cases/next_case.ts";
 import { bytes, dotted, plural } from "../format.ts";
 import { isAdministrator } from "../live/identity.ts";
-import { api, isGuest, store } from "../services.ts";
+import { api, isGuest, store, visit } from "../services.ts";
 import { Button, type Child, IconButton, NavLinks } from "../ui/controls.tsx";
 import { useLoad } from "../ui/hooks.ts";
 import type { IconName } from "../ui/icons.tsx";
 import { namesHidden, toggleNames } from "../ui/privacy.ts";
+import { galleryPath } from "../visits/address.ts";
 import { healthSummary } from "./health_summary.ts";
 import { isSideShown, showSide, type Side } from "./sidebars.ts";
 
@@ -31,13 +32,13 @@ export function TopBar({ has, help }: { has: Record<Side, boolean>; help: () => 
   return (
     <header class="top-bar">
       {toggle("list", "list", "List of slides (L)")}
-      <a class="brand" href={isGuest ? "/consult" : "/"} aria-label="Microtome"><img class="logo" src="/favicon.svg" alt="" width={22} height={22} /><span>Microtome</span></a>
+      <a class="brand" href={visit ? galleryPath(visit) : isGuest ? "/consult" : "/"} aria-label="Microtome"><img class="logo" src="/favicon.svg" alt="" width={22} height={22} /><span>Microtome</span></a>
       {access === "full" && <NavLinks kind="sections" label="Sections" links={links} current={current in links ? current : "/runs"} />}
       <div class="cluster">
         {isAdministrator() && <AlertsLink />}
         <Health />
         {me?.user && <Inbox />}
-        {!isGuest && <UserMenu />}
+        {(!isGuest || visit?.kind === "reader") && <UserMenu />}
       </div>
       {access !== "none" && <IconButton icon="hidden" label="Hide labels, names and case numbers" keys="Z" class="tool privacy" aria-pressed={namesHidden.value} onClick={toggleNames} />}
       <IconButton icon="help" label="Keyboard shortcuts (?)" onClick={help} />

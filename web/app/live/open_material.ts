@@ -2,7 +2,7 @@
 
 import type { Api } from "../api/api.ts";
 import { startRestore } from "../api/archive.ts";
-import { consultedMaterial, consultedPath } from "../api/consultation.ts";
+import { guestBase, guestMaterial } from "../api/guest_slides.ts";
 import { MaterialTokens, NO_AUTH, type TokenProvider } from "../api/material_tokens.ts";
 import { asProblem, Problem } from "../api/problem.ts";
 import type { Material, SlideInfo } from "../api/types.ts";
@@ -115,7 +115,7 @@ export class OpenMaterial {
   private async refresh(id: string, tokenProvider: TokenProvider, signal: AbortSignal): Promise<void> {
     let material: Material;
     try {
-      material = this.isGuest ? consultedMaterial(this.api, id) : await this.api.get<Material>(`/v1/materials/${id}`);
+      material = this.isGuest ? guestMaterial(this.api, id) : await this.api.get<Material>(`/v1/materials/${id}`);
     } catch (thrown) {
       if (!signal.aborted) this.showFailure(asProblem(thrown, this.api.server));
       return;
@@ -162,7 +162,7 @@ export class OpenMaterial {
     const { image } = this;
     const isWanted = (): boolean => !signal.aborted && image === this.image;
     try {
-      const base = this.isGuest ? `${consultedPath("slides", name)}/-` : `/v1/materials/${id}`;
+      const base = this.isGuest ? guestBase({ id, name }) : `/v1/materials/${id}`;
       const slide = await this.source.json<SlideInfo>(`${base}/slide?holes=true${image ? `&image=${image}` : ""}`, signal);
       const shown = this.store.state.slide;
       // The node has not heard of the correction yet.

@@ -39,6 +39,8 @@ test("a slide, a case and a space are shared, and a link is revoked", async () =
   await page.getByText("Share outside the team").click();
   const link = await share("QuPath");
   await page.goto(link);
+  await page.getByRole("link", { name: "Files to download" }).click();
+  await page.getByRole("heading", { name: "Index of /" }).waitFor();
   const file = await page.getByRole("link", { name: slide?.name ?? "" }).getAttribute("href");
   assert.equal((await (await fetch(link + file)).arrayBuffer()).byteLength, slide?.size);
 

@@ -1,7 +1,8 @@
 // The slides of a case as they lie on its tray, for its team and for a guest.
 
-import { consulted, consultedMaterial } from "../../api/consultation.ts";
+import { consulted } from "../../api/consultation.ts";
 import type { Consultation, FoundCase, FoundMaterial, SlideIntake } from "../../api/generated.ts";
+import { guestMaterial } from "../../api/guest_slides.ts";
 import { NEEDS_A_CASE, type SearchPage } from "../../api/search.ts";
 import type { Material } from "../../api/types.ts";
 import { COLLATOR, inNaturalOrder } from "../../files/slide_names.ts";
@@ -68,7 +69,7 @@ function trayOfGuest({ slides }: Consultation): TraySlide[] {
   const seen = seenByGuest();
   const tray = inTrayOrder(
     slides.map(({ id, block = "", stain = "", mismatch = false, rescanned = false }) => ({
-      material: consultedMaterial(api, id),
+      material: guestMaterial(api, id),
       intake: { mismatch, pending: false, readings: [] },
       block,
       stain,

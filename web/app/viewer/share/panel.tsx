@@ -6,7 +6,7 @@ import { findMaterials } from "../../api/search.ts";
 import type { Material } from "../../api/types.ts";
 import { SHARE_ACTION, shareFiles } from "../../files/share_dialog.ts";
 import { copyLink } from "../../frame/connection_banner.tsx";
-import { api, isGuest, store } from "../../services.ts";
+import { api, isGuest, store, visit } from "../../services.ts";
 import { Button, type Child, Disclosure } from "../../ui/controls.tsx";
 import { useSending } from "../../ui/dialog.tsx";
 import { Labelled, Select } from "../../ui/fields.tsx";
@@ -44,7 +44,7 @@ export function SharePanel({ pane, layout }: PaneProps): Child {
       <Button aria-disabled={isSending} onClick={save}>{isSending ? "Loading the details …" : "Save a picture"}</Button>
       <Button aria-disabled={isSending} onClick={() => send(copy)}>Copy a picture</Button>
       <Button onClick={() => window.print()}>Print</Button>
-      {!isGuest && <Button onClick={copyLink}>Copy the link</Button>}
+      {(!isGuest || visit) && <Button onClick={copyLink}>Copy the link</Button>}
       {!isGuest && (
         <Disclosure kind="versions" title="Share outside the team">
           <div class="control-group">
