@@ -27,7 +27,7 @@ import { eventually } from "./waiting.ts";
 const PHONE = { viewport: { width: 390, height: 844 }, hasTouch: true, isMobile: true };
 const PLAIN = makeTiff({ isTissue: isInL, mpp: 0.5 });
 /** In the names of the folders, slides and report of the space `exam`, and in its mark. */
-const SECRET = /melanoma|naevus|Doe/i;
+const SECRET = /melanoma|naevus|Lovelace/i;
 
 const cluster = new AuthCluster();
 let browser: Browser;
@@ -169,9 +169,9 @@ test("a teacher gives a class a link without labels, and a student opens it on a
 
 test("a reader from whom names are hidden browses and views, and no answer has a name", async () => {
   await addSpace("exam", { ann: "reader", ben: "reader" }, { hide: "identifiers" });
-  const sent = await put("exam", "melanoma/Doe 1.svs", labelled);
-  const other = await put("exam", "naevus/Doe 2.svs");
-  await put("exam", "Doe.txt", Buffer.from("melanoma"));
+  const sent = await put("exam", "melanoma/Lovelace 1.svs", labelled);
+  const other = await put("exam", "naevus/Lovelace 2.svs");
+  await put("exam", "Lovelace.txt", Buffer.from("melanoma"));
   const feature = { type: "Feature", geometry: { type: "Point", coordinates: [9, 9] }, properties: { name: "naevus" } };
   await cluster.call("POST", `/v1/materials/${sent}/annotations`, { changes: [{ id: "answer", feature }] });
 
@@ -194,7 +194,8 @@ test("a reader from whom names are hidden browses and views, and no answer has a
   await ann.waitForURL(/\/view\/m-[0-9a-f]{16}\?space=exam#x=2000&y=1500/);
   await ann.locator(".scale-bar").first().waitFor();
   await assertOnlyTissue(ann);
-  assert.doesNotMatch(received.join("\n") + (await ann.content()), SECRET);
+  const telling = [...received, await ann.content()].filter((text) => SECRET.test(text));
+  assert.deepEqual(telling, []);
 
   // Classmates can pass an address on.
   const ben = await visit(browser, ann.url(), "ben");
@@ -222,17 +223,17 @@ test("a reader from whom names are hidden browses and views, and no answer has a
 test("an open page follows the policy, and a writer under one can still upload", async () => {
   await addSpace("study", { ann: "reader", ben: "writer" }, { hide_from: { [users.get("ben") ?? ""]: "label" } });
   await cluster.call("PATCH", "/v1/spaces/study", { hide: "label" });
-  const slide = await put("study", "Doe.svs");
+  const slide = await put("study", "Lovelace.svs");
 
   const ben = await visit(browser, `${cluster.server}/spaces/study`, "ben");
   await press(ben, "View the slides");
-  await expectNames(ben, ["Doe.svs"]);
+  await expectNames(ben, ["Lovelace.svs"]);
   await press(ben, "Upload");
   await ben.getByRole("button", { name: "View the slides" }).waitFor();
   await ben.context().close();
 
   const ann = await visit(browser, `${cluster.server}/spaces/study`, "ann");
-  await expectNames(ann, ["Doe.svs"]);
+  await expectNames(ann, ["Lovelace.svs"]);
   await cluster.call("PATCH", "/v1/spaces/study", { hide: "identifiers" });
   await ann.getByText("1 slide, without labels and names").waitFor();
   assert.doesNotMatch(await ann.content(), SECRET);
@@ -273,7 +274,7 @@ test("the list of a link goes on after a cursor, and ends without naming a hidde
     expires_in_s: 600,
   });
   for (const key of ["a.svs", "b.svs"]) await put("many", key);
-  await put("many", "c Doe.txt", Buffer.from("No slide"));
+  await put("many", "c Lovelace.txt", Buffer.from("No slide"));
   const list = (cursor?: string): Promise<LinkedSlides> =>
     cluster.call("POST", "/v1/link/slides", { key: path.split("/")[2], cursor });
   const paths = async (cursor?: string): Promise<string[]> => (await list(cursor)).items.map((slide) => slide.path);
