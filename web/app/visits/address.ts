@@ -5,13 +5,14 @@ import { endVisit, LINK_PAGE, linkInAddress, spaceInAddress, type Visit, visited
 import { folderPath, parseFolderPath } from "../files/folder_path.ts";
 import { parameter, parameters } from "../router.ts";
 import { store } from "../services.ts";
-import { type Choice, choose } from "./choice.ts";
+import { type Choice, choose, ordered } from "./choice.ts";
 
 const EVERYTHING: Choice = { folder: "", words: "" };
 
 /** That of the gallery, or of the gallery from which the open slide was reached. */
 export const choice = signal(EVERYTHING);
-export const chosenSlides = computed(() => choose(visitedSlides.value?.values() ?? [], choice.value));
+export const orderedSlides = computed(() => ordered(visitedSlides.value?.values() ?? []));
+export const chosenSlides = computed(() => choose(orderedSlides.value, choice.value));
 
 export function galleryPath(visit: Visit, { folder, words }: Choice = EVERYTHING): string {
   const query = new URLSearchParams(words ? { q: words } : {});

@@ -9,15 +9,20 @@ export interface Choice {
   words: string;
 }
 
-/** The slides in the folder and below it whose paths have all the words, with M2 before M10. */
-export function choose(slides: Iterable<VisitedSlide>, { folder, words }: Choice): VisitedSlide[] {
+/** Puts M2 before M10. */
+export function ordered(slides: Iterable<VisitedSlide>): VisitedSlide[] {
+  return [...slides].sort((one, other) => COLLATOR.compare(one.path, other.path));
+}
+
+/** The slides in the folder and below it whose paths have all the words. */
+export function choose(slides: readonly VisitedSlide[], { folder, words }: Choice): VisitedSlide[] {
   const wanted = folded(words).split(/\s+/);
   const isChosen = ({ path }: VisitedSlide): boolean => {
     if (!path.normalize().startsWith(folder.normalize())) return false;
     const text = folded(path);
     return wanted.every((word) => text.includes(word));
   };
-  return [...slides].filter(isChosen).sort((one, other) => COLLATOR.compare(one.path, other.path));
+  return slides.filter(isChosen);
 }
 
 /** The folders directly in `folder`, each with the number of these slides that are in or below it. */

@@ -3,15 +3,15 @@
 import { useState } from "preact/hooks";
 import { consulted } from "../../api/consultation.ts";
 import { findMaterials } from "../../api/search.ts";
-import { visitedSlides } from "../../api/visit.ts";
 import { openTray, trayLabel } from "../../cases/tray/tray_slides.ts";
 import { dotted } from "../../format.ts";
-import { api, isGuest, store } from "../../services.ts";
+import { api, isGuest, store, visit } from "../../services.ts";
 import { Button, type Child, IconButton } from "../../ui/controls.tsx";
 import { Labelled, SearchInput, Slider } from "../../ui/fields.tsx";
 import { follow, useLoad, useRetry } from "../../ui/hooks.ts";
 import { attempt } from "../../ui/notices.tsx";
 import { caseNameOf, fileName, namesHidden } from "../../ui/privacy.ts";
+import { orderedSlides } from "../../visits/address.ts";
 import { choose } from "../../visits/choice.ts";
 import type { Pane } from "../pane.tsx";
 import type { PaneProps } from "../pane_controls.tsx";
@@ -64,7 +64,7 @@ function SlideChoice({ pick }: { pick: (id: string) => void }): Child {
 async function findCandidates(q: string): Promise<[id: string, label: string][]> {
   const [linked, { material: open, access }] = [/\/view\/([a-z0-9-]+)/.exec(q)?.[1], store.state];
   if (linked) return [[linked, "The slide of this link"]];
-  if (visitedSlides.value) return choose(visitedSlides.value.values(), { folder: "", words: q }).slice(0, ROWS_MAX).map(({ id, path }) => [id, fileName({ id, name: path })]);
+  if (visit) return choose(orderedSlides.value, { folder: "", words: q }).slice(0, ROWS_MAX).map(({ id, path }) => [id, fileName({ id, name: path })]);
   if (consulted.value) return (openTray() ?? []).map((slide) => [slide.material.id, trayLabel(slide)]);
   if (access !== "full") return open ? [[open.id, fileName(open)]] : [];
   const filters = [...(open?.case ? [{ case: open.case, sort: "name" }] : []), {}];
