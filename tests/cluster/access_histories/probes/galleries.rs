@@ -49,6 +49,10 @@ impl Probe<'_> {
     /// Returns the links that the credential gets, each with its space. Only readers under a policy may get any.
     pub async fn open_reading_links(&self) -> Vec<(usize, Secret)> {
         let mut links = Vec::new();
+        // A signed request goes to S3, whatever its path.
+        if matches!(self.secret, Secret::KeyPair { .. }) {
+            return links;
+        }
         for space in 0..SPACES {
             let verdict = allow_if(self.reads_under_policy(Place::Space(space)));
             let answer = self.open_reading_link(json!({"space": space_name(space)}), verdict).await;
