@@ -67,7 +67,7 @@ export function Frame(): Child {
         {!board && !gallery && messages}
       </main>
       {has.side && layout && <Details layout={layout} />}
-      {board && <main class="boards board-column">{entrance.offer && <VisitOffer link={entrance.offer} />}<Screen board={board} />{messages}</main>}
+      {board && <main class={classes({ "boards board-column": true, "may-visit": entrance.isPending || entrance.offer })}>{entrance.offer && <VisitOffer link={entrance.offer} />}<Screen board={board} />{messages}</main>}
       {gallery && <main class="boards board-column">{gallery}{messages}</main>}
       {!visit && <DropZone />}
     </div>

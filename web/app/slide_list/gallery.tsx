@@ -1,17 +1,12 @@
 // A list as pictures.
 
-import { useRef } from "preact/hooks";
 import type { Child } from "../ui/controls.tsx";
 import { follow } from "../ui/hooks.ts";
 import { type Column, cellText } from "./columns.ts";
+import { PictureGrid } from "./pictures.tsx";
 import type { Rows } from "./rows.ts";
-import { useDrawnPart, useRememberedPlace, useViewport } from "./scrolling.ts";
 import { nameInList, SlideLink } from "./slide_link.tsx";
 import { TickBox, type Ticks } from "./ticks.tsx";
-
-/** In pixels, with the gap around a picture. */
-const CARD_WIDTH_MIN = 160;
-const CARD_HEIGHT = 176;
 
 interface Props {
   rows: Rows;
@@ -22,11 +17,6 @@ interface Props {
 
 export function Gallery({ rows, ticks, sortedBy }: Props): Child {
   follow(rows);
-  const scroller = useRef<HTMLDivElement>(null);
-  const viewport = useViewport(scroller);
-  const perLine = Math.max(2, Math.floor(viewport.width / CARD_WIDTH_MIN));
-  const { indexes, above, below } = useDrawnPart(rows, viewport, CARD_HEIGHT, perLine);
-  useRememberedPlace(scroller, rows.total > 0 && viewport.width > 0);
   const card = (index: number): Child => {
     const row = rows.at(index);
     if (!row) return <li key={index} />;
@@ -39,16 +29,5 @@ export function Gallery({ rows, ticks, sortedBy }: Props): Child {
       </li>
     );
   };
-  const style = {
-    gridTemplateColumns: `repeat(${perLine}, minmax(0, 1fr))`,
-    gridAutoRows: `${CARD_HEIGHT}px`,
-    paddingBlock: `${above}px ${below}px`,
-  };
-  return (
-    <div ref={scroller} class="list-scroller">
-      <ul class="gallery" aria-label="Files" style={style}>
-        {indexes.map(card)}
-      </ul>
-    </div>
-  );
+  return <PictureGrid list={rows} item={card} />;
 }

@@ -3,7 +3,6 @@
 import type { RefObject } from "preact";
 import { useLayoutEffect, useState } from "preact/hooks";
 import { isRestarting, PLACE_KEYS } from "../api/session.ts";
-import type { Rows } from "./rows.ts";
 
 /** Lines beyond each edge, so that the keyboard finds the next one. */
 const SPARE_LINES = 2;
@@ -32,6 +31,12 @@ export function useViewport(scroller: Scroller): Viewport {
   return viewport;
 }
 
+export interface LongList {
+  total: number;
+  /** Is told which rows are on the screen, unless all are loaded. */
+  want?(start: number, end: number): void;
+}
+
 export interface DrawnPart {
   indexes: number[];
   /** The heights of what is left out, in pixels. */
@@ -39,13 +44,13 @@ export interface DrawnPart {
   below: number;
 }
 
-export function useDrawnPart(rows: Rows, { top, height }: Viewport, lineHeight: number, perLine = 1): DrawnPart {
+export function useDrawnPart(rows: LongList, { top, height }: Viewport, lineHeight: number, perLine = 1): DrawnPart {
   const lines = Math.ceil(rows.total / perLine);
   const endLine = Math.min(lines, Math.ceil((top + height) / lineHeight) + SPARE_LINES);
   const firstLine = Math.max(0, Math.min(endLine, Math.floor(top / lineHeight)) - SPARE_LINES);
   const start = firstLine * perLine;
   const end = Math.min(rows.total, endLine * perLine);
-  useLayoutEffect(() => rows.want(start, end), [rows, start, end]);
+  useLayoutEffect(() => rows.want?.(start, end), [rows, start, end]);
   return {
     indexes: Array.from({ length: end - start }, (_, at) => start + at),
     above: firstLine * lineHeight,

@@ -1,7 +1,5 @@
 // The list from which the open slide came, beside it.
 
-import { useLayoutEffect, useRef } from "preact/hooks";
-import { store } from "../services.ts";
 import { onlySlides } from "../studies/selection.ts";
 import { type Child, ErrorText } from "../ui/controls.tsx";
 import { follow } from "../ui/hooks.ts";
@@ -10,13 +8,11 @@ import { namesHidden } from "../ui/privacy.ts";
 import { UploadProgress } from "../upload/uploads_panel.tsx";
 import { cellOf } from "./columns.ts";
 import { useRows } from "./live_rows.ts";
+import { PictureColumn } from "./pictures.tsx";
 import type { Rows } from "./rows.ts";
-import { useDrawnPart, useViewport } from "./scrolling.ts";
 import { nameInList, SlideLink } from "./slide_link.tsx";
 import { SlideValues, scoredColumn } from "./slide_values.tsx";
 import { usePlaceInList, type Walk } from "./walk.ts";
-
-const ROW_HEIGHT = 64;
 
 function titleOf({ space, prefix = "" }: Walk["selection"]): string {
   if (namesHidden.value) return "the list";
@@ -44,16 +40,6 @@ export function ListSidebar({ walk }: { walk: Walk }): Child {
 
 function Slides({ rows, walk, position }: { rows: Rows; walk: Walk; position: number | undefined }): Child {
   follow(rows);
-  const scroller = useRef<HTMLDivElement>(null);
-  const viewport = useViewport(scroller);
-  const { indexes, above, below } = useDrawnPart(rows, viewport, ROW_HEIGHT);
-  useLayoutEffect(() => {
-    const element = scroller.current;
-    if (!element || position === undefined) return;
-    const top = position * ROW_HEIGHT;
-    const isInView = top >= element.scrollTop && top + ROW_HEIGHT <= element.scrollTop + element.clientHeight;
-    if (!isInView) element.scrollTop = top - (element.clientHeight - ROW_HEIGHT) / 2;
-  }, [store.state.openId, position, rows.total > 0, viewport.height]);
   const line = (index: number): Child => {
     const row = rows.at(index);
     if (!row) return <li key={index} />;
@@ -70,9 +56,5 @@ function Slides({ rows, walk, position }: { rows: Rows; walk: Walk; position: nu
       </li>
     );
   };
-  return (
-    <div ref={scroller} class="list-scroller">
-      <ul style={{ gridAutoRows: `${ROW_HEIGHT}px`, paddingBlock: `${above}px ${below}px` }}>{indexes.map(line)}</ul>
-    </div>
-  );
+  return <PictureColumn list={rows} item={line} position={position} />;
 }

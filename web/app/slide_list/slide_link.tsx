@@ -1,13 +1,12 @@
 // A file's picture and name in a list, as a link that takes the list along.
 
 import type { SelectionRow } from "../api/generated.ts";
-import { Preview } from "../files/preview.tsx";
-import { store } from "../services.ts";
 import type { Query } from "../studies/selection.ts";
 import type { Child } from "../ui/controls.tsx";
 import { namesHidden } from "../ui/privacy.ts";
 import { Badge } from "./badges.tsx";
 import { cellOf } from "./columns.ts";
+import { PictureLink } from "./pictures.tsx";
 import { openOnClick } from "./walk.ts";
 
 /** The path below the list's folder. While names are hidden, the position in the list. */
@@ -27,19 +26,15 @@ interface Props {
 
 export function SlideLink({ row, name, selection, detail }: Props): Child {
   const { id } = row.material;
-  const slash = name.lastIndexOf("/");
   return (
-    <a
-      class="slide-link"
+    <PictureLink
+      material={row.material}
+      name={name}
+      detail={detail}
       href={`/view/${id}`}
-      title={name}
-      aria-current={id === store.state.openId ? "page" : undefined}
       onClick={openOnClick(selection, id)}
     >
-      <Preview material={row.material} />
-      <span class="slide-name">{name.slice(slash + 1)}</span>
-      <span class="slide-detail">{detail || name.slice(0, Math.max(0, slash))}</span>
       <Badge row={row} />
-    </a>
+    </PictureLink>
   );
 }

@@ -13,8 +13,11 @@ async function placeOfOwnSlides(): Promise<string | undefined> {
   const cases = await api.get<SearchPage<FoundCase>>("/v1/search/cases?limit=1");
   if (cases.total > 0) return undefined;
   const slides = await api.get<SearchPage<FoundMaterial>>(`/v1/search/materials?kind=slide&limit=${NEWEST_SLIDES}`);
-  if (slides.total === 0 || slides.items.some(({ material }) => material.space === undefined)) return undefined;
-  const [first, ...others] = (await fetchAll<Space>(api, "/v1/spaces")).filter((space) => space.materials > 0);
+  if (slides.items.some(({ material }) => material.space === undefined)) return undefined;
+  // No search finds the slides of a space that hides something from this reader.
+  const hasSlides = ({ materials, hide = "nothing" }: Space): boolean =>
+    materials > 0 && (slides.total > 0 || hide !== "nothing");
+  const [first, ...others] = (await fetchAll<Space>(api, "/v1/spaces")).filter(hasSlides);
   if (!first) return undefined;
   return others.length > 0 ? "/spaces" : folderPath(first.name);
 }

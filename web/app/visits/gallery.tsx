@@ -1,27 +1,21 @@
 // The slides of a visit: as its first screen, and beside the open slide.
 
-import { useLayoutEffect, useRef, useState } from "preact/hooks";
+import { useState } from "preact/hooks";
 import { guestMaterial } from "../api/guest_slides.ts";
 import { endVisit, type Visit, type VisitedSlide } from "../api/visit.ts";
-import { Preview } from "../files/preview.tsx";
-import { count, plural } from "../format.ts";
+import { plural } from "../format.ts";
 import { closeDrawers } from "../frame/sidebars.ts";
 import { setParameters } from "../router.ts";
 import { api, store } from "../services.ts";
-import { Button, type Child } from "../ui/controls.tsx";
+import { PictureColumn, PictureGrid, PictureLink } from "../slide_list/pictures.tsx";
+import { Button, type Child, classes, IconButton } from "../ui/controls.tsx";
 import { SearchBox } from "../ui/fields.tsx";
 import { Icon } from "../ui/icons.tsx";
-import { fileName, namesHidden } from "../ui/privacy.ts";
+import { namesHidden } from "../ui/privacy.ts";
 import { choice, chosenSlides, galleryPath, slidePath } from "./address.ts";
-import { subfolders } from "./choice.ts";
 import { askForLogin } from "./entrance.tsx";
+import { hasFolders, VisitFolders } from "./folders.tsx";
 import { isListComplete, readingLink } from "./upkeep.ts";
-
-/** Cards that are added at a time, while the visitor scrolls. */
-const STEP = 120;
-
-/** Where the visitor was, for the way back from a slide. */
-let left = { path: "", top: 0, cards: STEP };
 
 export function visitTitle(visit: Visit): string {
   return visit.kind === "link" || namesHidden.value ? "Shared slides" : visit.space;
@@ -31,22 +25,43 @@ export function VisitGallery({ visit }: { visit: Visit }): Child {
   const slides = chosenSlides.value;
   const { words } = choice.value;
   const hide = readingLink.value?.hide;
+  const hasTree = hasFolders.value && !namesHidden.value;
+  const [showsTree, setShowsTree] = useState(false);
   return (
-    <section class="visit" aria-label="Slides">
-      <header class="board-head">
+    <div class={classes({ "slide-list": true, "shows-tree": showsTree })}>
+      <header class="list-head">
         <Heading visit={visit} />
-        {!namesHidden.value && <SearchBox placeholder="Search" value={words} find={(q) => setParameters({ q })} />}
+        <WayOut visit={visit} />
       </header>
-      <p class="muted visit-facts">
-        <span role="status">
-          {plural(slides.length, "slide")}
-          {!isListComplete.value && " so far"}
-          {hide && `, without ${hide === "label" ? "labels" : "labels and names"}`}
-        </span>
-        <OtherWays visit={visit} />
-      </p>
-      <Cards key={galleryPath(visit, choice.value)} visit={visit} />
-    </section>
+      {hasTree && <VisitFolders visit={visit} title={visitTitle(visit)} />}
+      <div class="list-body">
+        {!namesHidden.value && (
+          <div class="list-tools">
+            {hasTree && (
+              <IconButton
+                icon="folder"
+                label="Folders"
+                aria-pressed={showsTree}
+                onClick={() => setShowsTree(!showsTree)}
+              />
+            )}
+            <SearchBox placeholder="Search" value={words} find={(q) => setParameters({ q })} />
+          </div>
+        )}
+        <div class="visit-status">
+          <p role="status">
+            {plural(slides.length, "slide")}
+            {!isListComplete.value && " so far"}
+            {hide && `, without ${hide === "label" ? "labels" : "labels and names"}`}
+          </p>
+          <Downloads visit={visit} />
+        </div>
+        {slides.length === 0 && isListComplete.value && (
+          <p class="list-message">{words ? "No matches." : "There are no slides here yet."}</p>
+        )}
+        <PictureGrid list={{ total: slides.length }} item={(index) => item(visit, slides, index)} />
+      </div>
+    </div>
   );
 }
 
@@ -66,99 +81,56 @@ function Heading({ visit }: { visit: Visit }): Child {
   );
 }
 
-function OtherWays({ visit }: { visit: Visit }): Child {
-  const key = visit.kind === "link" ? visit.key : readingLink.value?.key;
-  const link = (label: string, run: () => void): Child => (
-    <Button class="link-button" onClick={run}>
-      {label}
-    </Button>
-  );
+function WayOut({ visit }: { visit: Visit }): Child {
+  if (visit.kind === "link") return null;
+  if (visit.kind === "open") return <Button onClick={askForLogin}>Log in</Button>;
   return (
     <>
-      {key && !namesHidden.value && <a href={`/t/${encodeURIComponent(key)}/files/?index`}>Files to download</a>}
-      {readingLink.value?.may_upload && link("Upload", endVisit)}
-      {visit.kind === "reader" && <a href="/spaces">All spaces</a>}
-      {visit.kind === "open" && link("Log in", askForLogin)}
+      {readingLink.value?.may_upload && <Button onClick={endVisit}>Upload</Button>}
+      <a class="button" href="/spaces">
+        All spaces
+      </a>
     </>
   );
 }
 
-function Cards({ visit }: { visit: Visit }): Child {
-  const slides = chosenSlides.value;
-  const { folder, words } = choice.value;
-  const path = galleryPath(visit, choice.value);
-  const isReturn = left.path === path;
-  const [cards, setCards] = useState(isReturn ? left.cards : STEP);
-  const scroller = useRef<HTMLDivElement>(null);
-  useLayoutEffect(() => scroller.current?.scrollTo(0, isReturn ? left.top : 0), []);
-  const onScroll = ({ currentTarget: list }: { currentTarget: HTMLElement }): void => {
-    left = { path, top: list.scrollTop, cards };
-    if (cards < slides.length && list.scrollHeight - list.scrollTop < 2 * list.clientHeight) setCards(cards + STEP);
-  };
-  const folders = namesHidden.value ? [] : [...subfolders(slides, folder)];
-  return (
-    <div ref={scroller} class="visit-cards" onScroll={onScroll}>
-      {folders.length > 0 && (
-        <nav class="visit-folders" aria-label="Folders">
-          {folders.map(([name, slideCount]) => (
-            <a key={name} class="button" href={galleryPath(visit, { folder: `${folder}${name}/`, words })}>
-              <Icon name="folder" />
-              {name} <span class="muted">{count(slideCount)}</span>
-            </a>
-          ))}
-        </nav>
-      )}
-      <div class="visit-grid">
-        {slides.slice(0, cards).map((slide) => (
-          <Card key={slide.id} visit={visit} slide={slide} />
-        ))}
-      </div>
-      {slides.length === 0 && isListComplete.value && <p>{words ? "No matches." : "There are no slides here yet."}</p>}
-    </div>
-  );
+function Downloads({ visit }: { visit: Visit }): Child {
+  const key = visit.kind === "link" ? visit.key : readingLink.value?.key;
+  return key && !namesHidden.value && <a href={`/t/${encodeURIComponent(key)}/files/?index`}>Files to download</a>;
 }
 
 export function VisitSidebar({ visit }: { visit: Visit }): Child {
   const slides = chosenSlides.value;
-  const at = slides.findIndex(({ id }) => id === store.state.openId);
-  const first = Math.max(0, at - STEP / 2);
+  const { openId } = store.state;
+  const at = slides.findIndex(({ id }) => id === openId);
   return (
-    <nav class="list" aria-label="Slides">
-      <a class="visit-back" href={galleryPath(visit, choice.value)}>
+    <nav class="list walked-list" aria-label="Slides">
+      <a class="back-link" href={galleryPath(visit, choice.value)}>
         <Icon name="previous" />
-        Back to the gallery
+        <span>Back to the gallery</span>
       </a>
-      <div class="file-results">
-        {slides.slice(first, first + STEP).map((slide) => (
-          <Card key={slide.id} visit={visit} slide={slide} />
-        ))}
-      </div>
+      <PictureColumn
+        list={{ total: slides.length }}
+        item={(index) => item(visit, slides, index)}
+        position={at < 0 ? undefined : at}
+      />
     </nav>
   );
 }
 
-function reveal(card: HTMLElement | null): void {
-  card?.scrollIntoView({ block: "nearest" });
-}
-
-function Card({ visit, slide: { id, path } }: { visit: Visit; slide: VisitedSlide }): Child {
-  const material = guestMaterial(api, id);
-  const isOpen = id === store.state.openId;
-  const folder = path.slice(choice.value.folder.length, path.lastIndexOf("/") + 1).replace(/\/$/, "");
+function item(visit: Visit, slides: VisitedSlide[], index: number): Child {
+  const slide = slides[index];
+  if (!slide) return null;
+  const depth = choice.value.folder.split("/").length - 1;
+  const name = namesHidden.value ? `Slide ${index + 1}` : slide.path.split("/").slice(depth).join("/");
   return (
-    <a
-      ref={isOpen ? reveal : null}
-      class="card"
-      href={slidePath(visit, id)}
-      title={namesHidden.value ? undefined : path}
-      aria-current={isOpen ? "page" : undefined}
-      onClick={closeDrawers}
-    >
-      <Preview material={material} />
-      <span class="card-text">
-        <span class="card-name">{fileName(material)}</span>
-        {folder && !namesHidden.value && <span class="card-meta">{folder}</span>}
-      </span>
-    </a>
+    <li key={slide.id}>
+      <PictureLink
+        material={guestMaterial(api, slide.id)}
+        name={name}
+        href={slidePath(visit, slide.id)}
+        onClick={closeDrawers}
+      />
+    </li>
   );
 }

@@ -63,7 +63,7 @@ function put(space: string, key: string, content: Uint8Array = PLAIN): Promise<s
 }
 
 function shownNames(page: Page): Promise<string[]> {
-  return page.locator("main a[href^='/view/'] .card-name").allInnerTexts();
+  return page.locator(".gallery .slide-name").allInnerTexts();
 }
 
 function expectNames(page: Page, names: string[]): Promise<void> {
@@ -127,7 +127,8 @@ test("a teacher gives a class a link without labels, and a student opens it on a
   await phone.getByRole("searchbox").fill("LIVER m1 ");
   await expectNames(phone, ["M10 liver.svs"]);
   await phone.getByRole("searchbox").fill("");
-  await phone.getByRole("navigation", { name: "Folders" }).getByRole("link", { name: "liver" }).tap();
+  await phone.getByRole("button", { name: "Folders", exact: true }).tap();
+  await phone.getByRole("navigation", { name: "Folders" }).getByRole("link", { name: "liver 2" }).tap();
   await expectNames(phone, ["M2 liver.svs", "M10 liver.svs"]);
   await slideLink(phone, "M2 liver").tap();
   await waitForSlide(phone);
@@ -175,10 +176,9 @@ test("a reader from whom names are hidden browses and views, and no answer has a
   const feature = { type: "Feature", geometry: { type: "Point", coordinates: [9, 9] }, properties: { name: "naevus" } };
   await cluster.call("POST", `/v1/materials/${sent}/annotations`, { changes: [{ id: "answer", feature }] });
 
-  const ann = await visit(browser, `${cluster.server}/manage/account`, "ann");
+  const ann = await visit(browser, cluster.server);
   const received = record(ann);
-  await ann.goto(`${cluster.server}/spaces`);
-  await ann.getByRole("link", { name: /^exam/ }).click();
+  await logIn(ann, "ann");
   await ann.getByText("2 slides, without labels and names").waitFor();
   const names = await shownNames(ann);
   assert.match(names.join(), /^Slide [0-9A-F]{6},Slide [0-9A-F]{6}$/);
@@ -229,6 +229,7 @@ test("an open page follows the policy, and a writer under one can still upload",
   await press(ben, "View the slides");
   await expectNames(ben, ["Lovelace.svs"]);
   await press(ben, "Upload");
+  await ben.getByRole("button", { name: /^Upload/ }).waitFor();
   await ben.getByRole("button", { name: "View the slides" }).waitFor();
   await ben.context().close();
 
