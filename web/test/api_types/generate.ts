@@ -20,7 +20,7 @@ const USED = `
   Alerts PatchHold CreateShare CreatedShare Grant ResultCounts Provenance
   Colleague CreateNote NoteNotice PatchAssignment Trends IntakeRule PlannedFiling Mismatch LookupMatch AnnouncedCase Consultation CreatedConsultation LoginOptions BrowserLogin
   LinkedSlides ReadingLink
-  SentConsultation BrowserKey AttachReport SelectionPage AttachSource Source
+  SentConsultation BrowserKey AttachReport SelectionPage AttachSource Source Finding AnswerFindings AnsweredFindings
   ShapeAtPlace ShapeCounts ShapeProgress SlideResult CorrectedColumns UndoReport
 `.trim().split(/\s+/);
 
