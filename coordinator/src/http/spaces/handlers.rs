@@ -144,6 +144,14 @@ pub(crate) async fn delete(
 ) -> Result<StatusCode, Problem> {
     app.group.linearize().await?;
     let name = app.stored_space(&caller, &name)?;
+    if let Some(root) = app.config.source_roots.get().iter().find(|root| root.space.as_ref() == Some(&name)) {
+        let detail = format!(
+            "the space '{name}' would be created again, because cluster.toml names it for {}. 'microtome spaces detach' \
+             stops serving that. To remove the space too, first take [sources.{:?}] out of cluster.toml, and restart",
+            root.location, root.name
+        );
+        return Err(Problem::new(Code::Conflict, detail));
+    }
     app.take_kept_files_out(&name).await?;
     app.group.propose_by(by, Command::Space(SpaceCommand::Delete { space: name })).await?.into_result()?;
     Ok(StatusCode::NO_CONTENT)
