@@ -4,9 +4,9 @@ use super::{
     OwnServer,
     settings::{Settings, resolved, unicode},
 };
-use crate::commands::cluster::backup;
+use crate::{commands::cluster::backup, terminal::note};
 use anyhow::{Context as _, ensure};
-use jiff::{SignedDuration, Timestamp, tz::TimeZone};
+use jiff::{SignedDuration, Timestamp, civil::Date, tz::TimeZone};
 use microtome_coordinator::Reloadable;
 use microtome_proto::backup::BackupCheck;
 use std::{
@@ -17,7 +17,7 @@ use std::{
 };
 use toml_edit::value;
 
-const KEPT: usize = 7;
+const DAYS_KEPT: usize = 7;
 /// A backup's day begins at 02:00, when the packaged timer runs too.
 const NIGHT: SignedDuration = SignedDuration::from_hours(2);
 const LOOK_INTERVAL: Duration = Duration::from_secs(30);
@@ -60,15 +60,23 @@ fn check_writable(folder: &Path) -> anyhow::Result<()> {
     tempfile::tempfile_in(folder).map(drop).with_context(|| format!("cannot write backups to {}", folder.display()))
 }
 
-/// Returns the nightly backups in a folder with their clusters, the oldest first.
-fn listed(folder: &Path) -> io::Result<Vec<(PathBuf, String)>> {
+/// A file such as `2027-01-04.CLUSTER.backup`. A day's second one is `2027-01-04_002.CLUSTER.backup`.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Listed {
+    day: Date,
+    file: PathBuf,
+    cluster: String,
+}
+
+/// Returns the oldest first.
+fn listed(folder: &Path) -> io::Result<Vec<Listed>> {
     let mut backups = Vec::new();
     for entry in fs::read_dir(folder)? {
         let name = entry?.file_name().to_string_lossy().into_owned();
-        if let Some((day, cluster)) = name.strip_suffix(".backup").and_then(|stem| stem.split_once('.'))
-            && day.parse::<jiff::civil::Date>().is_ok()
+        if let Some((start, cluster)) = name.strip_suffix(".backup").and_then(|stem| stem.split_once('.'))
+            && let Some(Ok(day)) = start.split('_').next().map(str::parse)
         {
-            backups.push((folder.join(&name), cluster.to_owned()));
+            backups.push(Listed { day, file: folder.join(&name), cluster: cluster.to_owned() });
         }
     }
     backups.sort();
@@ -81,12 +89,12 @@ pub(super) fn newest(path: &Path) -> anyhow::Result<PathBuf> {
         return Ok(path.to_owned());
     }
     let mut backups = listed(path)?;
-    let clusters: BTreeSet<_> = backups.iter().map(|(_, cluster)| cluster).collect();
+    let clusters: BTreeSet<_> = backups.iter().map(|backup| &backup.cluster).collect();
     ensure!(clusters.len() < 2, "{} has the backups of several servers: name one of its files", path.display());
-    Ok(backups.pop().with_context(|| format!("{} has no nightly backup: name the backup's file", path.display()))?.0)
+    Ok(backups.pop().with_context(|| format!("{} has no nightly backup: name the backup's file", path.display()))?.file)
 }
 
-fn day_of_backup() -> jiff::civil::Date {
+fn day_of_backup() -> Date {
     let zone = fs::read("/etc/localtime").ok().and_then(|bytes| TimeZone::tzif("local", &bytes).ok());
     (Timestamp::now() - NIGHT).to_zoned(zone.unwrap_or(TimeZone::UTC)).date()
 }
@@ -101,9 +109,16 @@ pub(super) enum When {
 pub(super) async fn take(server: &OwnServer, folder: &Path, when: When) -> anyhow::Result<()> {
     let client = server.client()?;
     let cluster = client.cluster().await?.id.to_string();
-    let file = folder.join(format!("{}.{cluster}.backup", day_of_backup()));
+    let day = day_of_backup();
+    let mut file = folder.join(format!("{day}.{cluster}.backup"));
     if when == When::UnlessTakenToday && file.exists() {
         return Ok(());
+    }
+    // The earlier one may be from before an accident.
+    let mut nth = 1;
+    while file.exists() {
+        nth += 1;
+        file = folder.join(format!("{day}_{nth:03}.{cluster}.backup"));
     }
     // The coordinator notes each backup that it gives out as the last one.
     let written = match check_writable(folder) {
@@ -116,8 +131,19 @@ pub(super) async fn take(server: &OwnServer, folder: &Path, when: When) -> anyho
     };
     client.report_backup_check(&result).await?;
     written?;
-    for (old, _) in listed(folder)?.into_iter().rev().filter(|(_, of)| *of == cluster).skip(KEPT) {
-        fs::remove_file(&old).with_context(|| format!("cannot remove {}", old.display()))?;
+    if when == When::Now {
+        note(&format!("the backup is in {}", file.display()));
+    }
+    remove_old(folder, &cluster)
+}
+
+fn remove_old(folder: &Path, cluster: &str) -> anyhow::Result<()> {
+    let mut days = BTreeSet::new();
+    for backup in listed(folder)?.into_iter().rev().filter(|backup| backup.cluster == cluster) {
+        days.insert(backup.day);
+        if days.len() > DAYS_KEPT {
+            fs::remove_file(&backup.file).with_context(|| format!("cannot remove {}", backup.file.display()))?;
+        }
     }
     Ok(())
 }

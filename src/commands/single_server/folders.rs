@@ -24,9 +24,9 @@ impl Settings {
     pub(super) fn add_folder(&mut self, moved_from: Option<&Path>) -> anyhow::Result<Option<String>> {
         let Some(folder) = self.folder.clone() else { return Ok(None) };
         if let Some(old) = moved_from
-            && let Some(space) = self.move_share(&resolved(old)?, &folder)?
+            && self.move_share(&resolved(old)?, &folder)?
         {
-            return Ok(Some(space));
+            return Ok(None);
         }
         let folder = &folder;
         let roots = self.layers()?.source_roots()?;
@@ -109,7 +109,7 @@ impl Settings {
         }
         if let Some(namesake) = served().find(|root| Path::new(&root.location).file_name() == folder.file_name()) {
             note(&format!(
-                "{} is served too. If this is a copy of it, bring its work into '{space}' with: microtome spaces detach '{}'",
+                "{} is served too. If this is a copy of it, give '{space}' the same members, and bring the work over with: microtome spaces detach '{}'",
                 namesake.location,
                 namesake.space.as_deref().unwrap_or_default()
             ));
@@ -122,14 +122,14 @@ impl Settings {
         Ok(Some(space))
     }
 
-    /// Moves the served folders within `old`, if it is not served itself. Returns the space of the first.
-    fn move_share(&mut self, old: &Path, new: &Path) -> anyhow::Result<Option<String>> {
+    /// Moves the served folders within `old`, if it is not served itself. Returns whether there are any.
+    fn move_share(&mut self, old: &Path, new: &Path) -> anyhow::Result<bool> {
         let mut roots = self.layers()?.source_roots()?;
         roots.retain(|root| root.space.is_some());
         if roots.iter().any(|root| [old, new].contains(&Path::new(&root.location))) {
-            return Ok(None);
+            return Ok(false);
         }
-        let mut first = None;
+        let mut has_any = false;
         for root in roots {
             let location = Path::new(&root.location);
             // The command may be repeated. One of the two folders may lie within the other.
@@ -145,9 +145,9 @@ impl Settings {
             } else {
                 continue;
             }
-            first = first.or(root.space);
+            has_any = true;
         }
-        Ok(first)
+        Ok(has_any)
     }
 
     /// The file with the name of a folder's source. It is found again after a renaming. An inode alone may be reused.

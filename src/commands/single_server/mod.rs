@@ -58,7 +58,7 @@ pub(crate) struct ServeArgs {
     /// Run as a service of systemd, which starts with the machine
     #[arg(long)]
     at_boot: bool,
-    /// Take a backup now and each night, and keep the last seven in this folder
+    /// Take a backup now and each night, and keep those of the last seven days in this folder
     #[arg(long, value_name = "FOLDER")]
     backups: Option<PathBuf>,
     /// Begin with this backup, or with the newest in this folder, in a new data folder

@@ -9,7 +9,7 @@ use crate::{
     config::ConfigFlags,
     terminal::{note, time},
 };
-use anyhow::{Context as _, ensure};
+use anyhow::ensure;
 use microtome_client::{Client, fetch_all_pages};
 use microtome_coordinator::backup::{is_unused, restore};
 use microtome_proto::{
@@ -57,9 +57,9 @@ impl Settings {
             }
         }
         self.replace_secret()?;
-        if self.backups().is_some_and(|folder| !folder.is_dir()) {
-            let folder = std::path::absolute(&file)?.with_file_name("");
-            self.keep_backups_in(&folder).context("name a folder for further backups with --backups")?;
+        // This may be a rehearsal, whose backups would take the place of those of the real server.
+        if let Some(serve) = self.document.get_mut("serve").and_then(Item::as_table_like_mut) {
+            serve.remove("backups");
         }
         Ok(opened)
     }

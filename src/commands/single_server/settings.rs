@@ -54,9 +54,9 @@ impl Settings {
         let data = resolved(&data.map_or_else(default_data, Ok)?)?;
         if let Some(bucket) = folder.filter(|folder| folder.starts_with("s3:")) {
             bail!(
-                "a bucket needs its address and keys in {}: add the lines below, start 'microtome serve' again, and see \
+                "a bucket needs its address and keys in {}: add the lines below, then stop the server and start it without the bucket. See \
                  sources.md in the manual\n\n[sources.bucket]\nlocation = \"{}\"\nspace = \"bucket\"\n\
-                 # Unless it is at Amazon:\nendpoint = \"https://…\"\n# Unless it is public:\ncredentials_file = \"…/.aws/credentials\"",
+                 region = \"us-east-1\"\n# Unless it is at Amazon:\nendpoint = \"https://…\"\n# Unless it is public:\ncredentials_file = \"…/.aws/credentials\"",
                 data.join("cluster.toml").display(),
                 bucket.display()
             );

@@ -146,11 +146,16 @@ def test_a_share_moves_with_the_folders_that_are_served(tmp_path):
 
 
 def test_each_backup_that_is_asked_for_is_taken(tmp_path):
-    with serving("serve", "my slides", "--backups=backups", listen()):
+    with serving("serve", "my slides", "--backups=backups", listen()) as url:
+        only_slide(url)
         [backup] = (tmp_path / "backups").iterdir()
         first = backup.read_bytes()
         assert run("serve", "--backups=backups").returncode == 0
-        assert list((tmp_path / "backups").iterdir()) == [backup] and backup.read_bytes() != first
+        [second] = set((tmp_path / "backups").iterdir()) - {backup}
+        assert backup.read_bytes() == first != second.read_bytes()
+        assert "[sources" in run("spaces", "rm", "my slides", "--server", url).stderr
+    with serving("serve", "--restore=backups", "--data=rehearsal", listen()) as url:
+        assert only_slide(url) and "backups =" not in (tmp_path / "rehearsal/cluster.toml").read_text()
 
 
 def test_turning_logins_on_leaves_an_administrator(tmp_path):
