@@ -102,6 +102,9 @@ export type AnySchema =
   | SelectionPage
   | AttachSource
   | Source
+  | Finding
+  | AnswerFindings
+  | AnsweredFindings
   | ShapeAtPlace
   | ShapeCounts
   | ShapeProgress
@@ -217,6 +220,9 @@ export type GrantKind = "session" | "service_token" | "guest_link" | "share_link
 export type IntakeSource = "accession" | "container" | "patient" | "metadata" | "label" | "name" | "folder";
 export type ValueType = "text" | "number" | "truth" | "date";
 export type MatchKind = "name" | "path" | "barcode" | "case" | "folder" | "start" | "attribute";
+export type FindingAnswer = "same" | "new" | "ignore";
+export type FindingKind =
+  "question" | "unreadable" | "waiting" | "overlooked" | "ungrouped" | "deleted" | "ignored" | "left_out";
 
 export interface AcceptInvitation {
   token: string;
@@ -1651,6 +1657,25 @@ export interface SourceTotals {
   only_in_source: number;
   unverified: number;
   unverified_bytes: number;
+}
+export interface Finding {
+  answers: FindingAnswer[];
+  earlier?: MaterialId;
+  id: string;
+  kind: FindingKind;
+  material?: MaterialId;
+  path: string;
+  reason: string;
+}
+export interface AnswerFindings {
+  answer: FindingAnswer;
+  ids: string[];
+}
+export interface AnsweredFindings {
+  answered: number;
+  refused: {
+    [k: string]: string;
+  };
 }
 export interface ShapeAtPlace {
   shape?: ShapeDetails;
