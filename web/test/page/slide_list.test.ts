@@ -123,7 +123,10 @@ test("slide after slide is scored by keyboard, and a cell is corrected", async (
   await shows(...LIVERS);
   await assertAccessible(page);
   await screenshot(page, "list-scoring");
-  assert.equal(await page.getByRole("navigation", { name: "Sections" }).locator("[aria-current]").innerText(), "Spaces");
+  assert.equal(
+    await page.getByRole("navigation", { name: "Sections" }).locator("[aria-current]").innerText(),
+    "Spaces",
+  );
   await page.getByRole("link", { name: "Back to mice / liver" }).click();
   await press(page, "Table");
   await page.getByLabel("Score of M3_liver.svs").focus();
