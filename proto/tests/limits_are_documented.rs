@@ -59,6 +59,9 @@ fn documented() -> Vec<Limit> {
         "a file's key": FILE_KEY_LEN_MAX "bytes";
         "`parts` of a slide": SLIDE_PARTS_MAX "files";
         "files in a source": SOURCE_FILES_MAX "";
+        "patterns that a source excludes": SOURCE_PATTERNS_MAX "";
+        "paths in the list of what a source leaves out": SOURCE_FINDINGS_MAX "";
+        "findings in one request": SOURCE_ANSWERS_MAX "";
         "paths in the report of a scan": SCAN_EXAMPLES_MAX "of each kind";
         "former addresses": FORMER_ADDRESSES_MAX "path prefixes", FORMER_ADDRESS_LEN_MAX "bytes";
         "headers of a write": CONDITION_TAGS_MAX "quoted ETags";
