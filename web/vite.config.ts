@@ -27,7 +27,11 @@ export default defineConfig({
     rolldownOptions: {
       input: { index: "index.html", service_worker: "app/service_worker.ts" },
       // A service worker's URL must not change, and only covers its own folder.
-      output: { entryFileNames: ({ name }) => (name === "service_worker" ? "[name].js" : "assets/[name]-[hash].js") },
+      output: {
+        entryFileNames: ({ name }) => (name === "service_worker" ? "[name].js" : "assets/[name]-[hash].js"),
+        // What every visit needs stays in one file, which compresses better than its pieces.
+        codeSplitting: { groups: [{ name: "page", tags: ["$initial"], test: (id) => !id.includes("service_worker") }] },
+      },
     },
   },
   resolve: { alias: [{ find: /^fflate$/, replacement: "/app/studies/zip_without_workers.ts" }] },

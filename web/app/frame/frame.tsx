@@ -14,9 +14,7 @@ import { dotted } from "../format.ts";
 import { isAdministrator } from "../live/identity.ts";
 import type { Board } from "../router.ts";
 import { BatchesBoard } from "../runs/batches/batches_board.tsx";
-import { PipelinesBoard } from "../runs/pipelines/pipelines_board.tsx";
 import { RunsBoard } from "../runs/runs_board.tsx";
-import { SchedulesBoard } from "../runs/schedules/schedules_board.tsx";
 import { isGuest, store, visit } from "../services.ts";
 import { Button, type Child, classes, MessageCard, NavLinks } from "../ui/controls.tsx";
 import { useListener } from "../ui/hooks.ts";
@@ -28,6 +26,7 @@ import { Details } from "../viewer/details/details.tsx";
 import { SlideMessage } from "../viewer/slide_message.tsx";
 import { Viewer } from "../viewer/viewer.tsx";
 import type { ViewerLayout } from "../viewer/viewer_layout.ts";
+import { onDemand } from "../ui/on_demand.tsx";
 import { useEntrance, VisitOffer } from "../visits/entrance.tsx";
 import { VisitGallery, VisitSidebar, visitTitle } from "../visits/gallery.tsx";
 import { ConnectionBanner } from "./connection_banner.tsx";
@@ -37,8 +36,10 @@ import { showShortcuts } from "./shortcuts_dialog.tsx";
 import { closeDrawers, isSideShown } from "./sidebars.ts";
 import { TopBar } from "./top_bar.tsx";
 
+const PipelinesBoard = onDemand(async () => (await import("../runs/pipelines/pipelines_board.tsx")).PipelinesBoard);
+const SchedulesBoard = onDemand(async () => (await import("../runs/schedules/schedules_board.tsx")).SchedulesBoard);
 const TITLES: Record<Board, string> = { spaces: "Spaces", runs: "Runs", batches: "Batches", pipelines: "Pipelines", schedules: "Schedules", manage: "Manage" };
-const SCREENS: Record<Board, () => Child> = { spaces: SharedFolders, runs: RunsBoard, batches: BatchesBoard, pipelines: PipelinesBoard, schedules: SchedulesBoard, manage: Administration };
+const SCREENS: Record<Board, (props: object) => Child> = { spaces: SharedFolders, runs: RunsBoard, batches: BatchesBoard, pipelines: PipelinesBoard, schedules: SchedulesBoard, manage: Administration };
 const ANALYSES = Object.fromEntries((["runs", "batches", "pipelines", "schedules"] as const).map((board) => [`/${board}`, TITLES[board]]));
 
 export function Frame(): Child {

@@ -12,6 +12,7 @@ import type { Actions } from "../ui/actions.tsx";
 import { Button, type Child, classes, IconButton, Tabs } from "../ui/controls.tsx";
 import { SearchBox } from "../ui/fields.tsx";
 import { follow } from "../ui/hooks.ts";
+import { onDemand } from "../ui/on_demand.tsx";
 import { namesHidden } from "../ui/privacy.ts";
 import type { Folder } from "../upload/file_upload.ts";
 import { AnalyseButton, listActions, MenuButton, TickedBar } from "./actions.tsx";
@@ -22,10 +23,11 @@ import { showFilter } from "./filter_dialog.tsx";
 import { FolderTree } from "./folder_tree.tsx";
 import { Gallery } from "./gallery.tsx";
 import { useRows } from "./live_rows.ts";
-import { Plot } from "./plot.tsx";
 import type { Rows } from "./rows.ts";
 import { Table } from "./table.tsx";
 import { Ticks } from "./ticks.tsx";
+
+const Plot = onDemand(async () => (await import("./plot.tsx")).Plot);
 
 const VIEWS = { gallery: "Gallery", table: "Table", plot: "Plot" };
 type View = keyof typeof VIEWS;
