@@ -373,7 +373,7 @@ test("the controls fit on a tablet and a phone", async () => {
   await page.setViewportSize({ width: 1600, height: 700 });
 });
 
-test("thresholds are tried on the visible area, and a row of the regions' table opens its cells", async () => {
+test("thresholds are tried on the visible area, and a region's run opens its cells", async () => {
   const geometry = { type: "Polygon", coordinates: [[[0, 320], [640, 320], [640, 640], [0, 640], [0, 320]]] };
   const body = JSON.stringify({ type: "Feature", geometry, properties: { name: "<b>Core</b>", classification: { name: "Tumour" } } });
   await fetch(`${demo.server}/v1/materials/${ids["immunostain"]}/annotations/import`, { method: "POST", body });
@@ -400,8 +400,9 @@ test("thresholds are tried on the visible area, and a row of the regions' table 
   await other.getByLabel("Only annotations of the class").fill("tumour");
   await click("Start the batch");
   await other.locator(".run[data-state=done]", { hasText: "Immunostain in <b>Core</b>" }).getByText(/^0.0.% positive/).waitFor();
-  await other.goto(`${demo.server}/runs?results=runs`);
-  await other.locator("tr", { hasText: "<b>Core</b>0.0512" }).getByRole("link").click();
+  await other.goto(`${demo.server}/runs`);
+  await other.locator(".row-link", { hasText: "Immunostain in <b>Core</b>" }).click();
+  await click("Show on the slide");
   await other.locator(".laid:not([aria-busy])", { hasText: "Negative: 200" }).waitFor();
   assert.match(other.url(), /#x=320&y=480/);
   await other.close();
