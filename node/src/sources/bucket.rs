@@ -123,12 +123,17 @@ impl Bucket {
         let mut skipped = BTreeMap::new();
         let mut archival = BTreeSet::new();
         let mut position = Some(PagePosition::Start);
-        while let Some(next) = position.filter(|_| files.len() <= SOURCE_FILES_MAX) {
+        while let Some(next) = position
+            && files.len() <= SOURCE_FILES_MAX
+        {
             let page = self.page(&prefix, &next, None).await?;
             position = page.next;
             for object in page.objects {
                 // An empty object usually stands for a folder.
-                let Some(rest) = object.key.strip_prefix(&prefix).filter(|_| object.size > 0) else { continue };
+                if object.size == 0 {
+                    continue;
+                }
+                let Some(rest) = object.key.strip_prefix(&prefix) else { continue };
                 if rest.split('/').any(|name| name == "." || name == "..") {
                     skipped.insert(PathBuf::from(rest), UNREACHABLE_KEY);
                     continue;
@@ -138,7 +143,9 @@ impl Bucket {
                 match objections.filter_map(|part| Some((part, rules.objection(&folder.join(part))?))).last() {
                     Some((part, reason)) => drop(skipped.insert(part.to_owned(), reason)),
                     None => {
-                        archival.extend(object.is_archival.then(|| path.clone()));
+                        if object.is_archival {
+                            archival.insert(path.clone());
+                        }
                         files.insert(path, version_of(&object));
                     }
                 }
