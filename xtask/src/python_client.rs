@@ -1,7 +1,11 @@
 //! Builds and checks the Python package in `client/python`.
 
 use crate::{Outcome, local_cluster::TempFolder, python, root, run_all, skips::skip, step, target};
-use std::{fs, path::Path, process::Command};
+use std::{
+    fs,
+    path::{Path, PathBuf},
+    process::Command,
+};
 
 const BUILD_BACKEND: &str = "flit-core==4.2.0";
 /// The package's dependencies, OpenSlide, the libraries that write test slides, and the tools.
@@ -53,13 +57,20 @@ pub fn tool(name: &str) -> Result<Command, String> {
 /// Tests the wheel against the servers of `program`.
 pub fn check_against(program: &Path) -> Outcome {
     let python = python::venv(PACKAGES)?;
-    test(&python, &python, program, &[])
+    test(&package_folder(), &python, &python, program, &[])
+}
+
+/// Tests the wheel of an earlier release, with the tests in its `source`, against the built program.
+pub fn check_earlier(source: &Path) -> Outcome {
+    let python = python::venv(PACKAGES)?;
+    let options = ["--deselect", "tests/test_install.py::test_the_wheel_has_the_version_of_the_program"];
+    test(&source.join("client/python"), &python, &python, &target().join("debug/microtome"), &options)
 }
 
 /// Runs these tests of `test_libraries.py` with a Python that has their libraries.
 pub fn check_libraries(interpreter: &Path, tests: &str) -> Outcome {
     let options = ["tests/test_libraries.py", "-k", tests];
-    test(&python::venv(&[BUILD_BACKEND])?, interpreter, &target().join("debug/microtome"), &options)
+    test(&package_folder(), &python::venv(&[BUILD_BACKEND])?, interpreter, &target().join("debug/microtome"), &options)
 }
 
 /// Formats the package and applies ruff's fixes.
@@ -77,18 +88,22 @@ pub fn package(out: &Path) -> Outcome {
     if !python::is_available() {
         return skip("Python wheel", python::NEED);
     }
-    build_wheel(&python::venv(&[BUILD_BACKEND])?, out)
+    build_wheel(&package_folder(), &python::venv(&[BUILD_BACKEND])?, out)
 }
 
-fn build_wheel(python: &Path, out: &Path) -> Outcome {
-    step("Python wheel", pip(python, "wheel").args(["--no-build-isolation", "--wheel-dir"]).arg(out).arg("."))
+fn package_folder() -> PathBuf {
+    root().join("client/python")
+}
+
+fn build_wheel(package: &Path, python: &Path, out: &Path) -> Outcome {
+    step("Python wheel", pip(python, "wheel").args(["--no-build-isolation", "--wheel-dir"]).arg(out).arg(package))
 }
 
 /// Installs the wheel outside the environments, which are cached, and runs pytest with `interpreter`.
-fn test(builder: &Path, interpreter: &Path, program: &Path, options: &[&str]) -> Outcome {
+fn test(package: &Path, builder: &Path, interpreter: &Path, program: &Path, options: &[&str]) -> Outcome {
     let folder = TempFolder::new("python")?;
     let (wheels, installed) = (folder.path().join("wheels"), folder.path().join("installed"));
-    build_wheel(builder, &wheels)?;
+    build_wheel(package, builder, &wheels)?;
     let wheel = fs::read_dir(&wheels).ok().and_then(|mut files| files.next()?.ok()).ok_or("pip wrote no wheel")?;
     step("Python client: install", pip(builder, "install").arg("--target").arg(&installed).arg(wheel.path()))?;
 
@@ -97,7 +112,7 @@ fn test(builder: &Path, interpreter: &Path, program: &Path, options: &[&str]) ->
     let path = std::env::join_paths([installed].into_iter().chain(others)).map_err(|error| error.to_string())?;
     let mut pytest = module(interpreter, "pytest");
     pytest.args(["--quiet", "-p", "no:cacheprovider", "--basetemp"]).arg(folder.path().join("tests")).args(options);
-    step("Python client: tests", pytest.env("PYTHONPATH", path).env("MICROTOME_BIN", program))
+    step("Python client: tests", pytest.current_dir(package).env("PYTHONPATH", path).env("MICROTOME_BIN", program))
 }
 
 fn pip(python: &Path, action: &str) -> Command {
@@ -111,7 +126,7 @@ fn pip(python: &Path, action: &str) -> Command {
 fn module(python: &Path, name: &str) -> Command {
     let cache = |tool: &str| target().join("python/cache").join(tool);
     let mut command = Command::new(python);
-    command.args(["-m", name]).current_dir(root().join("client/python"));
+    command.args(["-m", name]).current_dir(package_folder());
     command.env("RUFF_CACHE_DIR", cache("ruff")).env("MYPY_CACHE_DIR", cache("mypy"));
     command
 }

@@ -1,5 +1,6 @@
 //! `cargo xtask release-check`: all that CI leaves out.
 
+mod earlier_clients;
 mod exports;
 mod libraries;
 mod public_api;
@@ -24,8 +25,9 @@ pub(crate) fn check(arguments: &[String]) -> Outcome {
             options.join(" ")
         ));
     }
-    let parts: [(&str, Check<'_>); 10] = [
+    let parts: [(&str, Check<'_>); 11] = [
         ("upgrades", &upgrades),
+        ("earlier-clients", &earlier_clients::check),
         ("api", &public_api::check),
         ("speed", &|| speed(options)),
         ("clients", &clients),
