@@ -15,8 +15,8 @@ pub(super) mod overview;
 mod recover;
 mod recover_archive;
 mod replicate;
-#[cfg(servers)]
 mod replicated_policy;
+#[cfg(servers)]
 mod restore_coordinator;
 mod review;
 mod self_test;
