@@ -10,6 +10,7 @@ use std::process::Command;
 pub(super) fn jobs() -> Vec<Job> {
     vec![
         Job::function("lint/clippy", clippy),
+        Job::function("lint/client-only", client_only),
         Job::function("lint/rustfmt", || cargo_tool("fmt", &["--all", "--check"])),
         Job::function("lint/scripts", script_lints::check),
         Job::function("lint/python-client", python_client::lint),
@@ -36,6 +37,11 @@ fn clippy() -> Outcome {
     run_each(ALL_TARGETS, |targets| {
         cargo_tool("clippy", &[&["--workspace", "--locked", "--keep-going"], targets, &["--", "-Dwarnings"]].concat())
     })
+}
+
+/// No other check of CI compiles the program without its servers.
+fn client_only() -> Outcome {
+    cargo_tool("clippy", &["--package=microtome", "--no-default-features", "--locked", "--", "-Dwarnings"])
 }
 
 /// Runs a command that a minimal toolchain lacks.
