@@ -2,7 +2,7 @@
 
 use super::{OwnServer, settings::Settings};
 use crate::{commands::local_server::AUTHORITIES_FILE, terminal::Terminal};
-use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
+use microtome_proto::text::percent_encoded;
 use std::{
     env, fs,
     io::{self, IsTerminal as _},
@@ -34,7 +34,7 @@ impl Announcement {
     pub(super) fn print(&self, terminal: Terminal, settings: &Settings, own: &OwnServer) {
         let for_colleagues = settings.address().and(settings.get("accounts", "url"));
         let server = for_colleagues.unwrap_or(&own.url);
-        let path = self.space.as_ref().map(|space| format!("spaces/{}", utf8_percent_encode(space, NON_ALPHANUMERIC)));
+        let path = self.space.as_ref().map(|space| format!("spaces/{}", percent_encoded(space)));
         let page = format!("{server}/{}", path.as_deref().unwrap_or_default());
         let password_file = Some(settings.data.join("coordinator/first-password")).filter(|file| file.exists());
         let ca_file = for_colleagues.map(|_| settings.data.join(AUTHORITIES_FILE)).filter(|file| file.exists());

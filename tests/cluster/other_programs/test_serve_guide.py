@@ -186,8 +186,9 @@ def test_from_one_person_to_a_group(reader, tmp_path):
 
 
 def test_three_servers_go_on_without_the_first(reader, tmp_path):
-    reader.write("slides/a.svs", slide(1))
-    reader.start([MICROTOME, "serve", tmp_path / "slides", f"--listen=127.0.0.1:{reader.port}"])
+    reader.write("my-slides/a.svs", slide(1))
+    printed = reader.start([MICROTOME, "serve", tmp_path / "my-slides", f"--listen=127.0.0.1:{reader.port}"])
+    assert f"{reader.url}/spaces/my-slides " in printed
     join = reader.run("serve", "--three-servers", "--address=localhost")["join_command"].split()[2:]
     ports = [free_port(), free_port()]
     for port in ports:
@@ -209,7 +210,7 @@ def test_three_servers_go_on_without_the_first(reader, tmp_path):
     eventually(lambda: [file["population_live"] for file in reader.run("ls")] == [2, 2])
 
     reader.stop_server()
-    shutil.rmtree(tmp_path / "slides")
+    shutil.rmtree(tmp_path / "my-slides")
     for file in reader.run("ls"):
         reader.run("get", file["id"], "-o", tmp_path / file["id"])
         assert (tmp_path / file["id"]).read_bytes() == slide(1 if file["name"] == "a.svs" else 2)
