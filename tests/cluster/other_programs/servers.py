@@ -35,6 +35,8 @@ class Cluster:
         self.environment = os.environ | environment | {
             "MICROTOME_CONFIG": str(folder / "cluster.toml"), "MICROTOME_SERVER": self.url, "MICROTOME_NODE_RESERVE": "16 MiB", "HOME": str(folder),
             "MICROTOME_AUTH_SECRET": os.urandom(20).hex(), "TEST_SHORT_TIMERS": self.short_timers,
+            # The tests expect no other problem than their own, however full this machine's disk is.
+            "MICROTOME_ALERTS_DISK_PERCENT": "100",
         }
         self.token = self.environment["MICROTOME_TOKEN"] = self.run("cluster", "token")
 

@@ -23,7 +23,7 @@ class Office(Department, Rack):
         self.mail = Mailbox()
         self.slack = Hook()
         self.hook = Hook()
-        alerts = f'[alerts]\ndelay = "1s"\ndisk_percent = 100\nto = ["{OPS}"]\nslack = "{self.slack.url}/secret"\n'
+        alerts = f'[alerts]\ndelay = "1s"\nto = ["{OPS}"]\nslack = "{self.slack.url}/secret"\n'
         super().__init__(folder, f'{self.mail.settings}webhooks = ["{self.hook.url}/"]\n{alerts}')
 
     def scan(self, name, *flags):

@@ -18,9 +18,7 @@ class Ward(SickDisks):
     def __init__(self, folder):
         self.hook = Hook()
         self.provider = Provider(folder)
-        settings = (
-            f'[messages]\nwebhooks = ["{self.hook.url}/"]\n[alerts]\ndisk_percent = 100\n{self.provider.settings}'
-        )
+        settings = f'[messages]\nwebhooks = ["{self.hook.url}/"]\n{self.provider.settings}'
         super().__init__(folder, "ab", nodes=2, settings=settings)
 
     def node_environment(self, name):

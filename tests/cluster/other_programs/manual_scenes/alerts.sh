@@ -10,11 +10,10 @@ signal.pause()
 END
 eventually 'grep slack recipients'
 
-# Their ports are known only now, so they need a cluster of their own. The machine's disk may be nearly full.
+# Their ports are known only now, so they need a cluster of their own.
 MICROTOME_SERVER=http://127.0.0.1:$(free_port)
 MICROTOME_CONFIG=$PWD/lab.toml
 cat recipients - >lab.toml <<END
-disk_percent = 100
 delay = "1h"
 [[coordinators]]
 id = 1
