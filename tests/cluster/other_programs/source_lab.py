@@ -120,7 +120,15 @@ class Source:
         return {it["path"]: it["kind"] for it in self.lab.json("spaces", "findings", self.space)}
 
     def verified(self):
+        """Also waits for the verdicts. A file that changed under their reads would be scanned and hashed again."""
         eventually(lambda: self.state()["totals"]["unverified"] == 0)
+        eventually(lambda: not any(map(self.awaits_verdict, self.keys().values())))
+
+    def awaits_verdict(self, material):
+        found = self.lab.material(material)
+        if found.get("source", {}).get("state") != "present" or found.get("content", {}).get("kind") != "slide":
+            return False
+        return "scan" not in self.lab.get(f"materials/{material}/intake")
 
     def evidence(self, state):
         found = self.lab.get("alerts")["evidence"]
