@@ -25,6 +25,8 @@ use std::collections::BTreeMap;
 pub struct SourceReach {
     pub(super) nodes: BTreeMap<NodeId, Reach>,
     has_failed_scan: bool,
+    /// The node whose scan is under way.
+    scanning: Option<NodeId>,
 }
 
 impl SourceReach {
@@ -35,14 +37,33 @@ impl SourceReach {
         self.nodes.retain(|node, _| source.admits(node));
     }
 
-    /// If no node knows the source again, its files may all have moved, which only a scan can tell.
-    fn candidates(&self, statuses: &NodeStatuses<'_>) -> Vec<(&NodeId, &Reach)> {
+    pub fn set_scanning(&mut self, node: Option<NodeId>) {
+        self.scanning = node;
+    }
+
+    fn reaching(&self, statuses: &NodeStatuses<'_>) -> Vec<(&NodeId, &Reach)> {
         let mut nodes: Vec<_> = self.nodes.iter().collect();
         nodes.retain(|(node, reach)| reach.problem.is_none() && statuses.is(node, NodeStatus::is_up));
+        nodes
+    }
+
+    /// If no node knows the source again, its files may all have moved, which only a scan can tell.
+    fn candidates(&self, statuses: &NodeStatuses<'_>) -> Vec<(&NodeId, &Reach)> {
+        let mut nodes = self.reaching(statuses);
         if nodes.iter().any(|(_, reach)| reach.is_familiar) {
             nodes.retain(|(_, reach)| reach.is_familiar);
         }
         nodes
+    }
+
+    fn keeper(&self, statuses: &NodeStatuses<'_>) -> Option<&NodeId> {
+        // Nodes notice a rename at different times. A new keeper would not report what the last one has recorded.
+        if let Some(scanning) = &self.scanning
+            && self.reaching(statuses).iter().any(|(node, _)| *node == scanning)
+        {
+            return Some(scanning);
+        }
+        self.candidates(statuses).first().map(|(node, _)| *node)
     }
 
     pub(super) fn readers(&self, statuses: &NodeStatuses<'_>) -> Vec<&NodeId> {
@@ -101,7 +122,7 @@ impl ClusterSnapshot<'_> {
             return Ok(None);
         }
         let statuses = NodeStatuses::of(self.view, self.observations, self.now_ms, self.timing, reach.nodes.keys())?;
-        Ok(reach.candidates(&statuses).first().map(|(node, _)| NodeId::clone(node)))
+        Ok(reach.keeper(&statuses).cloned())
     }
 
     fn listing_rules(&self, source: &SourceRecord) -> Result<Option<ListingRules>, StateError> {

@@ -55,7 +55,7 @@ pub(in crate::http) async fn answer(
                     format!("{node} does not keep the source of '{space}'"),
                 ));
             }
-            upkeep(&app, space, step).await
+            upkeep(&app, node, space, step).await
         }
     }
 }
@@ -139,11 +139,19 @@ fn open(app: &App, node: NodeId, id: &MaterialId) -> Result<Option<OpenOrder>, P
     Ok(Some(OpenOrder { space: source.space, file, peers: readers.into_values().collect(), ticket }))
 }
 
-async fn upkeep(app: &App, space: String, step: Upkeep) -> Result<Response, Problem> {
+fn set_scanning(app: &App, space: String, node: Option<NodeId>) {
+    app.control.observe(|observed| observed.sources.entry(space).or_default().set_scanning(node));
+}
+
+async fn upkeep(app: &App, node: NodeId, space: String, step: Upkeep) -> Result<Response, Problem> {
     let source = app.require_source(&space)?;
     let now = Timestamp::now();
     match step {
-        Upkeep::BeginScan { is_first } => Ok(json(source.scan_order(now, is_first))),
+        Upkeep::BeginScan { is_first } => {
+            let order = source.scan_order(now, is_first);
+            set_scanning(app, space, order.is_some().then_some(node));
+            Ok(json(order))
+        }
         Upkeep::Known { after } => app.scan(move |snapshot| known_files(snapshot.view, &space, after)).await.map(json),
         Upkeep::Notes { after } => app.scan(move |snapshot| scan_notes(snapshot.view, &space, after)).await.map(json),
         Upkeep::Due { task: FileTask::Sample, after } => {
@@ -169,7 +177,9 @@ async fn upkeep(app: &App, space: String, step: Upkeep) -> Result<Response, Prob
             Ok(json(next))
         }
         Upkeep::EndScan { scan, landmarks } => {
-            app.change_source(None, &space, SourceCommand::EndScan { scan, landmarks }).await.map(json)
+            app.change_source(None, &space, SourceCommand::EndScan { scan, landmarks }).await?;
+            set_scanning(app, space, None);
+            Ok(json(()))
         }
         Upkeep::Checked(mut files) => {
             for file in &mut files {

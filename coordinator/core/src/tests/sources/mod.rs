@@ -2,6 +2,7 @@
 
 mod facility;
 mod histories;
+mod keeper;
 
 use super::{accounts::create_user, support::*};
 use crate::{
