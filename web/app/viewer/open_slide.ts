@@ -33,9 +33,12 @@ export function followAddress(pane: Pane, comparison: Comparison): void {
     if (material?.content?.kind === "unreadable") notices.show(material.content.reason, "warn");
   });
   viewer.onIdle(() => writePosition(viewer));
-  window.addEventListener("hashchange", () => {
+  window.addEventListener("hashchange", ({ newURL }) => {
     openMaterial.showImage(imageInAddress());
-    const [position, selection] = [parsePosition(location.hash), viewer.slide && selectionOf(viewer.slide)];
+    const position = parsePosition(new URL(newURL).hash);
+    const selection = viewer.slide && selectionOf(viewer.slide);
+    // If the view has come to rest since the change, it has written its own position over the new one.
+    if (position && location.href !== newURL) writePosition(viewer, position);
     if (position) viewer.goTo(position);
     if (selection && !isSameJson(selection, viewer.colours.selection)) viewer.colours.setSelection(selection);
   });

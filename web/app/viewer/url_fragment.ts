@@ -1,6 +1,6 @@
 // The URL fragment holds the position, overlays, selected annotation and comparison. Each feature changes only its own keys.
 
-import { formatPosition } from "./position_encoding.ts";
+import { formatPosition, type Position } from "./position_encoding.ts";
 import type { SlideViewer } from "./slide_viewer.ts";
 
 const POSITION_KEYS = ["x", "y", "zoom", "rotation"];
@@ -36,8 +36,8 @@ export function writeAddress(viewer: SlideViewer, changes: Record<string, string
   }
 }
 
-export function writePosition(viewer: SlideViewer): void {
-  if (!viewer.position) return;
-  const values = new URLSearchParams(formatPosition(viewer.position).slice(1));
+export function writePosition(viewer: SlideViewer, position: Position | undefined = viewer.position): void {
+  if (!position) return;
+  const values = new URLSearchParams(formatPosition(position).slice(1));
   writeAddress(viewer, Object.fromEntries(POSITION_KEYS.map((key) => [key, values.getAll(key)])));
 }

@@ -208,6 +208,23 @@ test("a link to a view opens that view", async () => {
   await other.close();
 });
 
+// The view wrote its position over the link's before the browser had announced the link, so nothing moved.
+test("a link is followed although the view comes to rest at that moment", async () => {
+  const other = await page.context().newPage();
+  await other.goto(`${demo.viewer}#x=3000&y=2000&zoom=0.5`, { timeout: TIMEOUT_MS });
+  await waitForTissue(other, CANVAS, 0.001);
+  const link = "#x=5000&y=4000&zoom=0.25";
+  const announced = await other.evaluate((there) => {
+    const atRest = location.href;
+    location.hash = there;
+    history.replaceState(history.state, "", atRest);
+    return new Promise((resolve) => window.addEventListener("hashchange", () => resolve(location.hash)));
+  }, link);
+  assert.equal(announced, link);
+  await other.locator(".magnification", { hasText: /^5(\.0)?×$/ }).waitFor();
+  await other.close();
+});
+
 test("tiles that fail to load or draw are retried while the view is idle", async () => {
   const other = await page.context().newPage();
   await other.addInitScript(() => {
