@@ -39,6 +39,7 @@ pub mod s3_detection;
 mod scheme;
 pub mod tls;
 pub mod traces;
+mod unread_body;
 
 pub use auth::Auth;
 pub use call_combiner::CallCombiner;

@@ -11,6 +11,7 @@ use crate::{
     problem_rewriter::{HEAD_LEN_MAX, ProblemRewriter, RequestParsed},
     scheme::Scheme,
     tls::{AcceptedStream, Acceptor},
+    unread_body::{UnreadRest, WatchedBody},
 };
 use axum::{Router, body::Body};
 use bytes::Bytes;
@@ -58,8 +59,8 @@ const BUFFER_LEN_MAX: usize = 256 << 10;
 const STALL_TIMEOUT_MS: u32 = 120_000;
 /// `TCP_NOTSENT_LOWAT`. Without it the kernel takes megabytes of a download that the client never reads.
 const UNSENT_LEN_MAX: u32 = 128 << 10;
-/// Bodies up to this size are read completely even if the request is rejected.
-const DRAINED_LEN: u64 = 4096;
+/// Bodies up to this size are always read through hyper.
+const SMALL_BODY_LEN: u64 = 4096;
 /// Time for requests in progress to finish at shutdown.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -267,29 +268,32 @@ impl Dispatcher {
             Some(ready) => future::ready(Ok(ready.map(|bytes| Either::Left(Full::new(bytes))))).left_future(),
             None => {
                 self.proxies.resolve(self.peer, self.scheme, &mut request);
-                let stream = stream.filter(|_| is_large(request.body())).cloned();
-                if let Some(stream) = &stream {
-                    request.extensions_mut().insert(stream.clone());
-                }
-                let (runtime, routed) = (self.runtime.clone(), self.router.call(request));
-                let routed = InRuntime::new(self.runtime.clone(), Box::pin(routed));
-                let finish = move |mut response: Response<Body>| {
-                    let has_failed = response.status().is_client_error() || response.status().is_server_error();
-                    if stream.is_some_and(|stream| has_failed || stream.is_taken_over()) {
+                let mut request = request.map(WatchedBody::new);
+                let watch = stream.and_then(|stream| watch_body(&mut request, stream));
+                let routed = self.router.call(request);
+                let runtime = self.runtime.clone();
+                let finished = async move {
+                    let mut response = routed.await?;
+                    if let Some((stream, rest)) = watch
+                        && (stream.is_taken_over() || !rest.discard().await)
+                    {
                         response.headers_mut().insert(header::CONNECTION, HeaderValue::from_static("close"));
                     }
-                    response.map(|body| Either::Right(InRuntime::new(runtime, body)))
+                    Ok(response.map(|body| Either::Right(InRuntime::new(runtime, body))))
                 };
-                routed.map(|routed| routed.map(finish)).right_future()
+                InRuntime::new(self.runtime.clone(), Box::pin(finished)).right_future()
             }
         }
     }
 }
 
-/// Whether rejecting the request may leave part of its body unread. The connection is then closed, which the client
-/// must learn before it reuses it.
-fn is_large(body: &Incoming) -> bool {
-    body.size_hint().upper().is_none_or(|len| len > DRAINED_LEN)
+/// Lets the handler read a large body directly, and returns what tells afterwards whether the connection must close.
+fn watch_body(request: &mut Request<WatchedBody>, stream: &StreamHandle) -> Option<(StreamHandle, UnreadRest)> {
+    let rest = UnreadRest::of(request)?;
+    if request.body().size_hint().lower() > SMALL_BODY_LEN {
+        request.extensions_mut().insert(stream.clone());
+    }
+    Some((stream.clone(), rest))
 }
 
 #[cfg(test)]

@@ -68,9 +68,7 @@ md5 = hashlib.md5(b"right").hexdigest()
 for content in [b"wrong", b"", iter([b"chunked and ", b"wrong"])]:
     assert error_status(connection.put_object, "ap", "aps_all.csv", content, etag=md5) == 422
 assert error_status(connection.put_object, "ap", "aps_all.csv", b"", headers={"X-Object-Manifest": "ap/P"}) == 400
-# A server that refuses a request before its body has arrived closes the connection.
-used_once = connect(os.environ["OS_AUTH_TOKEN"])
-assert error_status(used_once.put_object, "ap", "aps_all.csv", b"[]", query_string="multipart-manifest=put") == 400
+assert error_status(connection.put_object, "ap", "aps_all.csv", b"[]", query_string="multipart-manifest=put") == 400
 assert error_status(connection.get_object, "ap", "aps_all.csv", headers={"If-Match": '""'}) == 412
 for token, status in [(os.environ["OUTSIDER_TOKEN"], 403), ("invalid", 401)]:
     assert error_status(connect(token).get_object, "ap", "aps_all.csv") == status
