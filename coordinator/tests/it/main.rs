@@ -16,5 +16,6 @@ mod recovery;
 mod replicas_uploads_and_redirects;
 mod runs;
 mod single_coordinator_startup;
+mod source_keeper;
 mod unicode;
 mod upgrade;
