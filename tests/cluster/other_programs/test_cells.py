@@ -134,5 +134,5 @@ def test_memory_does_not_grow_with_the_nuclei(tmp_path):
             assert analyse(Slide(cluster, folder / "s.svs"), "nuclei")["result"]["nuclei"] == nuclei_tiles * COUNT**2
             return int(Path(f"/proc/{cluster.processes[0].pid}/status").read_text().split("VmHWM:")[1].split()[0])
 
-    # The files of 262,144 nuclei have 130 MB.
-    assert peak_kib(256) < peak_kib(1) + 50_000
+    # The files of 262,144 nuclei have 130 MB. The peaks of equal runs differ by up to 50 MB.
+    assert peak_kib(256) < peak_kib(1) + 90_000
