@@ -75,6 +75,8 @@ async fn each_zone_can_be_lost_after_a_maintenance_a_drain_a_repair_and_a_folder
     );
     for zone in [&[0, 1][..], &[4]] {
         zone.iter().for_each(|nth| cluster.nodes[*nth].kill());
+        // Until a node is missed, downloads may be sent there.
+        cluster.wait_for_nodes(3 - zone.len()).await;
         eventually("the loss is noticed", || async {
             cluster.client.placement().await.seen()?.filter(|it| !it.losses[0].is_survived)
         })
