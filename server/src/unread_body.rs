@@ -168,14 +168,18 @@ mod tests {
 
     /// Python's clients send the head and the body apart.
     #[tokio::test]
-    async fn after_a_late_body_the_connection_works_unless_the_response_says_otherwise() {
-        let mut stream = connect().await;
-        send(&mut stream, "/ignore/400", "content-length: 2", "").await;
-        tokio::time::sleep(Duration::from_millis(20)).await;
-        stream.write_all(b"[]").await.unwrap();
-        if !response(&mut stream).await.contains("connection: close") {
-            assert_serves_another_request(&mut stream).await;
+    async fn a_short_body_that_is_late_keeps_the_connection() {
+        // On a busy machine, the server's wait can end before a body is sent.
+        for _ in 0..20 {
+            let mut stream = connect().await;
+            send(&mut stream, "/ignore/400", "content-length: 2", "").await;
+            tokio::time::sleep(Duration::from_millis(20)).await;
+            stream.write_all(b"[]").await.unwrap();
+            if !response(&mut stream).await.contains("connection: close") {
+                return assert_serves_another_request(&mut stream).await;
+            }
         }
+        panic!("the server never waited for the body");
     }
 
     #[tokio::test]
