@@ -128,11 +128,11 @@ def test_memory_does_not_grow_with_the_nuclei(tmp_path):
     def peak_kib(nuclei_tiles):
         (folder := tmp_path / str(nuclei_tiles)).mkdir()
         full, empty = (field(eosin=0.2, haematoxylin=amount, step=8, radius=2.5) for amount in (0.8, 0))
-        tiles = (full if nth < nuclei_tiles else empty for nth in range(256))
-        tifffile.imwrite(folder / "s.svs", tiles, shape=(4096, 4096, 3), dtype=np.uint8, tile=(256, 256), compression="zlib", description="Aperio |MPP = 1", metadata=None)
+        tiles = (full if nth < nuclei_tiles else empty for nth in range(1024))
+        tifffile.imwrite(folder / "s.svs", tiles, shape=(8192, 8192, 3), dtype=np.uint8, tile=(256, 256), compression="zlib", description="Aperio |MPP = 1", metadata=None)
         with Cluster(folder) as cluster:
             assert analyse(Slide(cluster, folder / "s.svs"), "nuclei")["result"]["nuclei"] == nuclei_tiles * COUNT**2
             return int(Path(f"/proc/{cluster.processes[0].pid}/status").read_text().split("VmHWM:")[1].split()[0])
 
-    # The files of 262,144 nuclei have 130 MB. The peaks of equal runs differ by up to 50 MB.
-    assert peak_kib(256) < peak_kib(1) + 90_000
+    # The files of a million nuclei have 520 MB. The peaks of equal runs differ by up to 50 MB.
+    assert peak_kib(1024) < peak_kib(1) + 90_000
