@@ -1,16 +1,13 @@
 //! Recovery of replicas that are missing from the cluster state.
 
-use crate::common::{FakeNode, SeedState, Server, code, eventually, http, post_as_server, report, send};
+use crate::common::{FakeNode, SeedState, Server, code, http, post_as_server, report, send};
 use microtome_proto::{
     Generation, MaterialId, Timestamp,
-    cluster::Cluster as Info,
     internal::{Heartbeat, HeartbeatResponse, InventoryEntry, Register, Registered},
     material::StorageOptions,
-    protocol::PROTOCOL,
     recovery::{MaterialDescription, Recover, RecoveryPage, UnknownCopy},
 };
 use std::sync::atomic::Ordering;
-use test_servers::saw;
 
 fn id(nth: usize) -> MaterialId {
     format!("m-{nth:04}").parse().unwrap()
@@ -37,21 +34,10 @@ fn unknown(nth: usize) -> UnknownCopy {
     UnknownCopy { held, description, is_part: false }
 }
 
-/// Starts a coordinator and waits until its protocol supports recovery.
-async fn coordinator() -> Server {
-    let server = Server::alone().await;
-    eventually("its protocol", || async {
-        let info: Info = saw(server.get("/v1/cluster").await);
-        (info.protocol == PROTOCOL).then_some(())
-    })
-    .await;
-    server
-}
-
 /// Regression test: a node whose replicas were all on earlier pages kept reporting them as unknown.
 #[tokio::test(flavor = "multi_thread")]
 async fn recovery_requests_an_inventory_from_every_affected_node() {
-    let mut server = coordinator().await;
+    let mut server = Server::alone().await;
     let (few, many) = (FakeNode::join(&server, "few").await, FakeNode::join(&server, "many").await);
     *few.unknown.lock().unwrap() = vec![unknown(0)];
     *many.unknown.lock().unwrap() = (1..300).map(unknown).collect();
@@ -78,7 +64,7 @@ async fn recovery_requests_an_inventory_from_every_affected_node() {
 /// Regression test: the listing was restarted for each file.
 #[tokio::test(flavor = "multi_thread")]
 async fn unknown_files_are_deleted_in_a_single_pass() {
-    let mut server = coordinator().await;
+    let mut server = Server::alone().await;
     let node = FakeNode::join(&server, "a node").await;
     *node.unknown.lock().unwrap() = (0..700).map(unknown).collect();
     let missing = Recover { after: None, delete: vec![id(100), id(800)] };

@@ -44,7 +44,7 @@ async fn new_features_wait_until_all_coordinators_are_upgraded() {
         cluster.servers[upgraded].stop().await;
         cluster.servers[upgraded].config.raft = with_protocol(RECOVERY);
         cluster.servers[upgraded].restart().await.unwrap();
-        cluster.servers[upgraded].ready().await;
+        cluster.servers[upgraded].wait_for_leader().await;
         let material: Material =
             created_on(&node, &cluster.servers[upgraded], &format!("slide {upgraded}"), &format!("key-{upgraded}"))
                 .await;
@@ -73,11 +73,6 @@ async fn new_features_wait_until_all_coordinators_are_upgraded() {
 #[tokio::test(flavor = "multi_thread")]
 async fn nodes_report_once_more_when_all_coordinators_are_upgraded() {
     let mut cluster = Cluster::start(1, with_protocol(CLUSTERED_IDS), |_| ()).await;
-    eventually("the protocol of the version before", || async {
-        let info: Info = saw(cluster.servers[0].get("/v1/cluster").await);
-        (info.protocol == CLUSTERED_IDS).then_some(())
-    })
-    .await;
     let node = FakeNode::join(&cluster.servers[0], "node a").await;
     // The cluster state is older than this replica.
     let held = json!([{ "material": "m-newer", "generation": 99, "size": 5, "blake3": "ab".repeat(32) }]);
@@ -122,11 +117,6 @@ async fn incompatible_protocol_versions_are_rejected() {
     assert_eq!(code(append(PROTOCOL + 2).await).await, "version_gap");
     assert_eq!(code(append(PROTOCOL + 1).await).await, "bad_request", "it was read");
     // A coordinator older than the cluster's protocol cannot join.
-    eventually("its protocol", || async {
-        let info: Info = saw(server.get("/v1/cluster").await);
-        (info.protocol == PROTOCOL).then_some(())
-    })
-    .await;
     let root = tempfile::tempdir().unwrap();
     let url = format!("http://127.0.0.1:{}", free_port());
     let mut old = alone(root.path().to_owned());

@@ -12,6 +12,7 @@ pub use test_servers::{TIMEOUT, eventually, free_port};
 use axum::Router;
 use microtome_coordinator::{Config, CoordinatorError, RaftSettings, run};
 use microtome_proto::{
+    cluster::Cluster as Info,
     material::Material,
     token::{Claims, Role, now_s},
 };
@@ -103,7 +104,18 @@ impl Server {
         self.running.is_some()
     }
 
+    /// Waits until the cluster has a leader and uses this coordinator's protocol. A new cluster starts at the first
+    /// protocol, and its leader raises that a moment later.
     pub async fn ready(&self) {
+        self.wait_for_leader().await;
+        eventually("its protocol", || async {
+            let info: Info = saw(self.get("/v1/cluster").await);
+            (info.protocol == self.config.raft.protocol).then_some(())
+        })
+        .await;
+    }
+
+    pub async fn wait_for_leader(&self) {
         eventually("a leader", || async {
             let response = http().get(format!("{}/readyz", self.url)).send().await.seen()?;
             response.status().is_success().then_some(())
