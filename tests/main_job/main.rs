@@ -20,5 +20,7 @@ mod runs;
 mod stored_answers;
 mod stored_by_0_7;
 mod stored_by_0_8;
+mod stored_by_0_9;
+mod stored_site;
 mod upgrade;
 mod upload;

@@ -4,6 +4,7 @@
 use crate::{
     identities::assert_identities,
     stored_answers::assert_kept,
+    stored_site::unpack,
     support::{
         clocks::Clocks,
         harness::{Cluster, ServerSpec, eventually, loopback},
@@ -70,8 +71,7 @@ struct Stored {
 
 impl Stored {
     fn unpack(state: &str) -> Self {
-        let dir = tempfile::tempdir().unwrap();
-        assert!(Command::new("tar").args(["-xzf", STORED, "-C"]).arg(dir.path()).status().unwrap().success());
+        let dir = unpack(STORED);
         let made = serde_json::from_slice(&fs::read(dir.path().join("made.json")).unwrap()).unwrap();
         let folder = dir.path().join(state);
         let mut specs = loopback(2);

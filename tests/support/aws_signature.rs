@@ -12,10 +12,15 @@ pub fn encoded(value: &str) -> String {
 }
 
 /// Adds an AWS signature of version 4, which does not cover the body.
-pub fn signed(mut request: Request, id: &str, key: &str) -> Request {
+pub fn signed(request: Request, id: &str, key: &str) -> Request {
+    signed_at(request, id, key, Timestamp::now())
+}
+
+/// [`signed`], for a server whose clock shows another time.
+pub fn signed_at(mut request: Request, id: &str, key: &str, time: Timestamp) -> Request {
     const HEADERS: &str = "host;x-amz-content-sha256;x-amz-date";
     const PAYLOAD: &str = "UNSIGNED-PAYLOAD";
-    let time = format!("{}Z", Timestamp::now().to_string()[..19].replace(['-', ':'], ""));
+    let time = format!("{}Z", time.to_string()[..19].replace(['-', ':'], ""));
     let scope = format!("{}/us-east-1/s3/aws4_request", &time[..8]);
     let (method, url) = (request.method(), request.url());
     let mut query: Vec<_> = url.query_pairs().map(|(name, value)| format!("{name}={}", encoded(&value))).collect();
