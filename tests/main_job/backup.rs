@@ -1,13 +1,16 @@
 //! Recovery after losing coordinator data: from a backup, from one survivor, or from the nodes only.
 
-use crate::support::harness::{Cluster, TEST_TIMEOUT, client, eventually, loopback, noise, token};
-use microtome_proto::{MaterialId, page::PageQuery, review::EndReview};
+use crate::{
+    stored_site::unpack,
+    support::harness::{Cluster, TEST_TIMEOUT, client, eventually, loopback, noise, token},
+};
+use microtome_proto::{MaterialId, material::Material, page::PageQuery, review::EndReview};
 use serde_json::{Value, json};
 use std::{
     fs,
     os::unix::fs::PermissionsExt as _,
     path::Path,
-    process::{Command, Output, Stdio},
+    process::{Output, Stdio},
 };
 use test_servers::{Seen as _, saw};
 
@@ -43,7 +46,7 @@ fn restore_args(cluster: &Cluster, source: &[&str]) -> Vec<String> {
     let config = cluster.dir.path().join("cluster.toml");
     let folder = &cluster.coordinators[0].data_dir;
     let target = ["--config", config.to_str().unwrap(), "--id", "1", "--data-dir", folder.to_str().unwrap()];
-    ["restore"].iter().chain(source).chain(&target).map(|word| (*word).to_owned()).collect()
+    ["cluster", "restore"].iter().chain(source).chain(&target).map(|word| (*word).to_owned()).collect()
 }
 
 fn restore(cluster: &Cluster, source: &[&str]) {
@@ -101,17 +104,17 @@ async fn a_cluster_is_restored_from_a_backup_and_its_nodes_join_with_their_files
 
     let file = cluster.dir.path().join("cluster.backup");
     let file = file.to_str().unwrap();
-    run(&cluster, &["backup", file]);
+    run(&cluster, &["cluster", "backup", file]);
     assert_eq!(mode(Path::new(file)), 0o600);
-    let piped = run(&cluster, &["backup", "-"]).stdout;
+    let piped = run(&cluster, &["cluster", "backup", "-"]).stdout;
     assert!(piped.starts_with(b"mtbackup") && !String::from_utf8_lossy(&piped).contains(SECRET));
-    assert!(run_failing(&cluster, &["restore", file, "--data-dir", "coordinator-1"]).contains("not empty"));
+    assert!(run_failing(&cluster, &["cluster", "restore", file, "--data-dir", "coordinator-1"]).contains("not empty"));
 
     let newer = upload(&cluster, &bytes[1]).await;
     cluster.wait_until_replicated(&newer).await;
 
     lose_coordinators(&mut cluster);
-    let report = run(&cluster, &["restore", file, "--dry-run", "--json"]).stdout;
+    let report = run(&cluster, &["cluster", "restore", file, "--dry-run", "--json"]).stdout;
     let report: Value = serde_json::from_slice(&report).unwrap();
     assert_eq!((&report["materials"], &report["cluster"]), (&json!(1), &json!(before.id)));
     assert!(!cluster.coordinators[0].data_dir.exists());
@@ -140,12 +143,15 @@ async fn a_cluster_is_restored_from_a_backup_and_its_nodes_join_with_their_files
 
     // Files newer than the backup are recovered from the nodes.
     eventually("the newer file is found", || async {
-        let output =
-            saw(cluster.program(&["recover", "--dry-run"]).env("MICROTOME_TOKEN", token(SECRET)).output().unwrap());
+        let output = saw(cluster
+            .program(&["cluster", "recover", "--dry-run"])
+            .env("MICROTOME_TOKEN", token(SECRET))
+            .output()
+            .unwrap());
         (output.status.success() && String::from_utf8_lossy(&output.stdout).contains(newer.as_str())).then_some(())
     })
     .await;
-    run(&cluster, &["recover"]);
+    run(&cluster, &["cluster", "recover"]);
     cluster.wait_until_replicated(&newer).await;
     for (id, bytes) in [&id, &newer].into_iter().zip(&bytes) {
         let file = format!("{}/v1/materials/{id}/file", cluster.nodes[0].url);
@@ -244,14 +250,14 @@ async fn earlier_credentials_wait_for_the_review_which_can_revoke_them() {
     };
     fs::write(cluster.dir.path().join("a"), "text").unwrap();
     let [id, _] =
-        ["lab", "open"].map(|space| document(&["put", "a", "--space", space, "--key", "a", "--population", "1"]));
+        ["lab", "open"].map(|space| document(&["put", "a", "--space", space, "--path", "a", "--population", "1"]));
     let id: MaterialId = id["id"].as_str().unwrap().parse().unwrap();
     cluster
         .client
         .put_space("open", &serde_json::from_value(json!({ "visibility": "anonymous" })).unwrap())
         .await
         .unwrap();
-    let (share, old_token) = (document(&["share", "lab"]), token(SECRET));
+    let (share, old_token) = (document(&["shares", "add", "lab"]), token(SECRET));
     let expect = async |cluster: &Cluster, expected| {
         let link = share["url"].as_str().unwrap();
         eventually(&format!("{expected:?}"), || async {
@@ -260,7 +266,7 @@ async fn earlier_credentials_wait_for_the_review_which_can_revoke_them() {
         .await;
     };
     expect(&cluster, [true; 3]).await;
-    run(&cluster, &["backup", "cluster.backup"]);
+    run(&cluster, &["cluster", "backup", "cluster.backup"]);
     tokio::time::sleep(std::time::Duration::from_secs(1)).await;
 
     for revoke in [false, true] {
@@ -270,7 +276,7 @@ async fn earlier_credentials_wait_for_the_review_which_can_revoke_them() {
         renew_token(&mut cluster).await;
         cluster.wait_for_nodes(1).await;
         expect(&cluster, [false; 3]).await;
-        let review = String::from_utf8(run(&cluster, &["review"]).stdout).unwrap();
+        let review = String::from_utf8(run(&cluster, &["cluster", "review"]).stdout).unwrap();
         assert!(review.contains(share["id"].as_str().unwrap()) && review.contains("the space 'open'"), "{review}");
         eventually("the review ends", || async {
             cluster.client.end_review(&EndReview { revoke, force: false }).await.seen()
@@ -283,7 +289,7 @@ async fn earlier_credentials_wait_for_the_review_which_can_revoke_them() {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_only_copy_of_an_unknown_file_blocks_removal_and_keeps_its_hold() {
     let mut cluster = Cluster::start(1, 2).await;
-    run(&cluster, &["backup", "cluster.backup"]);
+    run(&cluster, &["cluster", "backup", "cluster.backup"]);
     let id = cluster.put("newer.svs", b"text", 1).await.id;
     let holder = cluster.nodes.iter().find(|node| Cluster::holds(node, &id)).unwrap().name.clone();
     hold(&cluster, &id).await;
@@ -295,15 +301,15 @@ async fn the_only_copy_of_an_unknown_file_blocks_removal_and_keeps_its_hold() {
     })
     .await;
 
-    assert!(run_failing(&cluster, &["remove", &holder]).contains(id.as_str()));
-    assert!(run_failing(&cluster, &["review", "--end"]).contains("microtome cluster recover"));
-    run_failing(&cluster, &["recover", "--delete", id.as_str()]);
-    run(&cluster, &["recover"]);
+    assert!(run_failing(&cluster, &["nodes", "rm", &holder]).contains(id.as_str()));
+    assert!(run_failing(&cluster, &["cluster", "review", "--end"]).contains("microtome cluster recover"));
+    run_failing(&cluster, &["cluster", "recover", "--delete", id.as_str()]);
+    run(&cluster, &["cluster", "recover"]);
     assert!(run_failing(&cluster, &["rm", id.as_str()]).contains("Claim 17"));
 }
 
 async fn hold(cluster: &Cluster, id: &MaterialId) {
-    run(cluster, &["hold", id.as_str(), "--legal", "Claim 17"]);
+    run(cluster, &["materials", "hold", id.as_str(), "--legal", "Claim 17"]);
     wait_for_stored_hold(cluster, id).await;
 }
 
@@ -320,9 +326,9 @@ async fn wait_for_stored_hold(cluster: &Cluster, id: &MaterialId) {
 async fn a_file_is_not_deleted_before_its_node_has_reported_a_newer_hold() {
     let mut cluster = Cluster::start(1, 1).await;
     fs::write(cluster.dir.path().join("a.txt"), "text").unwrap();
-    let put = cluster.command_json(&["put", "a.txt", "--space", "lab", "--key", "a.txt", "--population", "1"]);
+    let put = cluster.command_json(&["put", "a.txt", "--space", "lab", "--path", "a.txt", "--population", "1"]);
     let id: MaterialId = put["id"].as_str().unwrap().parse().unwrap();
-    run(&cluster, &["backup", "cluster.backup"]);
+    run(&cluster, &["cluster", "backup", "cluster.backup"]);
     hold(&cluster, &id).await;
     cluster.nodes[0].kill();
     lose_coordinators(&mut cluster);
@@ -338,8 +344,10 @@ async fn a_file_is_not_deleted_before_its_node_has_reported_a_newer_hold() {
 
     let has_alert = || String::from_utf8_lossy(&cluster.command(&["status"]).stdout).contains("as old as the backup");
     assert!(has_alert());
-    eventually("the review ends", || async { cluster.command(&["review", "--end"]).status.success().then_some(()) })
-        .await;
+    eventually("the review ends", || async {
+        cluster.command(&["cluster", "review", "--end"]).status.success().then_some(())
+    })
+    .await;
     assert!(!has_alert());
 }
 
@@ -348,19 +356,38 @@ async fn a_file_is_not_deleted_before_its_node_has_reported_a_newer_hold() {
 const STOPPED_BY_PROTOCOL_7: &str =
     concat!(env!("CARGO_MANIFEST_DIR"), "/tests/main_job/stored/protocol-7-stopped.tar.gz");
 
-/// The backup also has another address of the node, which the restored cluster kept calling.
-#[tokio::test(flavor = "multi_thread")]
-async fn the_folders_backup_and_archive_of_protocol_7_open_whole() {
-    let dir = tempfile::tempdir().unwrap();
-    assert!(
-        Command::new("tar").args(["-xzf", STOPPED_BY_PROTOCOL_7, "-C"]).arg(dir.path()).status().unwrap().success()
-    );
+async fn start_protocol_7(unpacked: &Path) -> Cluster {
     let mut specs = loopback(2);
     for (spec, name) in specs.iter_mut().zip(["coordinator-1", "node-1"]) {
-        spec.data_dir = Some(dir.path().join(name));
+        spec.data_dir = Some(unpacked.join(name));
     }
-    let settings = format!("[archives.cold]\nlocation = {:?}\n", dir.path().join("cold"));
-    let mut cluster = Cluster::start_with(&specs[..1], &specs[1..], &settings, None).await;
+    let settings = format!("[archives.cold]\nlocation = {:?}\n", unpacked.join("cold"));
+    Cluster::start_with(&specs[..1], &specs[1..], &settings, None).await
+}
+
+fn assert_content_is_name(cluster: &Cluster, material: &Material) {
+    run(cluster, &["get", material.id.as_str(), "-o", &material.name]);
+    assert_eq!(fs::read_to_string(cluster.dir.path().join(&material.name)).unwrap(), material.name);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn protocol_7_after_a_normal_stop() {
+    let dir = unpack(STOPPED_BY_PROTOCOL_7);
+    let cluster = start_protocol_7(dir.path()).await;
+    let all = cluster.client.materials(&PageQuery::default()).await.unwrap().items;
+    let names: Vec<_> = all.iter().map(|material| material.name.as_str()).collect();
+    assert_eq!(names.len(), 4, "{names:?}");
+    for material in &all {
+        assert_eq!(material.hold.legal_hold.is_some(), material.name == "held");
+        assert_content_is_name(&cluster, material);
+    }
+}
+
+/// The backup also has another address of the node, which the restored cluster kept calling.
+#[tokio::test(flavor = "multi_thread")]
+async fn protocol_7_from_its_backup_and_archive() {
+    let dir = unpack(STOPPED_BY_PROTOCOL_7);
+    let mut cluster = start_protocol_7(dir.path()).await;
     let all = cluster.client.materials(&PageQuery::default()).await.unwrap().items;
     assert_eq!(all.len(), 4);
     wait_for_stored_hold(&cluster, &all.iter().find(|material| material.name == "held").unwrap().id).await;
@@ -368,15 +395,15 @@ async fn the_folders_backup_and_archive_of_protocol_7_open_whole() {
     lose_coordinators(&mut cluster);
     restore(&cluster, &[dir.path().join("cluster.backup").to_str().unwrap()]);
     cluster.coordinators[0].start();
-    let commands: [&[&str]; 3] = [&["recover"], &["recover", "--archive", "cold"], &["review", "--end"]];
+    let commands: [&[&str]; 3] =
+        [&["cluster", "recover"], &["cluster", "recover", "--archive", "cold"], &["cluster", "review", "--end"]];
     eventually("the review ends", || async {
         commands.iter().all(|command| cluster.command(command).status.success()).then_some(())
     })
     .await;
     for before in all {
         let after = cluster.client.material(&before.id).await.unwrap();
-        assert_eq!((&after.name, after.hold), (&before.name, before.hold));
-        run(&cluster, &["get", after.id.as_str(), "-o", &after.name]);
-        assert_eq!(fs::read_to_string(cluster.dir.path().join(&after.name)).unwrap(), after.name);
+        assert_eq!((&after.name, &after.hold), (&before.name, &before.hold));
+        assert_content_is_name(&cluster, &after);
     }
 }

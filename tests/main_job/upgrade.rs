@@ -1,23 +1,21 @@
-//! Upgrades: data from earlier versions is readable, and mixed versions work together.
+//! What the two releases called 0.6.0 (protocols 6 and 7) stored opens whole. `stored/README.md` lists all formats.
 
 use crate::{
     identities::assert_identities,
+    stored_site::unpack,
     support::{
         aws_signature::signed,
-        harness::{Cluster, ServerSpec, blake3, eventually, loopback, noise, token},
+        harness::{Cluster, blake3, eventually, loopback, noise, token},
     },
 };
-use futures_util::future::join_all;
 use microtome_proto::{
-    MaterialId,
     material::{Material, MaterialState},
     page::PageQuery,
     protocol::PROTOCOL,
     run::RunState,
 };
 use serde_json::{Value, json};
-use std::{collections::BTreeMap, env, process::Command};
-use test_requirements::skip;
+use std::{collections::BTreeMap, fs, path::Path};
 use test_servers::Seen as _;
 
 /// Data of one coordinator and two nodes from version 0.1.0: 5,100 log entries and a snapshot, an image with two
@@ -30,10 +28,16 @@ fn lines() -> Vec<u8> {
     (0..6_250).flat_map(|line| format!("{line:015}\n").into_bytes()).collect()
 }
 
+async fn wait_for_protocol(cluster: &Cluster) {
+    eventually("the new protocol", || async {
+        (cluster.client.cluster().await.seen()?.protocol == PROTOCOL).then_some(())
+    })
+    .await;
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn data_from_0_1_is_readable() {
-    let dir = tempfile::tempdir().unwrap();
-    assert!(Command::new("tar").args(["-xzf", STORED, "-C"]).arg(dir.path()).status().unwrap().success());
+    let dir = unpack(STORED);
     let mut specs = loopback(3);
     for (spec, name) in specs.iter_mut().zip(["coordinator-1", "node-1", "node-2"]) {
         spec.data_dir = Some(dir.path().join("0.1.0").join(name));
@@ -69,10 +73,7 @@ async fn data_from_0_1_is_readable() {
     assert_eq!(whole.blake3.as_deref(), Some(blake3(&lines()).as_str()));
 
     // The cluster works with the new protocol, also after a restart.
-    eventually("the new protocol", || async {
-        (cluster.client.cluster().await.seen()?.protocol == PROTOCOL).then_some(())
-    })
-    .await;
+    wait_for_protocol(&cluster).await;
     let new = cluster.put("new.bin", &noise(300_000, 5), 2).await;
     cluster.wait_until_replicated(&new.id).await;
     for server in cluster.coordinators.iter_mut().chain(&mut cluster.nodes) {
@@ -92,19 +93,51 @@ const STORED_BY_0_6: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/main_job
 const SECRET_OF_0_6: &str = "stored by version 0.6.0";
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_cluster_of_0_6_opens_with_its_files_users_and_runs() {
-    let dir = tempfile::tempdir().unwrap();
-    assert!(Command::new("tar").args(["-xzf", STORED_BY_0_6, "-C"]).arg(dir.path()).status().unwrap().success());
-    let mut specs = loopback(3);
-    for (spec, name) in specs.iter_mut().zip(["coordinator-1", "node-1", "node-2"]) {
-        spec.data_dir = Some(dir.path().join("0.6.0").join(name));
-    }
-    let cluster = Cluster::start_at(&specs[..1], &specs[1..], Some(SECRET_OF_0_6)).await;
-    let server = &cluster.coordinators[0].url;
-    eventually("the new protocol", || async {
-        (cluster.client.cluster().await.seen()?.protocol == PROTOCOL).then_some(())
+async fn protocol_6_after_a_normal_stop() {
+    let dir = unpack(STORED_BY_0_6);
+    check_protocol_6(&start_protocol_6(dir.path()).await).await;
+}
+
+/// A crash leaves the saved state behind the log. Here there is none, so every entry is applied again.
+#[tokio::test(flavor = "multi_thread")]
+async fn protocol_6_from_its_log_alone() {
+    let dir = unpack(STORED_BY_0_6);
+    fs::remove_dir_all(dir.path().join("0.6.0/coordinator-1/state")).unwrap();
+    check_protocol_6(&start_protocol_6(dir.path()).await).await;
+}
+
+/// That release had no backups, so the first one is taken after the upgrade.
+#[tokio::test(flavor = "multi_thread")]
+async fn protocol_6_from_its_first_backup() {
+    let dir = unpack(STORED_BY_0_6);
+    let mut cluster = start_protocol_6(dir.path()).await;
+    cluster.command_json(&["cluster", "backup", "cluster.backup", "--token", &token(SECRET_OF_0_6)]);
+    cluster.coordinators[0].kill();
+    let folder = cluster.coordinators[0].data_dir.to_str().unwrap();
+    fs::remove_dir_all(folder).unwrap();
+    cluster.command_json(&["cluster", "restore", "cluster.backup", "--config=cluster.toml", "--data-dir", folder]);
+    cluster.coordinators[0].start();
+    eventually("the review ends", || async {
+        let output = cluster.command(&["cluster", "review", "--end", "--token", &token(SECRET_OF_0_6)]);
+        output.status.success().then_some(())
     })
     .await;
+    cluster.wait_for_nodes(2).await;
+    check_protocol_6(&cluster).await;
+}
+
+async fn start_protocol_6(unpacked: &Path) -> Cluster {
+    let mut specs = loopback(3);
+    for (spec, name) in specs.iter_mut().zip(["coordinator-1", "node-1", "node-2"]) {
+        spec.data_dir = Some(unpacked.join("0.6.0").join(name));
+    }
+    let cluster = Cluster::start_at(&specs[..1], &specs[1..], Some(SECRET_OF_0_6)).await;
+    wait_for_protocol(&cluster).await;
+    cluster
+}
+
+async fn check_protocol_6(cluster: &Cluster) {
+    let server = &cluster.coordinators[0].url;
 
     // The user logs in with her old password and sees her case and its materials.
     let login = json!({ "name": "ada", "password": "a long password of ada's" });
@@ -114,7 +147,7 @@ async fn a_cluster_of_0_6_opens_with_its_files_users_and_runs() {
         let request = cluster.http.get(format!("{server}{path}")).bearer_auth(login["access_token"].as_str().unwrap());
         async move { request.send().await.unwrap().error_for_status().unwrap() }
     };
-    assert_identities(&cluster, login["access_token"].as_str().unwrap(), &["materials", "cases", "teams"]).await;
+    assert_identities(cluster, login["access_token"].as_str().unwrap(), &["materials", "cases", "teams"]).await;
     let cases: Value = as_ada("/v1/cases").await.json().await.unwrap();
     assert_eq!(
         (&cases["items"][0]["name"], &cases["items"][0]["description"]),
@@ -156,61 +189,15 @@ async fn a_cluster_of_0_6_opens_with_its_files_users_and_runs() {
     assert_eq!(cluster.wait_until_replicated(&half.id).await.blake3.as_deref(), Some(blake3(&lines()).as_str()));
 }
 
-/// Requires the binary of the previous version:
-///
-/// ```sh
-/// MICROTOME_BEFORE=/path/to/previous/microtome cargo test --test main_job upgrade:: -- --ignored --nocapture
-/// ```
-/// Upgrades one server at a time, coordinators first, with uploads, clones and reads in between.
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs an earlier version"]
-async fn a_cluster_is_upgraded_one_server_after_the_other() {
-    let Some(before) = env::var_os("MICROTOME_BEFORE") else {
-        skip("an earlier version in MICROTOME_BEFORE");
-        return;
-    };
-    let mut specs = loopback(5);
-    specs.iter_mut().for_each(|spec: &mut ServerSpec| spec.program = Some(before.clone().into()));
-    let mut cluster = Cluster::start_at(&specs[..3], &specs[3..], None).await;
-    let mut stored: Vec<(MaterialId, Vec<u8>)> = Vec::new();
-    for upgraded in 0..=5 {
-        // Concurrent uploads share requests, which older servers refuse.
-        let put = async |seed| {
-            let bytes = noise(400_000, seed);
-            (cluster.put(&format!("{seed}.bin"), &bytes, 2).await.id, bytes)
-        };
-        stored.extend(join_all((upgraded * 8..).take(8).map(put)).await);
-        for (id, bytes) in &stored {
-            let material = cluster.wait_until_replicated(id).await;
-            for replica in &material.replicas {
-                assert!(cluster.get(&format!("{}/v1/materials/{id}/file", replica.url)).await == *bytes, "{id}");
-            }
-        }
-        let mut servers = cluster.coordinators.iter_mut().chain(&mut cluster.nodes);
-        let Some(server) = servers.nth(upgraded as usize) else { break };
-        server.kill();
-        server.upgraded();
-        server.start();
-        eprintln!("{} is upgraded", server.name);
-        drop(servers);
-        cluster.wait_for_nodes(2).await;
-    }
-    assert_eq!(cluster.client.cluster().await.unwrap().protocol, PROTOCOL);
-    // A feature of the new version.
-    let part = cluster.http.post(format!("{}/v1/uploads", cluster.coordinators[0].url)).header("Upload-Length", 5);
-    let part = part.header("Tus-Resumable", "1.0.0").header("Upload-Concat", "partial");
-    assert_eq!(cluster.send(&part).await.status(), 201);
-}
-
 /// Data of protocol 7 after a crash, with tokens, a link, a key pair, a result of two spaces, and one whose input is gone.
 /// Generated by `stored/make-protocol-7.sh`.
 const STORED_BY_PROTOCOL_7: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/main_job/stored/protocol-7.tar.gz");
 
 #[tokio::test(flavor = "multi_thread")]
 async fn grants_and_results_of_protocol_7_work_within_the_new_rules() {
-    let (dir, secret) = (tempfile::tempdir().unwrap(), "stored by protocol 7");
-    assert!(Command::new("tar").args(["-xzf", STORED_BY_PROTOCOL_7, "-C"]).arg(dir.path()).status().unwrap().success());
-    let made: Value = serde_json::from_slice(&std::fs::read(dir.path().join("made.json")).unwrap()).unwrap();
+    let dir = unpack(STORED_BY_PROTOCOL_7);
+    let secret = "stored by protocol 7";
+    let made: Value = serde_json::from_slice(&fs::read(dir.path().join("made.json")).unwrap()).unwrap();
     let made = |pointer: &str| made.pointer(pointer).unwrap().as_str().unwrap();
     let mut specs = loopback(2);
     for (spec, name) in specs.iter_mut().zip(["coordinator-1", "node-1"]) {
@@ -235,7 +222,15 @@ async fn grants_and_results_of_protocol_7_work_within_the_new_rules() {
     assert_eq!(cluster.get_problem(&file("/joined", made("/member"))).await.0, 403);
     // A copy would be read by the whole target space.
     let target = Cluster::start(1, 1).await;
-    cluster.command_json(&["replicate", "study", "--to", &target.coordinators[0].url, "--token", &token(secret)]);
+    cluster.command_json(&[
+        "cluster",
+        "replicate",
+        "study",
+        "--to",
+        &target.coordinators[0].url,
+        "--token",
+        &token(secret),
+    ]);
     let copies = target.client.materials(&PageQuery::default()).await.unwrap().items;
     assert_eq!(copies.iter().map(|copy| copy.size).sum::<u64>(), "firstgone".len() as u64);
     cluster.client.delete_material(&second).await.unwrap();

@@ -109,11 +109,6 @@ impl Server {
         self.environment = vec![(name.to_owned(), value.to_owned())];
     }
 
-    /// Uses the current binary for later starts.
-    pub fn upgraded(&mut self) {
-        PROGRAM.clone_into(&mut self.args[0]);
-    }
-
     /// Panics if the server exited unexpectedly, so that tests fail without waiting for a timeout.
     fn assert_running(&self) {
         let Some(child) = &self.child else { return };
