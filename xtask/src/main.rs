@@ -36,8 +36,8 @@ cargo xtask lint     the same as 'test lint'
 cargo xtask pytest   the scenarios in Python, with pytest's own arguments, such as: test_serve.py -k detached
 cargo xtask soak     the long forms: more chaos, histories and generated API calls; the product's usual timers; 10,000 idle connections
 cargo xtask release-check
-                     all that CI leaves out, or some of: upgrades earlier-clients api speed clients libraries slow soak
-                     debian cgroups wasm; option: --program FILE
+                     all that CI leaves out, or some of: upgrades earlier-clients speed clients libraries slow soak debian
+                     cgroups wasm; option: --program FILE
 cargo xtask openapi  only the generated API calls, in the long form; options: --examples N, --seed N
 cargo xtask agree    compares the slide reader with OpenSlide; options: --only KIND, --regions N, --seed N
 cargo xtask package  builds the Debian package, archives, Python wheel and container image; option: --program FILE

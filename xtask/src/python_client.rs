@@ -30,7 +30,8 @@ pub fn check() -> Outcome {
     if !python::is_available() {
         return skip("Python client", python::NEED);
     }
-    check_against(&target().join("debug/microtome"))
+    let python = python::venv(PACKAGES)?;
+    test(&package_folder(), &python, &python, &target().join("debug/microtome"), &[])
 }
 
 /// Checks format, lints and types. Skipped if Python is missing.
@@ -54,17 +55,10 @@ pub fn tool(name: &str) -> Result<Command, String> {
     Ok(module(&python::venv(PACKAGES)?, name))
 }
 
-/// Tests the wheel against the servers of `program`.
-pub fn check_against(program: &Path) -> Outcome {
+/// Tests the wheel of an earlier release, with the tests in its `source`, against `program`.
+pub fn check_earlier(source: &Path, program: &Path) -> Outcome {
     let python = python::venv(PACKAGES)?;
-    test(&package_folder(), &python, &python, program, &[])
-}
-
-/// Tests the wheel of an earlier release, with the tests in its `source`, against the built program.
-pub fn check_earlier(source: &Path) -> Outcome {
-    let python = python::venv(PACKAGES)?;
-    let options = ["--deselect", "tests/test_install.py::test_the_wheel_has_the_version_of_the_program"];
-    test(&source.join("client/python"), &python, &python, &target().join("debug/microtome"), &options)
+    test(&source.join("client/python"), &python, &python, program, &[])
 }
 
 /// Runs these tests of `test_libraries.py` with a Python that has their libraries.

@@ -1,103 +1,187 @@
-"""Upgrades a cluster with authentication, one server at a time. MICROTOME_BEFORE names the earlier program."""
+"""Upgrades a cluster of three from the last release, one server at a time, while that release's clients use it.
 
+MICROTOME_BEFORE names the released program, and MICROTOME the new one.
+'cargo xtask release-check upgrades' builds both.
+"""
+
+import contextlib
 import os
-import re
+import threading
+from concurrent.futures import ThreadPoolExecutor
 
 import boto3
 import pytest
 import requests
-from node_rack import Rack
 from servers import eventually
+from three_servers import SERVERS, VIEW, ThreeServers, a_slide
 
-pytestmark = pytest.mark.skipif("MICROTOME_BEFORE" not in os.environ, reason="an earlier version in MICROTOME_BEFORE")
+pytestmark = pytest.mark.skipif("MICROTOME_BEFORE" not in os.environ, reason="the last release in MICROTOME_BEFORE")
 
 
-class EarlierRack(Rack):
-    """Its nodes have the secret, unless they are given a key."""
+class Load:
+    """A scanner, people at the command line and a viewer. None of them repeats a command that has failed."""
 
-    def node_environment(self, name):
-        return super().node_environment(name) if (self.folder / f"{name}.key").exists() else self.environment
+    def __init__(self, cluster, slide):
+        self.cluster = cluster
+        self.slide = slide
+        self.scanned = {}
+        self.stored = {}
+        self.notes = []
+        self.rounds = {self.scan: 0, self.store_and_fetch: 0, self.write_note: 0, self.look: 0}
+        self.ended = threading.Event()
+        self.workers = []
 
-    def make_credentials(self):
-        (self.folder / "a.bin").write_bytes(b"before")
-        material = self.json("put", "a.bin", "--space", "lab", "--key", "a.bin", "--wait")["id"]
-        self.path = f"/v1/materials/{material}/file"
-        login = {"name": "admin", "password": (self.folder / "coordinator/first-password").read_text().strip()}
-        self.tokens = [
-            self.token,
-            self.request("/v1/login", "POST", json=login).json()["access_token"],
-            self.request(f"/v1/materials/{material}/tokens", "POST", json={"expires_in_s": 900}).json()["token"],
-        ]
-        self.has_shares = self.protocol() > 6
-        if self.has_shares:
-            self.link = self.json("share", "lab")["url"]
-            self.pair = self.json("s3-key", "lab", "--write")
+    @contextlib.contextmanager
+    def running(self):
+        (self.cluster.folder / "scanner").mkdir()
+        watch = [self.cluster.program, "watch", "scanner", "--space", "scans", "--settled", "1s"]
+        self.cluster.spawn("watch", watch, self.cluster.environment)
+        with ThreadPoolExecutor(len(self.rounds)) as pool:
+            self.workers = [pool.submit(self.repeat, work) for work in list(self.rounds)]
+            try:
+                yield
+            finally:
+                self.ended.set()
+        for worker in self.workers:
+            worker.result()
 
-    def run(self, *words, **more):
-        # Protocols 6 and 7 know only the short spellings.
-        return super().run(*(words[1:] if words[:2] == ("cluster", "token") else words), **more)
+    def repeat(self, work):
+        while not self.ended.wait(0.2):
+            work(self.rounds[work])
+            self.rounds[work] += 1
 
-    def start(self, name, *words, **environment):
-        own = self.node_environment(name) if words[0] == "nodes" else self.environment
-        shared, self.environment = self.environment, own
-        super().start(name, words[0].removesuffix("s"), *words[2:], **environment)
-        self.environment = shared
+    def scan(self, number):
+        """Stays a few files ahead of `watch`, so that it always has work and can catch up on a busy machine."""
+        if len(self.scanned) >= self.count_sent_scans() + 5:
+            return
+        name = f"{number}.bin"
+        self.scanned[name] = os.urandom(100_000)
+        (self.cluster.folder / "scanner" / name).write_bytes(self.scanned[name])
 
-    def assert_in_use(self):
-        nodes = [self.node_url(node) for node in range(len(self.ports))]
-        eventually(lambda: len(self.request("/v1/nodes/candidates").json().get("items", [])) == len(nodes))
-        for number in range(len(nodes)):
-            material = self.store_on(f"n-{number + 1}", len(nodes))
-            eventually(lambda material=material: self.show(material)["population_live"] == len(nodes))
-        for server in [self.url, *nodes]:
+    def count_sent_scans(self):
+        return sum(line.startswith("m-") for line in self.cluster.log("watch").splitlines())
+
+    def store_and_fetch(self, number):
+        name = f"{number}.bin"
+        content = os.urandom(400_000)
+        material = self.cluster.store(name, content, "--space", "work")
+        self.stored[name] = content
+        assert self.cluster.output(self.cluster.program, "get", material, "-o", "-") == content
+
+    def write_note(self, number):
+        self.cluster.run("cases", "notes", "S26-1", "--add", f"note {number}")
+        self.notes.append(f"note {number}")
+
+    def look(self, number):
+        self.cluster.tile(self.slide, *VIEW[number % len(VIEW)])
+
+    def wait_for_progress(self):
+        """Waits until every kind of work has been done with the servers as they are now."""
+        before = dict(self.rounds)
+        scans_before = len(self.scanned)
+
+        def has_progressed():
+            for worker in self.workers:
+                if worker.done():
+                    worker.result()
+            return all(self.rounds[work] >= count + 3 for work, count in before.items())
+
+        eventually(has_progressed)
+        eventually(lambda: self.count_sent_scans() > scans_before)
+
+    def assert_nothing_is_lost(self):
+        for space, sent in [("scans", self.scanned), ("work", self.stored)]:
+            eventually(lambda space=space, sent=sent: self.names_in(space) == sorted(sent))
+            for name, content in sent.items():
+                assert self.cluster.request(f"/v1/spaces/{space}/files/{name}").content == content, name
+        notes = self.cluster.request("/v1/cases/case-1/notes").json()
+        assert sorted(note["text"] for note in notes) == sorted(self.notes)
+        assert self.cluster.processes["watch"].poll() is None
+        # It would send a file again after a failure, and say so.
+        assert "retrying" not in self.cluster.log("watch")
+
+    def names_in(self, space):
+        """A file that was stored twice is listed twice."""
+        return sorted(material["name"] for material in self.cluster.json("ls", "--space", space))
+
+
+class Credentials:
+    """One of each kind, all made by the released program."""
+
+    def __init__(self, cluster):
+        self.cluster = cluster
+        self.material = cluster.store("a.bin", b"before", "--space", "lab")
+        cluster.request("/v1/users", "POST", json={"name": "ada", "password": "a long password", "administrator": True})
+        login = cluster.request("/v1/login", "POST", json={"name": "ada", "password": "a long password"})
+        narrow = cluster.request(f"/v1/materials/{self.material}/tokens", "POST", json={"expires_in_s": 900})
+        self.tokens = [cluster.token, login.json()["access_token"], narrow.json()["token"]]
+        self.link = cluster.json("shares", "add", "lab")["path"]
+        self.pair = cluster.json("shares", "add-key", "lab", "--write")
+
+    def assert_accepted_everywhere(self):
+        keys = {"aws_access_key_id": self.pair["id"], "aws_secret_access_key": self.pair["secret_key"]}
+        for url in self.cluster.urls.values():
             for token in self.tokens:
-                assert self.download(server, token).text == "before"
-            if self.has_shares:
-                assert requests.get(re.sub("http://[^/]*", server, self.link) + "a.bin").text == "before"
-                keys = {"aws_access_key_id": self.pair["id"], "aws_secret_access_key": self.pair["secret_key"]}
-                s3 = boto3.client("s3", "any", endpoint_url=server, **keys)
-                s3.put_object(Bucket="lab", Key="b.bin", Body=os.urandom(10))
-                assert s3.get_object(Bucket="lab", Key="a.bin")["Body"].read() == b"before"
-
-    def protocol(self):
-        return self.request("/v1/cluster").json()["protocol"]
-
-    def download(self, server, token):
-        if self.protocol() > 6:
-            return requests.get(server + self.path, headers={"Authorization": f"Bearer {token}"})
-        # Its redirects add no token, and clients send no such header to another port.
-        return requests.get(server + self.path, params={"token": token})
-
-    def store_on(self, node, population):
-        (self.folder / "new.bin").write_bytes(os.urandom(1000))
-        # Protocol 6 lets nobody choose the node.
-        choice = ["--node", node] if self.protocol() > 6 else []
-        return self.json("put", "new.bin", *choice, "--population", population)["id"]
+                headers = {"Authorization": f"Bearer {token}"}
+                assert requests.get(f"{url}/v1/materials/{self.material}/file", headers=headers).text == "before"
+            assert requests.get(f"{url}{self.link}a.bin").text == "before"
+            s3 = boto3.client("s3", "any", endpoint_url=url, **keys)
+            s3.put_object(Bucket="lab", Key="b.bin", Body=os.urandom(10))
+            assert s3.get_object(Bucket="lab", Key="a.bin")["Body"].read() == b"before"
 
 
-@pytest.mark.parametrize("order", [["coordinator", 0, 1], [0, "coordinator", 1]])
-def test_earlier_credentials_work_at_each_step_and_without_the_secret(tmp_path, monkeypatch, order):
-    monkeypatch.setenv("MICROTOME", os.environ["MICROTOME_BEFORE"])
-    with EarlierRack(tmp_path, nodes=2) as rack:
-        eventually(lambda: rack.request("/v1/users").json()["items"])
-        rack.make_credentials()
-        finding = "still hold" if rack.protocol() >= 9 else "without a credential"
-        monkeypatch.undo()
-        for server in order:
-            if server == "coordinator":
-                rack.restart_coordinator()
-                assert finding in rack.evidence("node_secrets")
-            else:
-                rack.kill(server)
-                rack.launch(server)
-                rack.wait_for(server)
-            rack.assert_in_use()
-        assert "still hold" in rack.evidence("node_secrets")
-        for node in range(2):
-            rack.kill(node)
-            rack.give_key(node, "none")
-            rack.launch(node)
-            rack.wait_for(node)
-        rack.wait_for(rack.add_node(rack.run("nodes", "keys", "add")))
-        rack.assert_in_use()
-        assert "have had" in rack.evidence("node_secrets")
+def upgrade(cluster, server):
+    """Takes the steps of the manual."""
+    node = f"node-{server}"
+    cluster.run("nodes", "maintenance", node, "--for", "30m")
+    cluster.restart(os.environ["MICROTOME"], f"coordinator-{server}", node)
+    cluster.output(os.environ["MICROTOME"], "nodes", "maintenance", node, "--end")
+
+
+def assert_shown_while_its_node_is_killed(cluster, slide):
+    before = cluster.view(slide)
+    served_from = cluster.tile(slide, *VIEW[0]).url
+    [node] = [name for name, url in cluster.urls.items() if served_from.startswith(f"{url}/")]
+    assert node.startswith("node-")
+    with ThreadPoolExecutor() as pool:
+        views = [pool.submit(cluster.view, slide) for _ in range(4)]
+        cluster.kill(node)
+    for view in views:
+        assert view.result() == before
+    assert cluster.view(slide) == before
+
+
+def test_a_rolling_upgrade_loses_no_request(tmp_path):
+    with ThreeServers(tmp_path, os.environ["MICROTOME_BEFORE"]) as cluster:
+        slide_file = a_slide(tmp_path)
+        slide = cluster.put(slide_file, "--wait")
+        credentials = Credentials(cluster)
+        cluster.run("teams", "add", "Histology", "--administrator", "ada")
+        cluster.run("cases", "add", "Histology", "S26-1")
+        load = Load(cluster, slide)
+
+        def assert_in_use():
+            cluster.wait_until_whole()
+            load.wait_for_progress()
+            credentials.assert_accepted_everywhere()
+
+        with load.running():
+            assert_in_use()
+            # An old leader with a new follower.
+            leader = cluster.leader()
+            first, last = (server for server in SERVERS if server != leader)
+            upgrade(cluster, first)
+            assert_in_use()
+            # A new leader with an old follower.
+            upgrade(cluster, leader)
+            while cluster.leader() == last:
+                cluster.restart(cluster.program, f"coordinator-{last}")
+            assert_in_use()
+            upgrade(cluster, last)
+            assert_in_use()
+        load.assert_nothing_is_lost()
+
+        cluster.program = os.environ["MICROTOME"]
+        eventually(lambda: "disabled" not in cluster.run("cluster", "show"))
+        assert_shown_while_its_node_is_killed(cluster, slide)
+        assert cluster.output(cluster.program, "get", slide, "-o", "-") == slide_file.read_bytes()

@@ -10,11 +10,11 @@ use std::{fs, os::unix::fs::PermissionsExt, path::Path};
 const SCENARIOS: [&str; 5] =
     ["test_folders.py", "test_attributes.py", "test_annotation_files.py", "test_intake.py", "test_worklist.py"];
 
-/// The scenarios know only one program, so this script stands in for it.
+/// The tests know only one program, so this script stands in for it.
 const TWO_VERSIONS: &str = r#"#!/bin/sh
 folder=$(dirname "$(readlink -f "$0")")
 case "$1 $2" in
-    "coordinators serve" | "nodes serve") exec "$folder/servers" "$@" ;;
+    "coordinators serve" | "nodes serve" | "coordinator "* | "node "*) exec "$folder/servers" "$@" ;;
     *) exec "$folder/commands" "$@" ;;
 esac
 "#;
@@ -23,12 +23,12 @@ pub(super) fn check() -> Outcome {
     let earlier = released::program(released::LAST, Profile::Debug)?;
     let source = released::source(released::LAST)?;
     rust_tests::build_second_tier()?;
-    run_all(&[&|| python_client::check_earlier(&source), &|| check_commands(&source, &earlier)])
+    let program = source.join("two-versions");
+    write_stand_in(&program, &earlier).map_err(|error| format!("cannot write {}: {error}", program.display()))?;
+    run_all(&[&|| python_client::check_earlier(&source, &program), &|| check_commands(&source, &program)])
 }
 
-fn check_commands(source: &Path, earlier: &Path) -> Outcome {
-    let program = source.join("two-versions");
-    write_stand_in(&program, earlier).map_err(|error| format!("cannot write {}: {error}", program.display()))?;
+fn check_commands(source: &Path, program: &Path) -> Outcome {
     let mut pytest = pytest::command(&[])?;
     pytest.args(SCENARIOS).current_dir(source.join("tests/cluster/other_programs")).env("MICROTOME", program);
     step(&format!("commands of {}", released::LAST), &mut pytest)

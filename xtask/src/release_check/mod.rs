@@ -1,14 +1,11 @@
 //! `cargo xtask release-check`: all that CI leaves out.
 
 mod earlier_clients;
-mod exports;
 mod libraries;
-mod public_api;
 mod released;
 
 use crate::{
-    Check, Outcome, cargo, has, package, pytest, python_client, root, run_all, run_each, scenarios, skips::skip, soak,
-    step, target, tests,
+    Check, Outcome, cargo, has, package, pytest, root, run_all, scenarios, skips::skip, soak, step, target, tests,
 };
 use released::Profile;
 use std::{path::Path, process::Command};
@@ -25,10 +22,9 @@ pub(crate) fn check(arguments: &[String]) -> Outcome {
             options.join(" ")
         ));
     }
-    let parts: [(&str, Check<'_>); 11] = [
+    let parts: [(&str, Check<'_>); 10] = [
         ("upgrades", &upgrades),
         ("earlier-clients", &earlier_clients::check),
-        ("api", &public_api::check),
         ("speed", &|| speed(options)),
         ("clients", &clients),
         ("libraries", &libraries::check),
@@ -47,19 +43,13 @@ pub(crate) fn check(arguments: &[String]) -> Outcome {
 }
 
 fn upgrades() -> Outcome {
-    let upgrade = |commit| {
-        let before = released::program(commit, Profile::Debug)?;
-        step(
-            &format!("upgrade from {commit}"),
-            tests().args(["--test=main_job", "upgrade::", "--", "--ignored"]).env("MICROTOME_BEFORE", &before),
-        )?;
-        step(
-            &format!("credentials of {commit}"),
-            pytest::after_build(&[])?.arg("test_upgrade.py").env("MICROTOME_BEFORE", before),
-        )
+    let upgrade = |commit: &str, variable: &str, scenario: &str| {
+        let program = released::program(commit, Profile::Debug)?;
+        step(&format!("upgrade from {commit}"), pytest::after_build(&[])?.arg(scenario).env(variable, program))
     };
-    let python = || python_client::check_against(&released::program(released::COMMITS[0], Profile::Debug)?);
-    run_all(&[&|| run_each(released::COMMITS, upgrade), &python])
+    let rolling = || upgrade(released::LAST, "MICROTOME_BEFORE", "test_upgrade.py");
+    let with_stop = || upgrade(released::TOO_OLD, "MICROTOME_TOO_OLD", "test_upgrade_with_stop.py");
+    run_all(&[&rolling, &with_stop])
 }
 
 fn speed(options: &[String]) -> Outcome {

@@ -3,9 +3,10 @@
 use crate::{cargo, root, step, target};
 use std::{fs, path::PathBuf, process::Command};
 
-/// One for each storage format, the oldest first.
-pub(super) const COMMITS: [&str; 4] = ["81ac1ba", "094c3bdf", "1a36014b", "4e9b9e8c"];
-pub(super) const LAST: &str = COMMITS[COMMITS.len() - 1];
+/// Version 0.9.0, whose servers and clients work with today's.
+pub(super) const LAST: &str = "8774cc5c";
+/// Version 0.8.0, the newest whose servers must all stop for an upgrade.
+pub(super) const TOO_OLD: &str = "4e9b9e8c";
 
 #[derive(Clone, Copy)]
 pub(super) enum Profile {
