@@ -14,7 +14,7 @@ pytestmark = pytest.mark.skipif(
     "MICROTOME_TOO_OLD" not in os.environ, reason="a release before 0.9.0 in MICROTOME_TOO_OLD"
 )
 
-ADVICE = "stop all servers"
+ADVICE = "before 0.9.0, stop all servers"
 
 
 @pytest.fixture
@@ -33,8 +33,9 @@ def assert_upgraded(cluster, files):
     cluster.store("new.bin", b"after", "--population", len(SERVERS))
 
 
-def has_advice(cluster, *names):
-    return any(ADVICE in cluster.log(name).lower() for name in names)
+def nodes_in_use(cluster):
+    candidates = cluster.request("/v1/nodes/candidates").text
+    return [server for server in SERVERS if cluster.urls[f"node-{server}"] in candidates]
 
 
 @pytest.mark.parametrize("crash", [False, True])
@@ -67,20 +68,22 @@ def test_a_server_that_is_too_old_is_refused_with_advice(cluster):
     new = os.environ["MICROTOME"]
     files = {cluster.store("a.bin", b"before"): b"before"}
 
-    # Somebody begins to upgrade one server at a time.
+    # Somebody begins to upgrade one server at a time. It stays out, and the others go on working.
     cluster.stop("coordinator-3", "node-3")
     for name in ("coordinator-3", "node-3"):
         cluster.launch(name, new)
-    eventually(lambda: has_advice(cluster, "coordinator-3"))
+    eventually(lambda: ADVICE in cluster.log("coordinator-3"))
+    eventually(lambda: ADVICE in cluster.log("node-3"))
+    eventually(lambda: nodes_in_use(cluster) == [1, 2])
+    files[cluster.store("b.bin", b"meanwhile")] = b"meanwhile"
 
     # They follow the advice, but forget a node.
     for name in list(cluster.processes):
         cluster.kill(name)
     for name in cluster.urls:
         cluster.launch(name, old if name == "node-1" else new)
-    eventually(lambda: has_advice(cluster, "node-1"))
-    eventually(lambda: len(cluster.request("/v1/nodes/candidates").json().get("items", [])) == 2)
-    assert cluster.urls["node-1"] not in cluster.request("/v1/nodes/candidates").text
+    eventually(lambda: ADVICE in cluster.log("node-1"))
+    eventually(lambda: nodes_in_use(cluster) == [2, 3])
 
     cluster.kill("node-1")
     cluster.launch("node-1", new)
