@@ -6,9 +6,9 @@ use crate::{
 use microtome_proto::{
     Extended, MaterialId, NodeId, Problem, RunId,
     internal::{
-        ASKED_BY, AccessReport, CombinedCalls, DetailedAccessReport, Heartbeat, HeartbeatResponse, Inventory,
-        InventoryResponse, InventoryTicket, Located, MarkedHeartbeat, MarkedHeartbeatResponse, Reader, Register,
-        Registered, ReplicaReport, RunReport, S3Call, S3Refusal, SharedMaterial, SharedPath, TokenUse,
+        ASKED_BY, CombinedCalls, DetailedAccessReport, Heartbeat, HeartbeatResponse, Inventory, InventoryResponse,
+        InventoryTicket, Located, Reader, Register, Registered, ReplicaReport, RunReport, S3Call, S3Refusal,
+        SharedMaterial, SharedPath, TokenUse,
     },
     limits::full_read_timeout,
     material::{CreateMaterial, CreateMaterialAdditions, FullMaterial, Material},
@@ -54,18 +54,6 @@ impl Client {
         self.send_json(&Call::post(format!("/internal/v1/nodes/{node}/heartbeat"), beat)?).await
     }
 
-    /// Like [`Self::heartbeat`], with what a node knows about restores.
-    ///
-    /// # Errors
-    /// `not_found` if the node is unknown.
-    pub async fn marked_heartbeat(
-        &self,
-        node: &NodeId,
-        beat: &MarkedHeartbeat,
-    ) -> Result<MarkedHeartbeatResponse, ClientError> {
-        self.send_json(&Call::post(format!("/internal/v1/nodes/{node}/heartbeat"), beat)?).await
-    }
-
     /// Reports the state of a replica.
     ///
     /// # Errors
@@ -83,7 +71,7 @@ impl Client {
     /// Like [`Self::replica_report`], for several replicas. Returns a result for each.
     ///
     /// # Errors
-    /// `not_found` from coordinators of version 0.6.
+    /// Error codes include `no_leader`.
     pub async fn replica_reports(
         &self,
         node: &NodeId,
@@ -108,7 +96,7 @@ impl Client {
         self.send_json(&Call::get(format!("/internal/v1/materials/{material}"))).await
     }
 
-    /// Has the node at `node` read and verify its whole replica. One before protocol 9 cannot, and is trusted.
+    /// Has the node at `node` read and verify its whole replica.
     ///
     /// # Errors
     /// Fails if the replica is missing or damaged, or the node does not respond.
@@ -120,7 +108,7 @@ impl Client {
         let response =
             response.map_err(|error| ClientError::Unreachable { servers: node.to_owned(), cause: cause(&error) })?;
         match response.status() {
-            StatusCode::NO_CONTENT | StatusCode::NOT_FOUND => Ok(()),
+            StatusCode::NO_CONTENT => Ok(()),
             status => Err(ClientError::protocol(node, format!("the status {status}"))),
         }
     }
@@ -136,7 +124,7 @@ impl Client {
     /// Returns why a token may not be used for a material now, if so.
     ///
     /// # Errors
-    /// Fails if no coordinator decides. Those before protocol 8 do not.
+    /// Fails if no coordinator decides.
     pub async fn token_refusal(&self, material: &MaterialId, used: &TokenUse) -> Result<Option<Problem>, ClientError> {
         self.send_json(&Call::post(format!("/internal/v1/materials/{material}/token"), used)?).await
     }
@@ -207,14 +195,6 @@ impl Client {
     }
 
     /// Reports viewings and downloads for the audit log.
-    ///
-    /// # Errors
-    /// Error codes include `no_leader`.
-    pub async fn report_accesses(&self, report: &AccessReport) -> Result<(), ClientError> {
-        self.send(&Call::post("/internal/v1/accesses", report)?).await.map(|_| ())
-    }
-
-    /// Like [`Self::report_accesses`], also for labels and the other parts of slides.
     ///
     /// # Errors
     /// Error codes include `no_leader`.

@@ -22,7 +22,7 @@ use serde::de::DeserializeOwned;
 
 #[doc(hidden)]
 impl Client {
-    /// Coordinators before protocol 9 respond with `not_found`.
+    /// Error codes include `unauthorized` and `version_gap`.
     pub async fn request_admission(&self, request: &AdmissionRequest) -> Result<Admitted, ClientError> {
         self.send_json(&Call::post("/internal/v1/admissions", request)?).await
     }

@@ -10,6 +10,7 @@
 //! - `raft` replicates commands through the log.
 //! - `change_broadcast` passes the changes to event listeners.
 //! - `store` persists the log, the state and snapshots.
+//! - `old_data` opens what versions before 0.9.0 have stored.
 //! - [`core`] makes all decisions. It is a crate of its own, so it cannot use the others.
 
 #![cfg_attr(test, allow(clippy::unwrap_used, clippy::expect_used, clippy::panic))]
@@ -21,6 +22,7 @@ mod config;
 mod control;
 mod error;
 mod http;
+mod old_data;
 mod protection;
 
 mod login;

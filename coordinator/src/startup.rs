@@ -100,7 +100,6 @@ async fn run_unboxed(
     );
     let app = Arc::new(app.map_err(|error| CoordinatorError::Config(error.to_string()))?);
     let router = http::router(&app, &metrics, &tracer, console);
-    app.note_earlier_servers();
     let (serving, leading) = (CancellationToken::new(), CancellationToken::new());
     keep_search_index_current(&control, serving.clone());
     let acceptor = tls.acceptor().map(|acceptor| acceptor.with_stream_window(STREAM_WINDOW));
@@ -137,7 +136,6 @@ async fn run_unboxed(
     ));
     let revoked = tokio::spawn(account_maintenance::follow_revoked(Arc::clone(&group), auth.clone(), serving.clone()));
     let recording = tokio::spawn(Arc::clone(&app).record_reads_regularly(serving.clone()));
-    let earlier = tokio::spawn(Arc::clone(&app).follow_earlier_servers(serving.clone()));
     let keys = tokio::spawn(auth.refresh_keys(serving.clone()));
     let certificates = tokio::spawn(tls.watch_files(serving.clone()));
     let upgrader = tokio::spawn(protocol_upgrade::raise(Arc::clone(&control), leading.clone()));
@@ -168,7 +166,6 @@ async fn run_unboxed(
         inspecting,
         upgrader,
         keys,
-        earlier,
         certificates,
         first,
         cleanup,
@@ -195,11 +192,13 @@ fn check_mount(path: &Path, require: Option<&RequireMount>) -> Result<(), Coordi
 
 /// Joins the raft group and returns when raft fails.
 async fn join_and_monitor(group: &raft::RaftGroup) -> Result<(), CoordinatorError> {
+    group.wait_until_old_coordinators_stop().await;
     group.bootstrap().await?;
     let failure = tokio::select! {
         failure = group.failed() => failure,
         never = group.exchange_heartbeats() => match never {},
         never = group.replace_failed_leaders() => match never {},
+        never = Box::pin(group.migrate()) => match never {},
         never = group.save_state_regularly() => match never {},
         never = Box::pin(group.rewrite_after_erasures()) => match never {},
         Err(unusable) = group.watch_store() => return Err(unusable),

@@ -9,6 +9,7 @@
 //! | modules | job |
 //! |---|---|
 //! | `dicom_json`, `error`, `memory_limit`, `spawn_helpers` | shared by all |
+//! | `old_data` | what only the data of older versions needs |
 //! | `storage` | the data folders, and verified reads |
 //! | `sources` | files that are read where they are |
 //! | `replicas`, `pixels` | reports, repair and scrub; tiles and regions |
@@ -32,6 +33,7 @@ mod health;
 mod http;
 mod memory_limit;
 mod node;
+mod old_data;
 mod pixels;
 mod replicas;
 mod runs;

@@ -37,7 +37,7 @@ use crate::{
 use futures_util::future::{BoxFuture, join_all};
 use microtome_calls::CallLog;
 use microtome_client::{BandwidthLimit, Client, TlsConfig};
-use microtome_proto::{internal::node_credentials::UNPROTECTED_LABEL, protocol::PROTOCOL};
+use microtome_proto::internal::node_credentials::UNPROTECTED_LABEL;
 use microtome_server::{
     Auth, CallCombiner, Metrics, Proxies, Tls, listen, raise_open_files_max, serve,
     tls::Peer,
@@ -50,7 +50,7 @@ use std::{
     path::PathBuf,
     sync::{
         Arc,
-        atomic::{AtomicBool, AtomicU32, AtomicU64},
+        atomic::{AtomicBool, AtomicU64},
     },
     time::{Duration, Instant},
 };
@@ -290,7 +290,6 @@ pub(crate) fn open(
         checks: config.checks.clone().map(UploadChecker::new),
         inventory_reported: tokio::sync::RwLock::new(false),
         awaits_review: AtomicBool::new(false),
-        coordinator_protocol: AtomicU32::new(PROTOCOL),
     });
     let node = Arc::new(Node {
         transfers,

@@ -102,7 +102,6 @@ pub struct Cluster {
     /// Version of the responding server.
     pub version: String,
     /// The protocol version in use: the highest that all coordinators support.
-    #[serde(default = "crate::protocol::default_version")]
     pub protocol: u32,
     /// Whether tokens are checked.
     #[serde(default)]

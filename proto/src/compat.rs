@@ -109,24 +109,6 @@ pub(crate) mod pipeline {
     pub type MadeFile = DeclaredOutput;
 }
 
-pub(crate) mod protocol {
-    use crate::protocol::*;
-
-    #[doc(hidden)]
-    #[deprecated(note = "renamed to `ACCOUNTS_AND_SPACES`")]
-    pub const BELONGING: u32 = ACCOUNTS_AND_SPACES;
-
-    #[doc(hidden)]
-    #[deprecated(note = "renamed to `CLUSTERED_IDS`")]
-    pub const NEIGHBOURS: u32 = CLUSTERED_IDS;
-
-    #[doc(hidden)]
-    #[deprecated(note = "renamed to `default_version`")]
-    pub const fn untold() -> u32 {
-        default_version()
-    }
-}
-
 pub(crate) mod run {
     use crate::run::*;
 

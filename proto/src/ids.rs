@@ -5,7 +5,7 @@
 //! of the cluster state.
 //!
 //! Node, run and other ids come from counters in the cluster state. So did material ids before
-//! [`crate::protocol::RECOVERY`], and those remain valid. Their counter is permuted with the cluster id as the key, so
+//! protocol 7, and those remain valid. Their counter is permuted with the cluster id as the key, so
 //! that two clusters on one machine do not produce the same tile URLs, which browsers may have cached.
 
 use crate::Timestamp;
@@ -275,7 +275,7 @@ impl MaterialId {
         Self(format!("m-{}", base32(group << GROUP_BITS | index, 11)))
     }
 
-    /// The id used before [`crate::protocol::CLUSTERED_IDS`], without shared prefixes. Unique for counters below 2^50.
+    /// The id used before protocol 6, without shared prefixes. Unique for counters below 2^50.
     /// Never equals an id from [`MaterialId::from_counter`], which is longer.
     pub fn from_counter_alone(cluster: &ClusterId, counter: u64) -> Self {
         Self(format!("m-{}", base32(scramble::<25>(cluster.as_str(), counter), 10)))

@@ -89,8 +89,7 @@ pub struct NodeReport {
     pub load: f64,
     /// Requests in progress.
     pub requests_active: u32,
-    /// The node's protocol version. It gets no orders that need a later one.
-    #[serde(default = "crate::protocol::default_version")]
+    /// The node's protocol version.
     pub protocol: u32,
     /// Maximum concurrent runs, or 0 if runs are disabled. Nodes of version 0.1.0 do not report this.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -90,14 +90,6 @@ pub struct Installed {
     pub form: serde_json::Value,
 }
 
-/// Whether the result of an installation has keys that coordinators before [`RECOVERY`](crate::protocol::RECOVERY) reject.
-pub fn has_new_keys(result: &serde_json::Value) -> bool {
-    let old =
-        "name version description kind command image inputs outputs databases resources split merge licence contacts";
-    let is_new = |key: &String| !old.split(' ').any(|old| old == key);
-    result["manifest"].as_object().is_some_and(|manifest| manifest.keys().any(is_new))
-}
-
 /// Parses `text` as the id of an installed pipeline.
 pub fn installed_id(text: &str) -> Option<PipelineId> {
     text.parse().ok()

@@ -88,8 +88,7 @@ pub enum InvalidJoinToken {
 pub struct JoinRequest {
     /// A [`JoinToken`] as text.
     pub token: String,
-    /// What the server needs. Earlier versions always take the secret.
-    #[serde(default)]
+    /// What the server needs.
     pub wants: Wants,
 }
 

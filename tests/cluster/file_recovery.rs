@@ -4,18 +4,10 @@ use crate::support::harness::{Cluster, eventually, noise};
 use microtome_proto::{
     Code, MaterialId,
     material::{Material, PatchMaterial},
-    protocol::RECOVERY,
 };
 use serde_json::Value;
 use std::{collections::BTreeSet, fs, path::Path, process::Command};
 use test_servers::Seen as _;
-
-async fn wait_for_recovery_protocol(cluster: &Cluster) {
-    eventually("the protocol that supports recovery", || async {
-        (cluster.client.cluster().await.seen()?.protocol >= RECOVERY).then_some(())
-    })
-    .await;
-}
 
 /// Replaces a folder by a copy of another.
 fn copy_folder(from: &Path, to: &Path) {
@@ -53,7 +45,6 @@ async fn assert_contents(cluster: &Cluster, material: &Material, bytes: &[u8]) {
 #[tokio::test(flavor = "multi_thread")]
 async fn files_that_are_newer_than_a_restored_coordinator_are_kept_and_recovered() {
     let mut cluster = Cluster::start(1, 2).await;
-    wait_for_recovery_protocol(&cluster).await;
     let mut old = Vec::new();
     for seed in 0..3 {
         let bytes = noise(100_000, seed);
@@ -128,7 +119,6 @@ async fn files_that_are_newer_than_a_restored_coordinator_are_kept_and_recovered
 #[tokio::test(flavor = "multi_thread")]
 async fn all_files_are_recovered_from_the_nodes_alone() {
     let mut cluster = Cluster::start(1, 2).await;
-    wait_for_recovery_protocol(&cluster).await;
     let mut stored = Vec::new();
     for seed in 0..3 {
         let bytes = noise(100_000, seed);

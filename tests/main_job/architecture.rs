@@ -205,6 +205,49 @@ fn the_core_uses_no_clock_network_disk_or_randomness() {
     assert!(seen > 3, "the core has moved: found {seen} files");
 }
 
+/// Files of the core that `apply` calls although they change nothing themselves. Others may call them too, and then
+/// always get the present rule.
+const READ_FOR_APPLY: &[&str] =
+    &["batches/reuse.rs", "cluster/records.rs", "intake/case_check.rs", "results/outdated.rs"];
+
+/// The constants of older protocols are private to the core, so the compiler keeps them from the other crates.
+#[test]
+fn only_the_replay_of_the_log_asks_for_an_older_protocol() {
+    let core = root().join("coordinator/core/src");
+    let mut gates = 0;
+    for path in files(&core, "rs").iter().filter(|path| !path.starts_with(core.join("old_data"))) {
+        let text = fs::read_to_string(path).unwrap();
+        let name = path.strip_prefix(&core).unwrap().to_str().unwrap();
+        let has_gate = text.contains("since::");
+        let is_listed = READ_FOR_APPLY.contains(&name);
+        assert!(has_gate || !is_listed, "{name} has no gate any more: take it from the list");
+        // Only `apply` has a transaction.
+        assert!(!has_gate || is_listed || text.contains("txn"), "{name} asks for an older protocol");
+        gates += text.matches("since::").count();
+    }
+    assert!(gates > 50, "the gates have moved: found {gates}");
+    let old_data = fs::read_to_string(core.join("old_data/mod.rs")).unwrap();
+    assert!(old_data.contains("pub(crate) mod since;"), "other crates can ask for an older protocol");
+
+    for folder in
+        ["client/src", "coordinator/core/src", "coordinator/src", "node/src", "proto/src", "server/src", "src"]
+    {
+        for path in files(&root().join(folder), "rs") {
+            let text = fs::read_to_string(&path).unwrap();
+            let service = text.split("#[cfg(test)]\nmod tests {").next().unwrap_or_default();
+            assert!(!compares_protocol_with_number(service), "{} compares a protocol with a number", path.display());
+        }
+    }
+}
+
+fn compares_protocol_with_number(code: &str) -> bool {
+    code.split("protocol").skip(1).any(|rest| {
+        let rest = rest.trim_start_matches(['(', ')', ' ']);
+        let operand = rest.trim_start_matches(['<', '>', '=', '!']);
+        operand.len() < rest.len() && operand.trim_start().starts_with(|first: char| first.is_ascii_digit())
+    })
+}
+
 /// A link whose text is a name in backticks must lead to the file that declares that name.
 #[test]
 fn links_in_the_documentation_lead_to_existing_files_and_names() {

@@ -67,7 +67,7 @@ pub(crate) fn evidence(
             (.., None) => (NotSetUp, "No backup is on record".to_owned(), back_up),
             (.., Some(made)) if is_old(made) => (Failed, format!("The last backup was made at {made}"), back_up),
             (.., Some(made)) => {
-                // Older clients, pipes and browsers report nothing. Without a remedy, this is no alert.
+                // Pipes and browsers report nothing. Without a remedy, this is no alert.
                 (
                     Unknown,
                     format!("The backup of {made} has not been read with 'microtome cluster backup --check FILE'"),

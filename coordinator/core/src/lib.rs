@@ -13,6 +13,8 @@
 //! | `apply` | changes the state for a log entry | [`apply`] |
 //! | `plan` | the commands that the leader proposes automatically | [`plan`] |
 //! | `views` | API responses | [`view_context`] |
+//!
+//! What only the log entries and records of older versions need is in [`old_data`].
 
 #![cfg_attr(test, allow(clippy::unwrap_used, clippy::expect_used, clippy::panic))]
 
@@ -32,7 +34,7 @@ pub mod batches;
 pub mod calls;
 pub mod cluster;
 pub mod command;
-pub mod compat;
+mod command_protocol;
 pub mod concatenation;
 pub mod deletions;
 pub mod erasure;
@@ -45,6 +47,7 @@ pub mod listing;
 pub mod materials;
 pub mod nodes;
 pub mod notifications;
+pub mod old_data;
 pub mod outcome;
 pub mod pipelines;
 pub mod placement;

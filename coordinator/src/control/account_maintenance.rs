@@ -20,7 +20,6 @@ use crate::{
         background::records::Job,
         cluster::records::Meta,
         command::Command,
-        compat::since,
         outcome::Outcome,
         state::reader::{StateError, StateReader, TableReader as _},
     },
@@ -28,7 +27,7 @@ use crate::{
     raft::RaftGroup,
     store::folder::DataFolder,
 };
-use microtome_proto::{Timestamp, limits::PASSWORD_LEN_MIN, protocol, token::Secret};
+use microtome_proto::{Timestamp, limits::PASSWORD_LEN_MIN, token::Secret};
 use microtome_server::{Auth, auth::ISSUED_BEFORE, durable_fs};
 use std::{fs, io, path::Path, sync::Arc, time::Duration};
 use tokio::time::{MissedTickBehavior, interval, sleep};
@@ -67,10 +66,8 @@ pub(crate) async fn ensure_first_user(
             _ = tick.tick() => {}
         }
         match group.read(lacks_first_administrator) {
-            // An earlier version has created none if there were other users.
-            Ok(false) if group.protocol() < since::LATE_ADMINISTRATOR => {}
             Ok(false) => break,
-            Ok(true) if group.leads_in_term().is_some() && group.protocol() >= protocol::OLDEST_SUPPORTED => {
+            Ok(true) if group.leads_in_term().is_some() && group.is_migrated() => {
                 if let Err(error) = create_first_user(&group, &path, configured.as_ref(), &passwords).await {
                     tracing::warn!(error, "cannot create the first user yet");
                     sleep(POLL_INTERVAL).await;

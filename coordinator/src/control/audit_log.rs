@@ -8,16 +8,15 @@ use super::{
 };
 use crate::core::{
     audit::{
-        apply::{lacks_older_entries, older_entries},
         commands::AuditCommand,
         files::{is_file_due, next_file},
         records::{AuditFile, EntrySpan, UnfinishedFolders},
     },
     background::records::{Failure, Job, JobKind},
     command::Command,
-    compat::since,
     materials::{records::Materials, spec::MaterialSpec},
     nodes::records::Nodes,
+    old_data::audit_entries::{lacks_older_entries, older_entries},
     placement::node_preference::NodePreference,
     state::reader::{StateError, StateReader, TableReader as _},
 };
@@ -73,7 +72,7 @@ impl Control {
     }
 
     async fn add_due_entries(self: &Arc<Self>) -> Result<(), Problem> {
-        if self.group.protocol() >= since::AUDIT_CHAIN && self.read_audit(lacks_older_entries)? {
+        if self.read_audit(lacks_older_entries)? {
             let older = self.scan(|snapshot| older_entries(snapshot.view)).await.map_err(|error| unreadable(&error))?;
             self.propose_audit(AuditCommand::ChainOlderEntries { older }).await?;
         }

@@ -35,10 +35,10 @@ pub(crate) struct ConcatenationRequest {
 }
 
 impl ConcatenationRequest {
-    fn command(&self, id: Option<MaterialId>, node: NodeId) -> Command {
+    fn command(&self, node: NodeId) -> Command {
         let Self { request, spec, expected_blake3, parts, upload_concat_header, .. } = self.clone();
         Command::ConcatenateParts(NewConcatenation {
-            id,
+            id: Some(super::placement::new_material_id()),
             request,
             spec,
             expected_blake3,
@@ -61,11 +61,7 @@ impl Control {
             None => return self.existing_or_error(&new, None),
         };
         let first = best.next().ok_or_else(unexpected)?;
-        let result = self
-            .group
-            .propose_by(new.by.clone(), new.command(self.generate_material_id(), first.node))
-            .await?
-            .into_result()?;
+        let result = self.group.propose_by(new.by.clone(), new.command(first.node)).await?.into_result()?;
         let Outcome::Material { material, existed, .. } = result else { return Err(unexpected()) };
         if existed {
             return Ok(material);
@@ -117,7 +113,7 @@ impl Control {
         let no_nodes = || placement_error(NoCandidate::NoNodeUp, 0);
         let dry_run = self.group.read(|view| {
             let Some(node) = view.scan_keys::<Nodes>(&[], None).next().transpose()? else { return Ok(None) };
-            let proposal = Proposal { at: Timestamp::now(), by: None, command: new.command(None, node) };
+            let proposal = Proposal { at: Timestamp::now(), by: None, command: new.command(node) };
             apply(view, &proposal).map(|(_, outcome)| Some(outcome))
         });
         let dry_run = dry_run.map_err(|error: StateError| unreadable(&error))?.ok_or_else(no_nodes)?;

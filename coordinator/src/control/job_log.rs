@@ -4,7 +4,6 @@ use crate::{
     core::{
         alerts::commands::AlertCommand,
         background::records::{Failure, Job, JobRecord, JobRecords, Severity},
-        compat::since,
         state::reader::TableReader as _,
     },
     raft::RaftGroup,
@@ -67,12 +66,11 @@ impl JobLog {
 
     pub(crate) fn unsaved(&self) -> Vec<AlertCommand> {
         let stored = self.all_stored();
-        let can_save = self.group.protocol() >= since::JOB_RECORDS;
         let mut changes = self.changes();
         changes.retain(|key, record| record.is_some() || stored.contains_key(key));
         let due = changes.iter().filter(|(key, record)| match (record, stored.get(*key)) {
             (Some(record), Some(Some(stored))) => differs(record, stored),
-            (Some(record), _) => can_save && record.job.kind.is_stored() && record.tried_at().is_some(),
+            (Some(record), _) => record.job.kind.is_stored() && record.tried_at().is_some(),
             (None, _) => true,
         });
         due.map(|(key, record)| AlertCommand::RecordJob { key: key.clone(), record: record.clone().map(Box::new) })

@@ -42,7 +42,7 @@ impl<'a> LeaderTimer<'a> {
             self.control.jobs.note(&self.job, Ok(()));
         }
         while stop.run_until_cancelled(self.ticks.tick()).await.is_some() {
-            if self.control.group.leads_in_term().is_some() {
+            if self.control.group.leads_in_term().is_some() && self.control.group.is_migrated() {
                 self.is_succeeding = true;
                 return true;
             }

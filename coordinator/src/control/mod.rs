@@ -98,7 +98,7 @@ pub(crate) struct PlannerStatus {
 /// The leader's in-memory state and control loop.
 pub(crate) struct Control {
     pub(crate) jobs: Arc<job_log::JobLog>,
-    group: Arc<RaftGroup>,
+    pub(crate) group: Arc<RaftGroup>,
     folder: Arc<DataFolder>,
     cluster_name: String,
     /// The first one signs. Empty without authentication.
@@ -118,8 +118,6 @@ pub(crate) struct Control {
     wake: Notify,
     notifier: Arc<NodeNotifier>,
     reserve_combiners: reservations::ReserveCombiners,
-    /// The cluster's protocol version when this coordinator started.
-    protocol_at_start: u32,
     /// See [`Control::request_inventories_once`].
     has_requested_inventories: AtomicBool,
     search_index: Arc<search_index::SharedIndex>,
@@ -128,7 +126,6 @@ pub(crate) struct Control {
 impl Control {
     pub(crate) fn new(group: Arc<RaftGroup>, folder: Arc<DataFolder>, config: &Config) -> Self {
         let notifier = NodeNotifier::new(Arc::clone(group.peers()));
-        let protocol_at_start = group.protocol();
         Self {
             jobs: job_log::JobLog::new(Arc::clone(&group)),
             group,
@@ -161,7 +158,6 @@ impl Control {
             wake: Notify::new(),
             notifier,
             reserve_combiners: Mutex::default(),
-            protocol_at_start,
             has_requested_inventories: AtomicBool::new(false),
         }
     }
@@ -247,7 +243,7 @@ impl Control {
             if self.group.peers().cluster().is_none() {
                 self.save_cluster_id();
             }
-            if self.group.leads_in_term().is_some() {
+            if self.group.leads_in_term().is_some() && self.group.is_migrated() {
                 let started = Instant::now();
                 self.round().await;
                 debounce = DEBOUNCE.max(self.tick.min(started.elapsed() * DEBOUNCE_ROUNDS));

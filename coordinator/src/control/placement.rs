@@ -7,7 +7,6 @@
 use super::{Control, reservations::ReserveError, unreadable};
 use crate::core::{
     command::{Actor, Command},
-    compat::since,
     idempotency::{RequestRecord, Requests},
     materials::{
         commands::NewUpload,
@@ -95,6 +94,10 @@ pub(super) struct UploadAssignment {
     pub(super) generation: Generation,
 }
 
+pub(super) fn new_material_id() -> MaterialId {
+    MaterialId::from_random(Timestamp::now(), rand::random())
+}
+
 impl Control {
     /// Creates a material and reserves space for its upload. Requests with the same idempotency key are serialised, so
     /// no client learns of a node while the first request is still choosing one.
@@ -114,7 +117,7 @@ impl Control {
         };
         let mut others = others.into_iter();
         let command = Command::CreateMaterial(NewUpload {
-            id: self.generate_material_id(),
+            id: Some(new_material_id()),
             request: new.request,
             spec: new.spec,
             expected_blake3: new.expected_blake3,
@@ -161,13 +164,6 @@ impl Control {
             return Ok(CreatedMaterial { id: material, existed: true, upload_expires: None });
         }
         Err(combine_rejections(size, &refusals))
-    }
-
-    /// Generates a material id. Returns `None` while coordinators of the previous version, which only support
-    /// sequential ids, remain.
-    pub(super) fn generate_material_id(&self) -> Option<MaterialId> {
-        let is_supported = self.group.protocol() >= since::RANDOM_IDS;
-        is_supported.then(|| MaterialId::from_random(Timestamp::now(), rand::random()))
     }
 
     /// Aborts an upload that no node accepts and deletes its material. Returns `false` if the upload has completed.

@@ -3,7 +3,6 @@
 use super::Control;
 use crate::core::{
     command::{Actor, Command},
-    compat::since,
     materials::records::{MaterialRecord, Materials},
     recovery::{commands::RecoveryCommand, descriptions::changes, unsigned::FoundDescription},
 };
@@ -27,11 +26,6 @@ fn signature(key: &[u8; 32], (id, blake3, description): &FoundDescription) -> bl
 }
 
 impl Control {
-    /// Coordinators of earlier versions would take a signature for a user's metadata.
-    fn description_keys(&self) -> &[[u8; 32]] {
-        if self.group.protocol() < since::NODE_CREDENTIALS { &[] } else { &self.description_keys }
-    }
-
     pub(crate) fn signed_description(
         &self,
         id: &MaterialId,
@@ -41,7 +35,7 @@ impl Control {
             self.group.read(|view| record.stored_description(view)).map_err(|error| super::unreadable(&error))?;
         let mut found = (id.clone(), record.blake3.clone().unwrap_or_default(), description);
         // A plain description is never newer than another.
-        if let Some(key) = self.description_keys().first()
+        if let Some(key) = self.description_keys.first()
             && !found.2.is_plain()
         {
             let signature = signature(key, &found).to_string();
@@ -51,7 +45,7 @@ impl Control {
     }
 
     fn is_believed(&self, found: &FoundDescription) -> bool {
-        let keys = self.description_keys();
+        let keys = &self.description_keys;
         let shown = found.2.terms.metadata.get(SIGNATURE_ENTRY).and_then(|text| text.parse::<blake3::Hash>().ok());
         keys.is_empty() || keys.iter().any(|key| Some(signature(key, found)) == shown)
     }

@@ -8,7 +8,6 @@ use crate::core::{
     apply::apply,
     cluster::records::Meta,
     command::{Actor, Command, Proposal},
-    compat::since,
     materials::{records::Materials, tombstones::DeletedMaterials},
     nodes::records::Nodes,
     outcome::Outcome,
@@ -19,7 +18,6 @@ use futures_util::future::join_all;
 use microtome_proto::{
     Code, MaterialId, NodeId, Problem, Timestamp,
     node::{Availability, Lifecycle},
-    protocol,
     recovery::{
         FoundMaterial, MaterialDescription, RECOVERY_PAGE_MAX, RecoveryPage, UnknownCopies, UnknownCopy,
         UnknownMaterial, VersionedDescription,
@@ -155,19 +153,13 @@ impl Control {
     }
 
     /// Requests new inventories the first time this coordinator leads, if nodes may have replicas newer than the
-    /// cluster state. That is the case after a restore, and after an upgrade to [`since::VERSIONED_DESCRIPTIONS`], before which
-    /// descriptions had no holds.
+    /// cluster state. That is the case after a restore.
     pub(super) fn request_inventories_once(&self) -> Result<(), StateError> {
-        if self.has_requested_inventories.load(Ordering::Relaxed)
-            || self.group.protocol() < since::VERSIONED_DESCRIPTIONS
-        {
+        if self.has_requested_inventories.load(Ordering::Relaxed) {
             return Ok(());
         }
-        // A new cluster starts with the first protocol.
-        let is_upgraded =
-            self.protocol_at_start > protocol::FIRST && self.protocol_at_start < since::VERSIONED_DESCRIPTIONS;
         let meta = self.group.read(|view| view.get_record::<Meta>(&()))?.unwrap_or_default();
-        if is_upgraded || meta.awaits_review() || meta.was_restored_recently(Timestamp::now()) {
+        if meta.awaits_review() || meta.was_restored_recently(Timestamp::now()) {
             self.request_all_inventories()?;
         }
         self.has_requested_inventories.store(true, Ordering::Relaxed);

@@ -4,11 +4,7 @@ use super::{Control, leader_timer::LeaderTimer};
 use crate::core::{
     background::records::{Job, JobKind},
     command::Command,
-    compat::since,
-    materials::{
-        pending_inspections::is_pending,
-        records::{Materials, PendingInspections},
-    },
+    materials::records::{Materials, PendingInspections},
     state::reader::TableReader as _,
 };
 use futures_util::{StreamExt as _, stream};
@@ -17,19 +13,17 @@ use microtome_proto::{MaterialId, internal::Inspection};
 use std::{sync::Arc, time::Duration};
 use tokio_util::sync::CancellationToken;
 
-const POLL_INTERVAL: Duration = Duration::from_millis(500);
+pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// Materials per round and log entry.
-const BATCH_LEN: usize = 128;
+pub(crate) const BATCH_LEN: usize = 128;
 const CONCURRENT_CALLS: usize = 4;
 const CALL_TIMEOUT: Duration = Duration::from_secs(30);
-/// Records that one round searches for images that an older version has inspected.
-const SEARCHED_PER_ROUND: usize = 1024;
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(3);
 
 pub(crate) async fn run(control: Arc<Control>, stop: CancellationToken) {
     tokio::join!(
         inspect_uploads(&control, &stop),
-        inspect_older_images(&control, &stop),
+        crate::old_data::images::inspect(&control, &stop),
         super::intake::run(&control, &stop),
         super::repeated_uploads::run(&control, &stop)
     );
@@ -69,40 +63,13 @@ fn next_batch(control: &Control, after: Option<&MaterialId>) -> Vec<MaterialId> 
     pending.inspect_err(|error| tracing::error!(%error, "cannot read the state")).unwrap_or_default()
 }
 
-/// Walks through the materials until no image from before the upgrade is left. In the queue, they would hold up new uploads.
-async fn inspect_older_images(control: &Control, stop: &CancellationToken) {
-    let mut timer =
-        LeaderTimer::every(POLL_INTERVAL, control, Job::upkeep("Inspecting the images of earlier versions"));
-    let (mut after, mut has_found_any) = (None, false);
-    while timer.tick_in_charge(stop).await {
-        if control.group.protocol() < since::TISSUE_INSPECTIONS {
-            continue;
-        }
-        let records = control.group.read(|view| {
-            view.scan_records::<Materials>(&[], after.as_ref()).take(SEARCHED_PER_ROUND).collect::<Result<Vec<_>, _>>()
-        });
-        let Some(records) = timer.check(records) else {
-            continue;
-        };
-        after = records.get(SEARCHED_PER_ROUND - 1).map(|(id, _)| id.clone());
-        let older = records.into_iter().filter(|(_, record)| record.content.is_some() && is_pending(record));
-        for batch in older.map(|(id, _)| id).collect::<Vec<_>>().chunks(BATCH_LEN) {
-            has_found_any = true;
-            timer.check(stop.run_until_cancelled(Box::pin(inspect_all(control, batch.to_vec()))).await.transpose());
-        }
-        if after.is_none() && !std::mem::take(&mut has_found_any) {
-            return;
-        }
-    }
-}
-
-async fn inspect_all(control: &Control, pending: Vec<MaterialId>) -> Result<(), String> {
+pub(crate) async fn inspect_all(control: &Control, pending: Vec<MaterialId>) -> Result<(), String> {
     let calls = stream::iter(pending).map(|id| inspect(control, id)).buffer_unordered(CONCURRENT_CALLS);
     let (mut contents, mut shows_tissue, mut dicom) = (Vec::new(), Vec::new(), Vec::new());
     let results: Vec<_> = calls.filter_map(std::future::ready).collect().await;
     let failure = results.iter().find_map(|result| result.as_ref().err()).cloned();
     for (id, inspection) in results.into_iter().flatten() {
-        let shows = inspection.shows_tissue.filter(|_| control.group.protocol() >= since::TISSUE_INSPECTIONS);
+        let shows = inspection.shows_tissue;
         shows_tissue.extend(shows.map(|shows| (id.clone(), shows)));
         dicom.extend(shows.and(inspection.dicom).map(|series| (id.clone(), series)));
         contents.push((id, inspection.content));
@@ -117,9 +84,7 @@ async fn inspect_all(control: &Control, pending: Vec<MaterialId>) -> Result<(), 
 
 async fn inspect(control: &Control, id: MaterialId) -> Option<Result<(MaterialId, Inspection), String>> {
     let record = control.group.read(|view| view.get_record::<Materials>(&id)).ok()??;
-    // A node of the previous version lacks the second route, so it does not read a file again in vain.
-    let route = if record.content.is_none() { "content" } else { "inspection" };
-    let inspection = match control.ask_a_holder(&id, route, CALL_TIMEOUT).await? {
+    let inspection = match control.ask_a_holder(&id, "content", CALL_TIMEOUT).await? {
         Ok(inspection) => inspection,
         Err(reason) => return Some(Err(reason)),
     };

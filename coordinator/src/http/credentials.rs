@@ -5,7 +5,6 @@ use crate::{
     core::{
         access::{Scope, Subject},
         accounts::{owners::owner_of, records::Sessions},
-        cluster::records::has_grants,
         state::reader::TableReader as _,
     },
     http::access::forbidden,
@@ -70,11 +69,6 @@ impl App {
             None => self.account_of(caller)?.is_some(),
         };
         Ok(if is_person { Parent { session: None, ends_at: None, ..credential } } else { credential })
-    }
-
-    /// Like [`App::parent`], but empty while a coordinator of an earlier version would not store it.
-    pub(crate) fn stored_parent(&self, caller: &Caller) -> Result<Box<Parent>, Problem> {
-        if self.read_state(|view| has_grants(view))? { self.parent(caller).map(Box::new) } else { Ok(Box::default()) }
     }
 
     pub(crate) fn account_of(&self, caller: &Caller) -> Result<Option<UserId>, Problem> {

@@ -3,7 +3,6 @@
 use crate::{
     core::{
         command::{Actor, Command},
-        compat::since,
         versions::Edited,
     },
     http::{App, validate::bad_request},
@@ -12,7 +11,7 @@ use axum::{
     extract::FromRequestParts,
     http::{HeaderMap, HeaderValue, header, request::Parts},
 };
-use microtome_proto::{Code, Problem, protocol::UNDO};
+use microtome_proto::Problem;
 
 /// Number of versions in one `If-Match`.
 const VERSIONS_MAX: usize = 16;
@@ -60,18 +59,13 @@ impl App {
         mut commands: Vec<Command>,
     ) -> Result<(), Problem> {
         if let Some(seen) = seen {
-            if self.group.protocol() >= UNDO {
-                commands.insert(0, Command::RequireVersion { of, seen });
-            } else if let Some(reason) = self.read(|snapshot| of.clash(snapshot.view, &seen)).await? {
-                return Err(Problem::new(Code::PreconditionFailed, reason));
-            }
+            commands.insert(0, Command::RequireVersion { of, seen });
         }
         self.propose_together(by, commands).await
     }
 
     pub(crate) async fn propose_together(&self, by: Option<Actor>, mut commands: Vec<Command>) -> Result<(), Problem> {
-        // Until an upgrade has ended, the request works as it does in the older version.
-        if commands.len() > 1 && self.group.protocol() >= since::JOINT_COMMANDS {
+        if commands.len() > 1 {
             commands = vec![Command::Together { commands }];
         }
         for command in commands {

@@ -260,6 +260,9 @@ fn end_to_end(headers: &HeaderMap) -> HeaderMap {
 
 /// Anybody is told which calls fail, because nobody can log in without a leader.
 fn no_leader(app: &super::App) -> Problem {
+    if let Some(obstacle) = app.group.migration_obstacle() {
+        return Problem::new(Code::NotReady, obstacle);
+    }
     let reason =
         "this coordinator reaches no leader: an election is in progress, or too few coordinators reach each other";
     Problem::new(Code::NoLeader, app.group.with_calls(reason))

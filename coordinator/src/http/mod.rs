@@ -181,6 +181,9 @@ impl App {
     }
 
     fn ready(&self) -> Result<(), String> {
+        if let Some(obstacle) = self.group.migration_obstacle() {
+            return Err(obstacle);
+        }
         if !self.group.is_participating() {
             return Err("waiting for the other coordinators to start".to_owned());
         }
@@ -189,7 +192,8 @@ impl App {
             return Err(reason.to_owned());
         }
         match self.group.peers().cluster() {
-            Some(_) => Ok(()),
+            Some(_) if self.group.is_migrated() => Ok(()),
+            Some(_) => Err("the cluster state is not up to date yet".to_owned()),
             None => Err(self.uninitialised_reason()),
         }
     }

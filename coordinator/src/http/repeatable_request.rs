@@ -6,7 +6,6 @@
 use super::{App, validate};
 use crate::core::{
     command::{Actor, Command},
-    compat::since,
     idempotency::{RecentRequest, recent_request},
 };
 use axum::http::HeaderMap;
@@ -29,7 +28,7 @@ impl RepeatableRequest {
         headers: &HeaderMap,
         content: Value,
     ) -> Result<Self, Problem> {
-        let key = validate::idempotency_key(headers)?.filter(|_| app.group.protocol() >= since::REPEATABLE_REQUESTS);
+        let key = validate::idempotency_key(headers)?;
         let hash = |value: Value| blake3::hash(value.to_string().as_bytes()).to_hex().to_string();
         let mut record = RecentRequest {
             id: hash(json!([app.recorded_name(caller)?, caller.owner(), key])),

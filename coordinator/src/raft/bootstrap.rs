@@ -15,7 +15,7 @@
 
 use super::{RaftGroup, types::LogId};
 use crate::{CoordinatorError, core::calls::CallReport};
-use microtome_proto::{ClusterId, CoordinatorId, protocol};
+use microtome_proto::{ClusterId, CoordinatorId};
 use openraft::{
     BasicNode,
     async_runtime::watch::WatchReceiver as _,
@@ -47,15 +47,14 @@ pub(crate) struct RaftStatus {
     #[serde(rename = "knows_asker")]
     pub(crate) knows_caller: bool,
     /// Its protocol version.
-    #[serde(default = "protocol::default_version")]
     pub(crate) protocol: u32,
     /// The lineage of its state.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) lineage: Option<String>,
-    /// The last entry that it has applied. Protocols 6 and 7 do not say.
+    /// The last entry that it has applied.
     #[serde(default)]
     applied: Option<LogId>,
-    /// Its own setting. Version 0.8.0 sends none of the fields from here on.
+    /// Its own setting.  From here on, the fields have defaults so that a coordinator that is too old can be told so.
     #[serde(default)]
     pub(super) url: Option<String>,
     /// Where it calls the caller.
@@ -170,8 +169,7 @@ impl RaftGroup {
             if warned_at.elapsed() > WARN_INTERVAL {
                 warned_at = tokio::time::Instant::now();
                 tracing::warn!(
-                    "waiting to be refilled: the other coordinators need a majority without this one, and a leader of \
-                     this version. If they are lost, see 'microtome help cluster restore'"
+                    "waiting to be refilled: the other coordinators need a majority without this one. If they are lost, see 'microtome help cluster restore'"
                 );
             }
             tokio::time::sleep(POLL_INTERVAL).await;
@@ -194,7 +192,7 @@ impl RaftGroup {
     }
 
     /// Asks the coordinators that the folder, the configuration or the log names.
-    async fn fetch_statuses(&self, confirm: bool) -> BTreeMap<CoordinatorId, RaftStatus> {
+    pub(crate) async fn fetch_statuses(&self, confirm: bool) -> BTreeMap<CoordinatorId, RaftStatus> {
         let mut members = self.folder.peers();
         members.extend(self.peers().configured().clone());
         members.extend(self.other_coordinators());
@@ -250,6 +248,7 @@ mod tests {
         store::folder::DataFolder,
     };
     use axum::{Json, Router, http::StatusCode, routing::post};
+    use microtome_proto::protocol::PROTOCOL;
     use openraft::{
         RaftMetrics,
         raft::{AppendEntriesRequest, AppendEntriesResponse, VoteRequest, VoteResponse},
@@ -294,8 +293,7 @@ mod tests {
         let members = BTreeMap::from([(1, "http://127.0.0.1:1".to_owned()), (2, voter(&agrees).await)]);
         let root = tempfile::tempdir().unwrap();
         let (folder, _lock) = DataFolder::open(root.path(), 1, "lab").unwrap();
-        let peers =
-            Peers::new(1, members.clone(), None, protocol::PROTOCOL, Default::default(), Default::default()).unwrap();
+        let peers = Peers::new(1, members.clone(), None, PROTOCOL, Default::default(), Default::default()).unwrap();
         let group = open(Arc::new(folder), Arc::new(peers), RaftSettings::default()).await.unwrap();
         let nodes: BTreeMap<_, _> = members.into_iter().map(|(id, url)| (id, BasicNode { addr: url })).collect();
         group.start_participating();
@@ -328,7 +326,7 @@ mod tests {
                 has_history,
                 leads,
                 knows_caller,
-                protocol: 1,
+                protocol: PROTOCOL,
                 lineage: None,
                 applied: None,
                 url: None,

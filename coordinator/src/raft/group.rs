@@ -22,6 +22,7 @@ use crate::{
         replicas::survey::ChangedMaterials,
         state::reader::{StateReader, TableReader as _},
     },
+    old_data::migration::Migration,
     store::{
         StoreError, folder::DataFolder, log::Log, snapshot_folder::Snapshots, snapshot_format::Snapshot, state::State,
     },
@@ -79,6 +80,9 @@ pub(crate) enum RaftUnavailable {
     Behind,
     #[error("the network cuts coordinator {0} from most others, so it cannot lead")]
     Uncallable(CoordinatorId),
+    /// The state is of an older version, and has not been migrated.
+    #[error("{0}")]
+    NotMigrated(String),
     /// Raft has stopped.
     #[error("this coordinator has stopped: {0}")]
     Stopped(String),
@@ -87,7 +91,7 @@ pub(crate) enum RaftUnavailable {
 impl From<RaftUnavailable> for Problem {
     fn from(error: RaftUnavailable) -> Self {
         let code = match error {
-            RaftUnavailable::Stopped(_) => Code::NotReady,
+            RaftUnavailable::Stopped(_) | RaftUnavailable::NotMigrated(_) => Code::NotReady,
             _ => Code::NoLeader,
         };
         Self::new(code, error.to_string())
@@ -111,6 +115,7 @@ pub(crate) struct RaftGroup {
     is_participating: AtomicBool,
     /// The reason why the cluster still uses an older protocol than this coordinator.
     pub(super) upgrade_blocker: Mutex<String>,
+    pub(crate) migration: Migration,
     /// Time of the last message from a leader.
     last_leader_contact: Mutex<Option<Instant>>,
     pub(super) silence: Mutex<SilenceDetector>,
@@ -145,6 +150,7 @@ impl RaftGroup {
             changes,
             is_participating: AtomicBool::new(false),
             upgrade_blocker: Mutex::default(),
+            migration: Migration::default(),
             last_leader_contact: Mutex::default(),
             leader_suspected: Notify::new(),
             silence: Mutex::default(),
@@ -195,6 +201,7 @@ impl RaftGroup {
 
     /// Like [`RaftGroup::propose`], and records the actor in the audit log and the server log.
     pub(crate) async fn propose_by(&self, by: Option<Actor>, command: Command) -> Result<Outcome, RaftUnavailable> {
+        self.require_migrated().await?;
         if let Some(rejection) = self.reject_unsupported(&command) {
             return Ok(rejection);
         }
@@ -207,7 +214,8 @@ impl RaftGroup {
         Ok(outcome)
     }
 
-    async fn write(&self, proposal: Proposal) -> Result<Outcome, RaftUnavailable> {
+    /// Replicates a proposal without asking whether the state and all coordinators are ready for it.
+    pub(crate) async fn write(&self, proposal: Proposal) -> Result<Outcome, RaftUnavailable> {
         let (_span, start) = (tracing::info_span!(target: SPANS, "raft commit"), Instant::now());
         let written = timeout(WRITE_TIMEOUT, self.raft.client_write(proposal)).await;
         self.commit_seconds.observe(start.elapsed().as_secs_f64());
@@ -229,6 +237,7 @@ impl RaftGroup {
         by: Option<&Actor>,
         commands: &[Command],
     ) -> Result<Vec<Outcome>, RaftUnavailable> {
+        self.require_migrated().await?;
         let proposal = |command: &Command| Proposal { at: Timestamp::now(), by: by.cloned(), command: command.clone() };
         let write = async {
             let proposals: Vec<Proposal> = commands.iter().map(proposal).collect();
@@ -250,12 +259,19 @@ impl RaftGroup {
     /// Confirms leadership with a quorum, so that subsequent reads see all acknowledged writes. Does not depend on
     /// clocks.
     pub(crate) async fn linearize(&self) -> Result<(), RaftUnavailable> {
+        self.require_migrated().await?;
+        self.confirm_lead().await
+    }
+
+    /// Like [`RaftGroup::linearize`], also while the state is of an older version.
+    pub(crate) async fn confirm_lead(&self) -> Result<(), RaftUnavailable> {
         self.ensure(ReadPolicy::ReadIndex.into()).await
     }
 
     /// Like [`RaftGroup::linearize`], but relies on the leader lease. For frequent reads that tolerate staleness caused
     /// by clock drift.
     pub(crate) async fn linearize_by_lease(&self) -> Result<(), RaftUnavailable> {
+        self.require_migrated().await?;
         self.ensure(LinearizerOption::new(self.settings.is_adaptive.then_some(LEASE), true)).await
     }
 

@@ -8,7 +8,7 @@ use super::{
     leader::log_changes,
     log::RaftLog,
     network::{Network, Peers},
-    state_machine::{StateMachine, snapshot_header},
+    state_machine::StateMachine,
     types::{AppliedPosition, LogId, TypeConfig},
 };
 use crate::{
@@ -86,12 +86,8 @@ fn open_state(saved: &Path, snapshots: &Snapshots, log_end: Option<LogId>) -> io
             _ => None,
         },
         Some(SavedState::Whole(mut whole)) if usable(&whole.position).is_some() => {
-            tracing::info!(records = whole.records(), "converting the state of an earlier version to a snapshot");
-            match snapshots.write(&snapshot_header(&whole.position, whole.records())?, || whole.next()) {
-                Ok(snapshot) => {
-                    state.replace(snapshot);
-                    usable(&whole.position)
-                }
+            match whole.convert(snapshots, &state) {
+                Ok(()) => usable(&whole.position),
                 Err(error) if error.kind() == io::ErrorKind::InvalidData => {
                     log_damage(&error);
                     None

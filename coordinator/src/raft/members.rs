@@ -9,6 +9,7 @@ use super::{RaftGroup, bootstrap::RaftStatus, types::TypeConfig};
 use microtome_calls::{diagnose, names};
 use microtome_proto::{
     Code, CoordinatorId, Problem, cluster::Coordinator, internal::calls::CallFailure, limits::COORDINATORS_MAX,
+    protocol,
 };
 use openraft::{
     BasicNode, ChangeMembers, RaftMetrics,
@@ -157,6 +158,8 @@ impl RaftGroup {
         })?;
         if status.id != id {
             Err(Problem::new(Code::Conflict, format!("coordinator {} is running at {url}, not {id}", status.id)))
+        } else if let Some(detail) = protocol::refusal(&format!("coordinator {id}"), status.protocol, self.protocol()) {
+            Err(Problem::new(Code::VersionGap, detail))
         } else if status.protocol < self.protocol() {
             Err(Problem::new(
                 Code::VersionGap,

@@ -11,7 +11,7 @@ use crate::store::snapshot_format::Snapshot;
 use bytes::Bytes;
 use futures_util::{Stream, StreamExt as _, future::BoxFuture, stream::BoxStream};
 use microtome_calls::{CallLog, end_forgotten_connections, names::Resolver, test_caller};
-use microtome_proto::{ClusterId, CoordinatorId, protocol};
+use microtome_proto::{ClusterId, CoordinatorId};
 use microtome_server::{Auth, Tls, tls::Peer};
 use openraft::{
     BasicNode, OptionalSend,
@@ -206,7 +206,7 @@ impl Peers {
 
     /// Returns the token with which this coordinator calls the server at `url`, if authentication is on.
     pub(crate) fn token_for(&self, peer: Peer, url: &str) -> Option<String> {
-        if peer == Peer::Coordinator || self.auth.signs_for_earlier_servers() {
+        if peer == Peer::Coordinator {
             self.auth.server_token(&format!("coordinator {}", self.id))
         } else {
             self.auth.pass_to_node(url)
@@ -238,7 +238,7 @@ impl Peers {
     }
 
     fn with_raft_headers(&self, request: reqwest::RequestBuilder, target: CoordinatorId) -> reqwest::RequestBuilder {
-        let request = request.header(TO, target).header(PROTOCOL, protocol::for_handshake(self.protocol));
+        let request = request.header(TO, target).header(PROTOCOL, self.protocol);
         let request = match self.lineage() {
             Some(Some(lineage)) => request.header(LINEAGE, lineage),
             _ => request,

@@ -13,7 +13,7 @@ use futures_util::{
     stream::{FuturesOrdered, FuturesUnordered},
 };
 use microtome_calls::{Outage, diagnose};
-use microtome_proto::{CoordinatorId, internal::calls::CallFailure};
+use microtome_proto::{CoordinatorId, internal::calls::CallFailure, protocol};
 use openraft::async_runtime::watch::WatchReceiver as _;
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -43,7 +43,6 @@ pub(super) struct PeerCalls {
 
 pub(super) struct Answer {
     pub(super) at: Instant,
-    /// Version 0.8.0 sends none.
     pub(super) report: Option<CallReport>,
 }
 
@@ -188,6 +187,9 @@ impl RaftGroup {
         let status: RaftStatus = response.json().await.map_err(|error| diagnose(&error))?;
         if status.id != id {
             return Err(CallFailure::WrongAnswer(format!("coordinator {} answers there, not {id}", status.id)));
+        }
+        if let Some(refusal) = protocol::refusal("it", status.protocol, self.peers().protocol) {
+            return Err(CallFailure::WrongAnswer(refusal));
         }
         if status.cluster.is_some() && !self.shares_history(&status) {
             return Err(CallFailure::WrongAnswer(

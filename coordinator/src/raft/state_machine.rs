@@ -182,7 +182,7 @@ pub(crate) fn with_meta(snapshot: Snapshot) -> io::Result<SnapshotOf<TypeConfig,
 }
 
 /// `position` is that of the state, and empty before the first entry.
-pub(super) fn snapshot_header(position: &[u8], records: u64) -> io::Result<SnapshotHeader> {
+pub(crate) fn snapshot_header(position: &[u8], records: u64) -> io::Result<SnapshotHeader> {
     let position: AppliedPosition =
         if position.is_empty() { AppliedPosition::default() } else { serde_json::from_slice(position)? };
     let index = position.applied.map_or(0, |applied| applied.index);

@@ -14,9 +14,9 @@ use crate::{
         nodes::{commands::NodeRegistration, records::Nodes},
         state::reader::{MemoryState, TableReader as _},
     },
+    old_data::whole_state::write_whole_state,
     store::{
         folder::{DataFolder, Lock},
-        saved_state::write_whole_state,
         snapshot_folder::Snapshots,
         state::State,
     },

@@ -1,7 +1,7 @@
 //! What a running coordinator does for its store apart from writes, and how it closes the store.
 
 use super::{RaftGroup, state_machine::has_many_changes};
-use crate::{CoordinatorError, core::compat::since, store::StoreError};
+use crate::{CoordinatorError, store::StoreError};
 use std::{convert::Infallible, io, sync::Arc, time::Duration};
 use tokio::{task::spawn_blocking, time::sleep};
 
@@ -57,18 +57,11 @@ impl RaftGroup {
 
     /// Raft must have stopped.
     pub(super) async fn close_store(&self) {
-        let is_flushed = self.log.flush().await.is_ok();
+        // A failed write has stopped raft already, and was reported then.
+        let _ = self.log.flush().await;
         let (log, state, snapshots, path) =
             (self.log.clone(), Arc::clone(self.state()), Arc::clone(self.snapshots()), self.folder.state());
         try_blocking("save the state", move || log.sync_end().and(state.close(&path, &snapshots))).await;
-        // Until all coordinators are upgraded, the operator may return to the earlier version.
-        if is_flushed && self.protocol() < since::LOG_SEGMENTS && self.folder.must_have_state() {
-            let (log, folder) = (self.log.clone(), Arc::clone(&self.folder));
-            try_blocking("convert the log for earlier versions", move || {
-                folder.convert_for_downgrade(&log).map_err(io::Error::other)
-            })
-            .await;
-        }
     }
 }
 

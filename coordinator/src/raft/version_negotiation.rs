@@ -15,7 +15,7 @@ impl RaftGroup {
     /// Returns the cluster's protocol version according to the local state.
     pub(crate) fn protocol(&self) -> u32 {
         let meta = self.read(|view| view.get_record::<Meta>(&()));
-        meta.ok().flatten().map_or(protocol::FIRST, |meta| meta.protocol())
+        meta.ok().flatten().unwrap_or_default().protocol()
     }
 
     /// Fails if the cluster uses a newer protocol than this program.
@@ -42,7 +42,7 @@ impl RaftGroup {
     /// Returns a rejection if not all coordinators support the command.
     pub(super) fn reject_unsupported(&self, command: &Command) -> Option<Outcome> {
         let needed = command.protocol();
-        let is_supported = needed <= protocol::FIRST || needed <= self.protocol();
+        let is_supported = needed <= protocol::OLDEST_SUPPORTED || needed <= self.protocol();
         let detail =
             || format!("this request needs coordinators that speak protocol {needed}: {}", self.upgrade_blocker.lock());
         (!is_supported).then(|| Outcome::Rejected { code: Code::Upgrading, detail: detail() })
@@ -54,18 +54,8 @@ impl RaftGroup {
         if self.protocol() >= own {
             return;
         }
-        let others = self.members().into_iter().map(|member| member.coordinator).filter(|other| other.id != self.id());
-        let requests = others.map(|other| async move {
-            let status = self.fetch_status(other.id, &other.url).await;
-            (other.id, status.ok().map(|status| status.protocol))
-        });
-        let versions = join_all(requests).await;
-        let lagging = lagging(own, &versions);
+        let lagging = lagging(own, &self.protocols_of_others().await);
         if !lagging.is_empty() {
-            // A new cluster need not wait for absent coordinators to use what every supported version knows.
-            if self.protocol() < protocol::OLDEST_SUPPORTED {
-                let _ = self.propose(Command::RaiseProtocol { protocol: protocol::OLDEST_SUPPORTED }).await;
-            }
             let mut before = self.upgrade_blocker.lock();
             if *before != lagging {
                 tracing::warn!(
@@ -80,6 +70,16 @@ impl RaftGroup {
             Ok(_) => tracing::info!(protocol = own, "raised the protocol version"),
             Err(error) => tracing::debug!(%error, "the protocol was not raised"),
         }
+    }
+
+    /// Asks the other members for their protocol. `None` for one that does not answer.
+    pub(crate) async fn protocols_of_others(&self) -> Vec<(CoordinatorId, Option<u32>)> {
+        let others = self.members().into_iter().map(|member| member.coordinator).filter(|other| other.id != self.id());
+        let requests = others.map(|other| async move {
+            let status = self.fetch_status(other.id, &other.url).await;
+            (other.id, status.ok().map(|status| status.protocol))
+        });
+        join_all(requests).await
     }
 }
 

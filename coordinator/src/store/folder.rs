@@ -11,7 +11,8 @@
 //! | `replaced-…/` | log, state and snapshots from before this became the sole coordinator, or was refilled |
 //! | `first-password` | the first user's password, on the coordinator that created the user |
 
-use super::{StoreError, log::Log, log_segments::SegmentWriter, redb_log};
+use super::{StoreError, log::Log, log_segments::SegmentWriter};
+use crate::old_data::redb_log;
 use microtome_proto::{ClusterId, CoordinatorId};
 use microtome_server::{durable_fs, private_folders};
 use parking_lot::Mutex;
@@ -25,7 +26,7 @@ use std::{
 
 /// Format version of a folder that has `log/`.
 const VERSION: u32 = 2;
-/// Format version of a folder whose log is in redb or not yet created. Protocols 6 and 7 open no other.
+/// Format version of a folder whose log is in redb or not yet created.
 const FIRST_VERSION: u32 = 1;
 
 /// Contents of `coordinator.json`.
@@ -228,16 +229,6 @@ impl DataFolder {
             durable_fs::remove(converted).map_err(|error| StoreError::io(converted, error))?;
         }
         Ok(log)
-    }
-
-    /// Leaves the folder so that protocols 6 and 7 can open it. Nothing may be written to `log` afterwards.
-    pub(crate) fn convert_for_downgrade(&self, log: &Log) -> Result<(), StoreError> {
-        let io = |error| StoreError::io(&self.path, error);
-        redb_log::export(log, &self.path.join(REDB_LOG))
-            .and_then(|()| durable_fs::sync_folder(&self.path))
-            .map_err(io)?;
-        self.update(|identity| identity.version = FIRST_VERSION)?;
-        remove_folder(&self.log()).map_err(io)
     }
 
     fn update(&self, change: impl FnOnce(&mut FolderIdentity)) -> Result<(), StoreError> {

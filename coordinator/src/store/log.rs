@@ -53,7 +53,7 @@ struct Shared {
 
 impl Log {
     /// Opens and verifies the log in the folder `path`.
-    pub(super) fn open(path: &Path) -> Result<Self, StoreError> {
+    pub(crate) fn open(path: &Path) -> Result<Self, StoreError> {
         let files = SegmentWriter::open(path)?;
         let entries = files.segments.bounds();
         let shared = Arc::new(Shared {

@@ -30,7 +30,7 @@ impl LogPosition {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum RecordKind {
+pub(crate) enum RecordKind {
     /// Starts a segment. The number is that of the oldest segment that is still needed.
     OldestSegment = 1,
     /// Starts a write. The number is the position at which the previous write ended, which was synced.
@@ -51,14 +51,14 @@ impl RecordKind {
 }
 
 #[derive(Debug, Clone, Copy)]
-pub(super) struct LogRecord<'a> {
+pub(crate) struct LogRecord<'a> {
     pub(super) kind: RecordKind,
     pub(super) number: u64,
     pub(super) bytes: &'a [u8],
 }
 
 impl<'a> LogRecord<'a> {
-    pub(super) fn new(kind: RecordKind, number: u64, bytes: &'a [u8]) -> Self {
+    pub(crate) fn new(kind: RecordKind, number: u64, bytes: &'a [u8]) -> Self {
         Self { kind, number, bytes }
     }
 

@@ -23,7 +23,7 @@ use std::{
 };
 
 /// A new segment is filled with zeros up to this length, so that syncs need not wait for the file system's own journal.
-pub(super) const SEGMENT_LEN: usize = 1 << 20;
+pub(crate) const SEGMENT_LEN: usize = 1 << 20;
 
 /// What is stored beside the entries.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -34,11 +34,11 @@ pub(crate) struct StoredMetadata {
     /// The last purged entry.
     pub(crate) purged: Option<Vec<u8>>,
     /// The index after it.
-    pub(super) start: u64,
+    pub(crate) start: u64,
 }
 
 impl StoredMetadata {
-    pub(super) fn records(&self) -> impl Iterator<Item = LogRecord<'_>> {
+    pub(crate) fn records(&self) -> impl Iterator<Item = LogRecord<'_>> {
         [
             (RecordKind::Vote, 0, &self.vote),
             (RecordKind::Committed, 0, &self.committed),
@@ -126,7 +126,7 @@ impl Segments {
 }
 
 /// Appends to the newest segment. It must not be used after a failure.
-pub(super) struct SegmentWriter {
+pub(crate) struct SegmentWriter {
     pub(super) segments: Arc<Segments>,
     file: File,
     end: LogPosition,
@@ -138,7 +138,7 @@ pub(super) struct SegmentWriter {
 
 impl SegmentWriter {
     /// Creates a log with what `fill` writes. It replaces `folder` only when it is complete.
-    pub(super) fn create(
+    pub(crate) fn create(
         folder: &Path,
         fill: impl FnOnce(&mut Self) -> Result<(), StoreError>,
     ) -> Result<(), StoreError> {
@@ -178,7 +178,7 @@ impl SegmentWriter {
     }
 
     /// Makes the records durable. A crash meanwhile may keep the first few of them.
-    pub(super) fn write<'a>(&mut self, records: impl IntoIterator<Item = LogRecord<'a>>) -> io::Result<()> {
+    pub(crate) fn write<'a>(&mut self, records: impl IntoIterator<Item = LogRecord<'a>>) -> io::Result<()> {
         let metadata;
         let mut records: Vec<_> = [LogRecord::synced(self.end)].into_iter().chain(records).collect();
         let len: usize = records.iter().map(LogRecord::stored_len).sum();

@@ -1,10 +1,7 @@
 //! The log after crashes and damage.
 
 use super::*;
-use crate::store::{
-    log_segments::{SEGMENT_LEN, segment_path},
-    redb_log,
-};
+use crate::store::log_segments::{SEGMENT_LEN, segment_path};
 use std::fs;
 
 fn entry(index: u64) -> (u64, Bytes) {
@@ -139,30 +136,6 @@ async fn purged_segments_are_deleted_and_the_metadata_stays() {
     assert_eq!((indexes(&log), log.metadata()), (vec![2], StoredMetadata { vote, committed, purged, start: 2 }));
     log.purge(4999, Vec::new()).await.unwrap();
     assert_eq!(after_crash(&log, |_| ()).unwrap().bounds(), 5000..5000);
-}
-
-#[tokio::test]
-async fn a_log_in_redb_is_converted_unless_it_is_damaged() {
-    let root = tempfile::tempdir().unwrap();
-    let (log, database, new) = (create(root.path()), root.path().join("log.redb"), root.path().join("converted"));
-    log.save_vote(b"vote".to_vec()).await.unwrap();
-    append(&log, 0..10).await;
-    log.purge(2, b"two".to_vec()).await.unwrap();
-    redb_log::export(&log, &database).unwrap();
-    let import = || SegmentWriter::create(&new, |to| redb_log::import(&database, &root.path().join("log.journal"), to));
-    import().unwrap();
-    let converted = Log::open(&new).unwrap();
-    assert_eq!(converted.metadata(), log.metadata());
-    assert_eq!(converted.read(0..10, usize::MAX).unwrap(), Vec::from_iter((3..10).map(entry)));
-    edit(&database, |bytes| {
-        let at = find(bytes, "entry 9");
-        bytes[at] ^= 1;
-    });
-    for _ in 0..2 {
-        assert!(matches!(import(), Err(StoreError::Damaged { .. })));
-    }
-    edit(&database, Vec::clear);
-    assert!(matches!(import(), Err(StoreError::Damaged { .. })));
 }
 
 #[tokio::test]

@@ -13,17 +13,16 @@
 //! A snapshot writes all records, so large states take fewer: one per 5,000 to 50,000 log entries. The log is kept back
 //! to the previous snapshot.
 
-mod digest;
+pub(crate) mod digest;
 mod error;
 pub(crate) mod folder;
 mod gradual_removal;
 pub(crate) mod log;
 mod log_cache;
 mod log_end;
-mod log_record;
-mod log_segments;
+pub(crate) mod log_record;
+pub(crate) mod log_segments;
 mod long_read;
-mod redb_log;
 pub(crate) mod saved_state;
 pub(crate) mod snapshot_folder;
 pub(crate) mod snapshot_format;

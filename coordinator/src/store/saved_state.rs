@@ -3,14 +3,15 @@
 //! A running coordinator updates it every few seconds, except during a burst of writes. So a start usually applies only the
 //! last seconds of the log, even after a crash. Each snapshot empties it. sled's flush is not an fsync, so the database is
 //! used only if its records match the digest that is written last. Otherwise the log has the same changes.
-//!
-//! Version 0.6.0 kept the whole state in this database. That becomes a snapshot at the first start.
 
 use super::{
     digest::{self, StateDigest},
     snapshot_format::Record,
 };
-use crate::core::state::transaction::Changes;
+use crate::{
+    core::state::transaction::Changes,
+    old_data::whole_state::{self, WholeState},
+};
 use std::{
     fs, io,
     ops::Bound::{Excluded, Unbounded},
@@ -21,9 +22,7 @@ use std::{
 };
 
 /// The only key that is not one of the core. No table has the tag 0. The value starts with a format and the digest.
-const METADATA_KEY: &[u8] = b"\0about";
-/// The format of 0.6.0. The metadata ends with the position.
-const WHOLE_STATE: u8 = 1;
+pub(crate) const METADATA_KEY: &[u8] = b"\0about";
 /// The metadata ends with the snapshot's hash, the number of records and the position. A value is empty for a removal, or
 /// else [`PRESENT`] and the record.
 const CHANGES: u8 = 2;
@@ -33,9 +32,6 @@ const CACHE_LEN: u64 = 1 << 20;
 /// A handle that was just dropped may hold the files a little longer. Other processes are excluded by the folder's
 /// lock.
 const OPEN_TIMEOUT: Duration = Duration::from_secs(60);
-/// Records that [`WholeState::next`] returns at a time.
-const CHUNK_LEN: usize = 256;
-
 pub(crate) enum SavedState {
     Changes(SavedChanges),
     Whole(Box<WholeState>),
@@ -48,11 +44,6 @@ pub(crate) struct SavedChanges {
     /// The number of records in the whole state.
     pub(super) records: u64,
     pub(super) changes: Changes,
-}
-
-pub(crate) struct WholeState {
-    pub(crate) position: Vec<u8>,
-    entries: VerifiedEntries,
 }
 
 impl SavedState {
@@ -76,7 +67,7 @@ impl SavedState {
                 found: StateDigest::default(),
             };
             match *format {
-                WHOLE_STATE => Ok(Some(Self::Whole(Box::new(WholeState { position: rest.to_vec(), entries })))),
+                whole_state::FORMAT => Ok(Some(Self::Whole(Box::new(WholeState { position: rest.to_vec(), entries })))),
                 CHANGES => SavedChanges::read(rest, entries).map(|changes| Some(Self::Changes(changes))),
                 _ => Err(invalid(&format!("its format is {format}"))),
             }
@@ -163,27 +154,14 @@ impl StateDatabase {
     }
 }
 
-impl WholeState {
-    pub(crate) fn records(&self) -> u64 {
-        self.entries.expected.records()
-    }
-
-    /// Returns the next records in key order. Returns `None` at the end, after verifying the digest.
-    pub(crate) fn next(&mut self) -> io::Result<Option<Vec<Record>>> {
-        let entries = std::iter::from_fn(|| self.entries.next().transpose());
-        let chunk: io::Result<Vec<_>> = catch_panic(|| entries.take(CHUNK_LEN).collect());
-        chunk.map(|chunk| (!chunk.is_empty()).then_some(chunk)).map_err(|error| invalid(&error.to_string()))
-    }
-}
-
-struct VerifiedEntries {
+pub(crate) struct VerifiedEntries {
     entries: sled::Iter,
-    expected: StateDigest,
+    pub(crate) expected: StateDigest,
     found: StateDigest,
 }
 
 impl VerifiedEntries {
-    fn next(&mut self) -> io::Result<Option<Record>> {
+    pub(crate) fn next(&mut self) -> io::Result<Option<Record>> {
         let Some((key, value)) = self.entries.next().transpose()? else {
             return if self.found == self.expected { Ok(None) } else { Err(invalid("it does not match its digest")) };
         };
@@ -193,11 +171,11 @@ impl VerifiedEntries {
 }
 
 /// sled and redb may panic on damaged files.
-pub(super) fn catch_panic<T>(read: impl FnOnce() -> io::Result<T>) -> io::Result<T> {
+pub(crate) fn catch_panic<T>(read: impl FnOnce() -> io::Result<T>) -> io::Result<T> {
     panic::catch_unwind(AssertUnwindSafe(read)).unwrap_or_else(|_| Err(invalid("it cannot be read")))
 }
 
-fn open(path: &Path) -> sled::Result<sled::Db> {
+pub(crate) fn open(path: &Path) -> sled::Result<sled::Db> {
     let started = Instant::now();
     loop {
         let opened = sled::Config::new().path(path).cache_capacity(CACHE_LEN).flush_every_ms(None).open();
@@ -220,18 +198,6 @@ fn damage_marker(path: &Path) -> std::path::PathBuf {
     path.with_extension("damaged")
 }
 
-fn invalid(reason: &str) -> io::Error {
+pub(crate) fn invalid(reason: &str) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, reason)
-}
-
-/// Writes a state as version 0.6.0 did.
-#[cfg(test)]
-pub(crate) fn write_whole_state(path: &Path, position: &[u8], records: &[Record]) {
-    let (db, mut digest) = (open(path).unwrap(), StateDigest::default());
-    for (key, record) in records {
-        digest.add(key, record);
-        db.insert(key, record.as_slice()).unwrap();
-    }
-    db.insert(METADATA_KEY, [[WHOLE_STATE].as_slice(), &digest.to_bytes(), position].concat()).unwrap();
-    db.flush().unwrap();
 }

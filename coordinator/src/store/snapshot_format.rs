@@ -206,7 +206,7 @@ fn length(part: &[u8]) -> io::Result<[u8; 4]> {
     Ok(len.ok_or_else(|| damaged("a part is too long"))?.to_le_bytes())
 }
 
-pub(super) fn damaged(reason: &str) -> io::Error {
+pub(crate) fn damaged(reason: &str) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, reason)
 }
 

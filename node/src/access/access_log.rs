@@ -4,7 +4,7 @@
 
 use crate::{replicas::store::ReplicaStore, spawn_helpers::blocking};
 use microtome_proto::{
-    Code, Timestamp,
+    Timestamp,
     internal::{ACCESSES_PER_REPORT_MAX, AccessKind, DetailedAccess, DetailedAccessReport, RecentAccesses},
 };
 use microtome_server::durable_fs;
@@ -92,12 +92,11 @@ async fn report_or_save(log: &AccessLog, store: &ReplicaStore) -> bool {
 
 async fn send(store: &ReplicaStore, report: &DetailedAccessReport) -> bool {
     match store.client.with_deadline(REPORT_TIMEOUT).report_detailed_accesses(report).await {
-        // Coordinators of version 0.6.0 lack this route.
-        Err(error) if error.code() != Some(Code::NotFound) => {
+        Err(error) => {
             tracing::debug!(%error, "cannot report viewings and downloads; will retry");
             false
         }
-        _ => true,
+        Ok(()) => true,
     }
 }
 

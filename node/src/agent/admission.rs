@@ -12,6 +12,7 @@ use microtome_proto::{
         Register, Registered,
         node_credentials::{AdmissionRequest, CredentialRequest, HeartbeatAdditions, NodeCredential},
     },
+    protocol::STOP_ALL_SERVERS,
     text,
 };
 use microtome_server::{
@@ -62,7 +63,6 @@ impl Admission {
         {
             admission.put_to_use(&stored).map_err(|error| NodeError::Config(format!("node.json: {error}")))?;
 
-            node.auth.set_earlier_servers(false);
             // Whoever has left a secret here trusts its holders, also if they go back to it.
             node.tls.trust_also(&node.tls.own_authorities()).map_err(|error| NodeError::Config(error.to_string()))?;
         }
@@ -100,20 +100,15 @@ impl Admission {
                 self.known_ids.extend(self.secret_ids.iter().cloned());
                 self.known_ids.extend(admission_key.ok().flatten().map(|key| key.id()));
                 self.keep(admitted.credential, certificate_key).await?;
-                node.auth.set_earlier_servers(admitted.has_earlier_nodes);
                 return Ok(admitted.registered);
             }
             Err(error) => error,
         };
         match error.code() {
-            Some(Code::NotFound | Code::Conflict) if request.server_token.is_some() => {
-                node.auth.set_credential(None).map_err(unusable)?;
-                node.auth.set_earlier_servers(true);
-                client.register(&request.registration).await
+            Some(Code::NotFound) => {
+                let detail = format!("the coordinators are too old to admit this node. {STOP_ALL_SERVERS}");
+                Err(ClientError::Problem(Problem::new(Code::VersionGap, detail)))
             }
-            Some(Code::NotFound) => Err(refusal(
-                "the coordinators are of an earlier version, which admits only nodes with the secret: upgrade them",
-            )),
             Some(Code::Unauthorized | Code::TokenExpired) => {
                 Err(admission_key.err().unwrap_or_else(|| refusal(Problem::from(error).detail)))
             }
@@ -125,7 +120,6 @@ impl Admission {
     pub(super) async fn follow(&mut self, id: &NodeId, news: HeartbeatAdditions) -> Result<bool, ClientError> {
         let Some(digest) = news.keys_digest else { return Ok(false) };
         let Some(credential) = self.node.auth.credential() else { return Ok(true) };
-        self.node.auth.set_earlier_servers(news.has_earlier_nodes);
         if credential.keys_digest != digest || self.renewed_at.elapsed() > RENEW_AFTER {
             let (keys, certificate_key) = self.new_keys()?;
             let renewed = self.node.store.client.with_deadline(CALL_TIMEOUT).renew_credential(id, &keys).await?;
@@ -192,7 +186,7 @@ impl Admission {
 
     fn put_to_use(&self, stored: &StoredCredential) -> Result<(), ClientError> {
         self.node.tls.set_credential(&stored.issued, &stored.certificate_key.0).map_err(unusable)?;
-        self.node.auth.set_credential(Some(stored.issued.clone())).map_err(unusable)?;
+        self.node.auth.set_credential(stored.issued.clone()).map_err(unusable)?;
         self.node.store.tickets.clear();
         Ok(())
     }

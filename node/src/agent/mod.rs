@@ -143,18 +143,11 @@ impl Agent {
                 zone: self.info.zone.clone(),
                 labels: self.info.labels.clone(),
                 version: env!("CARGO_PKG_VERSION").to_owned(),
-                protocol: protocol::for_handshake(PROTOCOL),
+                protocol: PROTOCOL,
                 start: Some(self.node.store.identity.process_id().to_owned()),
                 report: self.reporter.report().await,
             };
-            match Box::pin(self.admission.register(registration)).await {
-                Ok(registered) if !protocol::work_together(registered.protocol, PROTOCOL) => {
-                    let detail = format!(
-                        "the coordinator uses protocol {}, but this node uses protocol {PROTOCOL}",
-                        registered.protocol
-                    );
-                    self.log_failure(&ClientError::Problem(Problem::new(Code::VersionGap, detail)));
-                }
+            match Box::pin(self.try_to_register(registration)).await {
                 Ok(registered) => {
                     let (node, response) = (Arc::clone(&self.node), registered.clone());
                     let is_known = node.store.id().as_ref() == Some(&response.node);
@@ -173,7 +166,6 @@ impl Agent {
                     self.was_registered = true;
                     *self.node.standing.lock() = Standing::Registered;
 
-                    self.node.transfers.coordinator_protocol.store(registered.protocol, Ordering::Relaxed);
                     return Ok(registered);
                 }
                 Err(ClientError::Problem(problem)) if problem.code == Code::WrongCluster => {
@@ -202,6 +194,19 @@ impl Agent {
             }
             tokio::time::sleep(delay).await;
             delay = (delay * 2).min(RETRY_DELAY_MAX);
+        }
+    }
+
+    /// Fails also if the coordinators are too old or too new for this node.
+    async fn try_to_register(&mut self, registration: Register) -> Result<Registered, ClientError> {
+        let registered = self.admission.register(registration).await?;
+        let mut theirs = registered.protocol;
+        if theirs == protocol::STATED_BY_0_9 {
+            theirs = self.node.store.client.with_deadline(CALL_TIMEOUT).cluster().await?.protocol;
+        }
+        match protocol::refusal("the cluster", theirs, PROTOCOL) {
+            Some(detail) => Err(ClientError::Problem(Problem::new(Code::VersionGap, detail))),
+            None => Ok(registered),
         }
     }
 
@@ -336,8 +341,7 @@ impl Agent {
         self.node.store.locator.update_public_urls(&response.coordinators, &response.public);
         self.update_coordinators(&response.coordinators).await;
         self.inventory_due |= response.inventory_wanted;
-        // Coordinators of the previous version send 0.
-        if (1..self.applied).contains(&response.applied) {
+        if response.applied < self.applied {
             tracing::warn!("the cluster state was restored to an earlier point; registering again");
             self.registration_due = true;
         }

@@ -7,6 +7,7 @@ use super::{
     location::{FILE, LEAVES, LISTED_MAX, Location, Storage, object, preview_object},
     upload::parts,
 };
+use crate::old_data::archive_folders::folder_in;
 use crate::{
     replicas::{scrub::ScrubSettings, store::ReplicaStore},
     spawn_helpers::blocking,
@@ -25,7 +26,7 @@ use microtome_proto::{
     internal::{ARCHIVE_SOURCE_PREFIX, ArchiveDeletion, ExpectedArchive, VersionedManifest},
 };
 use microtome_server::mount_check::missing_mount;
-use object_store::{ObjectStore as _, aws::AmazonS3, local::LocalFileSystem, path::Path, prefix::PrefixStore};
+use object_store::{local::LocalFileSystem, prefix::PrefixStore};
 use parking_lot::Mutex;
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -230,18 +231,6 @@ impl Archives {
         }
         Ok(())
     }
-}
-
-/// Returns the folder as it is written. Up to version 0.8.0, `Präparate` became `Pr%C3%A4parate`, so that stays in use if
-/// it has objects. Blocks.
-fn folder_in(client: &AmazonS3, prefix: &str) -> Result<Path, ArchiveError> {
-    let encoded = Path::from(prefix);
-    let Ok(written) = Path::parse(prefix) else { return Ok(encoded) };
-    if written == encoded {
-        return Ok(written);
-    }
-    let first = tokio::runtime::Handle::current().block_on(client.list(Some(&encoded)).next()).transpose()?;
-    Ok(if first.is_some() { encoded } else { written })
 }
 
 /// The folder is never created: without its mount, the only copies would go to this node's system disk.

@@ -1,6 +1,7 @@
 //! Names the file of an instance so that the names alone tell a repeat from another scan under the same UIDs:
-//! `UID-LENGTH-ROLE-WIDTH-HEIGHT-PIXELS.dcm`. Version 0.7.0 wrote `UID-LENGTH.dcm`.
+//! `UID-LENGTH-ROLE-WIDTH-HEIGHT-PIXELS.dcm`.
 
+use crate::old_data::dicom_names::earlier_name;
 use microtome_slide::{ReadAt, dicom::Instance};
 use std::{collections::HashSet, io};
 
@@ -28,8 +29,7 @@ pub(super) fn file_name(instance: &Instance, file: &dyn ReadAt) -> io::Result<St
 }
 
 pub(super) fn is_among(name: &str, stored: &HashSet<String>) -> bool {
-    let earlier_form = name.split('-').take(2).collect::<Vec<_>>().join("-") + ".dcm";
-    stored.contains(name) || stored.contains(&earlier_form)
+    stored.contains(name) || stored.contains(&earlier_name(name))
 }
 
 /// The files of one scan, by their UIDs and roles.

@@ -18,7 +18,6 @@ use microtome_proto::{
     arrival::ArrivedFile,
     material::{CreateMaterial, CreateMaterialAdditions, Material, MaterialState},
     media_type,
-    protocol::ARRIVALS,
     token::Transfer,
 };
 use microtome_slide::{FileSource, ReadAt, Slide, SlideArchive, SlideError, ZipOfFiles};
@@ -147,8 +146,7 @@ async fn publish(inbox: &Arc<Inbox>, folder: &Path, to: &Destination, waited: Du
                 );
                 if is_same(zip(), &lost).await? { Some(lost) } else { None }
             }
-            // Coordinators of the previous version would replace it, and lose its annotations.
-            Some(slide) if opens && slide.is_own && client.cluster().await?.protocol >= ARRIVALS => Some(slide),
+            Some(slide) if opens && slide.is_own => Some(slide),
             _ => None,
         };
         let key = continued.as_ref().map_or(next_key, |slide| slide.key.clone());

@@ -25,7 +25,7 @@ type ArchiveState = (Arc<Archives>, Arc<ArchiveJobs>);
 pub(super) fn routes<S>(node: &Node) -> Router<S> {
     Router::new()
         .route("/internal/v1/archives/{name}", get(list).post(probe))
-        // Older nodes have only PUT, and take every job for a plain write.
+        // Coordinators of version 0.9.0 send some jobs with PUT.
         .route(
             "/internal/v1/archives/{name}/{id}",
             put(run_job).post(run_job).head(require_copies).get(manifest).delete(delete),

@@ -78,6 +78,7 @@ pub(crate) fn router(node: &Arc<Node>) -> Router {
         .route("/internal/v1/blobs/{id}/leaves", get(reservations_and_replicas::leaves))
         .route("/internal/v1/blobs/{id}/hashes", get(reservations_and_replicas::hashes))
         .route("/internal/v1/blobs/{id}/content", get(reservations_and_replicas::content))
+        // Coordinators of version 0.9.0 ask here for images that were inspected before.
         .route("/internal/v1/blobs/{id}/inspection", get(reservations_and_replicas::content))
         .route("/internal/v1/blobs/{id}/scan", get(reservations_and_replicas::scan))
         .route("/internal/v1/blobs/{id}/verify", post(reservations_and_replicas::verify))

@@ -108,7 +108,7 @@ pub(super) async fn authorise_with_coordinator<F: Future<Output = Response>>(
 }
 
 async fn add_token(node: &Node, caller: &Caller, id: &MaterialId, response: &mut Response) -> Result<(), Problem> {
-    if caller.material_token().is_some() || node.auth.signs_for_earlier_servers() {
+    if caller.material_token().is_some() {
         return node.auth.add_redirect_token(caller, id, response);
     }
     microtome_server::auth::set_redirect_token(&node.grants.redirect_token(caller, id).await?, response)

@@ -108,7 +108,7 @@ pub(super) async fn scan(
     node.pixels.scan_report(require_whole(&node, &id).await?).await.map(axum::Json)
 }
 
-/// Responds once the whole replica is read. A missing one is not `not_found`, which older nodes say of this route.
+/// Responds once the whole replica is read. A missing one is not `not_found`, which nodes of 0.9.0 take for success.
 pub(super) async fn verify(State(node): State<Arc<Node>>, Path(id): Path<MaterialId>) -> Result<StatusCode, Problem> {
     let verified = async { surplus::verify(&node.store, require_replica(&node, &id)?).await };
     verified.await.map_err(|problem| Problem::new(Code::Conflict, problem.detail))?;

@@ -41,7 +41,7 @@ impl ReplicaStore {
     pub(crate) async fn client_for(&self, transfer: Transfer, material: &MaterialId) -> Result<Client, ClientError> {
         let Tickets { auth, cache } = &self.tickets;
         let node = match self.id() {
-            Some(node) if auth.is_on() && !auth.signs_for_earlier_servers() => node,
+            Some(node) if auth.is_on() => node,
             _ => return Ok(self.client_with(None)),
         };
         let request = TicketRequest { material: material.clone(), transfer };
@@ -56,8 +56,8 @@ impl ReplicaStore {
     pub(crate) fn client_with(&self, ticket: Option<Confidential>) -> Client {
         let auth = self.tickets.auth.clone();
         self.client.with_token_for_nodes(Arc::new(move || match &ticket {
-            Some(ticket) if !auth.signs_for_earlier_servers() => Some(ticket.0.clone()),
-            _ => auth.server_token("node"),
+            Some(ticket) => Some(ticket.0.clone()),
+            None => auth.server_token("node"),
         }))
     }
 }

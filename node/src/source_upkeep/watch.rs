@@ -32,8 +32,6 @@ use tokio_util::sync::CancellationToken;
 const BUCKET_PROBE_INTERVAL: Duration = Duration::from_secs(30);
 /// Readers cause at most one scan in this time.
 const DOUBT_INTERVAL: Duration = Duration::from_secs(2);
-const AWAITS_UPGRADE: &str = "nothing is scanned or hashed until all coordinators are upgraded";
-
 /// How this node reads a source. If any of it changes, its tasks begin anew.
 #[derive(PartialEq, Eq)]
 pub(super) struct Way {
@@ -48,7 +46,7 @@ impl Way {
     /// Returns nothing if this node lacks the root.
     pub(super) fn of(roots: &BTreeMap<String, OutsideLocation>, order: &SourceOrder) -> Option<Self> {
         let root = roots.get(&order.place.root)?;
-        let rules = order.rules.clone().unwrap_or_default();
+        let rules = order.rules.clone();
         let mut link_root = None;
         if let OutsideLocation::Folder(own) = root
             && rules.follows_links
@@ -134,10 +132,7 @@ impl Watch {
         {
             probed = Err(format!("it {finding}"));
         }
-        let mut check_failure = self.check_failures.lock().values().next().cloned();
-        if self.order.borrow().rules.is_none() {
-            check_failure = Some(AWAITS_UPGRADE.to_owned());
-        }
+        let check_failure = self.check_failures.lock().values().next().cloned();
         Some(Reach {
             is_familiar: probed == Ok(true),
             problem: probed.err().map(|problem| format!("{}: {problem}", self.place.address())),
@@ -147,8 +142,7 @@ impl Watch {
 
     /// Whether this node is to scan and hash now.
     pub(super) fn keeps(&self) -> bool {
-        let order = self.order.borrow();
-        order.is_keeper && order.rules.is_some()
+        self.order.borrow().is_keeper
     }
 
     pub(super) async fn ask<T: DeserializeOwned>(&self, step: Upkeep) -> Result<T, Problem> {

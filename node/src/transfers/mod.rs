@@ -10,10 +10,7 @@ use crate::{archive::Archives, replicas::store::ReplicaStore, storage::blobs::Bl
 use clone::Clones;
 use microtome_proto::MaterialId;
 use microtome_server::Auth;
-use std::sync::{
-    Arc,
-    atomic::{AtomicBool, AtomicU32},
-};
+use std::sync::{Arc, atomic::AtomicBool};
 use upload::Uploads;
 use upload_check::UploadChecker;
 
@@ -33,8 +30,6 @@ pub(crate) struct Transfers {
     pub(crate) inventory_reported: tokio::sync::RwLock<bool>,
     /// Whether the cluster was restored and has not been reviewed.
     pub(crate) awaits_review: AtomicBool,
-    /// Protocol version of the coordinator that the node registered with.
-    pub(crate) coordinator_protocol: AtomicU32,
 }
 
 impl Transfers {

@@ -1,5 +1,6 @@
 //! Concatenation of upload parts.
 
+use crate::support::coordinator::SECRET;
 use crate::support::{FakeCoordinator, TestNode, bytes, code, config, flip, hash, material, number, reserve};
 use microtome_proto::{
     Generation, MaterialId,
@@ -228,7 +229,6 @@ async fn unused_parts_expire_but_concatenations_do_not() {
 /// The file may have been transferred to a team. The node only knows the uploader, so it must query a coordinator.
 #[tokio::test]
 async fn the_uploader_can_download_only_with_the_coordinators_permission() {
-    const SECRET: &str = "a secret of some length";
     let (folder, coordinator) = (Arc::new(tempfile::tempdir().unwrap()), FakeCoordinator::start().await);
     let mut config = config(folder.path(), coordinator.url());
     config.auth = Settings::of_secret(SECRET);
@@ -264,7 +264,6 @@ async fn the_uploader_can_download_only_with_the_coordinators_permission() {
 /// The node does not know the owner of such a file, and would delete it with its own server token.
 #[tokio::test]
 async fn only_administrators_can_delete_an_unassigned_concatenation() {
-    const SECRET: &str = "a secret of some length";
     let (folder, coordinator) = (Arc::new(tempfile::tempdir().unwrap()), FakeCoordinator::start().await);
     let mut config = config(folder.path(), coordinator.url());
     config.auth = Settings::of_secret(SECRET);

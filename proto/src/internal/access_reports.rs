@@ -47,13 +47,6 @@ pub struct MaterialAccess {
     pub at: Timestamp,
 }
 
-/// A node's report.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct AccessReport {
-    /// At most [`ACCESSES_PER_REPORT_MAX`].
-    pub accesses: Vec<MaterialAccess>,
-}
-
 /// What can be seen of a slide besides its tiles. Lists show these, so they do not count as a use of the slide.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -83,7 +76,7 @@ impl SlidePart {
     }
 }
 
-/// An access with the part that was seen. Older coordinators ignore the part, and record a viewing.
+/// An access with the part that was seen.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DetailedAccess {
     /// Who has read what.
@@ -108,7 +101,7 @@ impl DetailedAccess {
     }
 }
 
-/// An [`AccessReport`] with the parts that were seen.
+/// A node's report of accesses.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DetailedAccessReport {
     /// At most [`ACCESSES_PER_REPORT_MAX`].

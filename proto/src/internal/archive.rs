@@ -1,9 +1,6 @@
 //! The leader's requests to nodes about archives.
 
-use crate::{
-    MaterialId,
-    recovery::{MaterialDescription, VersionedDescription},
-};
+use crate::{MaterialId, recovery::VersionedDescription};
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
 
@@ -11,31 +8,6 @@ use std::time::Duration;
 pub const ARCHIVE_SOURCE_PREFIX: &str = "archive:";
 /// A node stops copying to an archive if the leader has not repeated its request for this long.
 pub const ARCHIVE_LEASE_MS: u64 = 30_000;
-
-/// The part of a [`VersionedManifest`] that servers of protocol 7 know.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ArchiveManifest {
-    /// The material.
-    pub material: MaterialId,
-    /// Length in bytes.
-    pub size: u64,
-    /// BLAKE3 in hexadecimal.
-    pub blake3: String,
-    /// Name, location and owner when it was archived.
-    pub description: MaterialDescription,
-}
-
-/// The values of [`ArchiveJobState`] that servers of protocol 7 know.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum ArchiveProgress {
-    /// In progress, with the percentage done.
-    Running(u8),
-    /// The copy was read back and has the material's hash.
-    Verified,
-    /// Failed, with the reason.
-    Failed(String),
-}
 
 /// Stored beside an archived file once that is verified, so that it can be recovered without the cluster state.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -88,7 +60,7 @@ pub struct ArchiveJob {
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum ArchiveJobKind {
-    /// The material is being archived. The response is also an [`ArchiveProgress`].
+    /// The material is being archived.
     #[default]
     Write,
     /// All bytes are to be read again.

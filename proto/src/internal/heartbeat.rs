@@ -10,7 +10,7 @@ use std::{collections::BTreeMap, ops::Not};
 pub struct Heartbeat {
     /// See [`super::Register::instance`].
     pub instance: String,
-    /// See [`NodeIdentity::start`](super::NodeIdentity::start); nodes before [`crate::protocol::RECOVERY`] have none.
+    /// See [`NodeIdentity::start`](super::NodeIdentity::start).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub start: Option<String>,
     /// Resource usage and counters.
@@ -24,7 +24,7 @@ pub struct Heartbeat {
     /// Runs in progress.
     #[serde(default)]
     pub runs: Vec<RunBeat>,
-    /// Read activity. Not sent before [`crate::protocol::ACCOUNTS_AND_SPACES`].
+    /// Read activity.
     #[serde(default, skip_serializing_if = "ReadsReport::is_none")]
     pub uses: ReadsReport,
     /// Version of the node's set of revoked tokens, or 0 if it has none.

@@ -4,7 +4,7 @@ use crate::material::Content;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
-/// Servers before protocol 8 send and read only the content.
+/// The kind of a file, and what the leader records about it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Inspection {
     /// The kind of file.

@@ -27,14 +27,14 @@
 //! | coordinator `POST /internal/v1/shares/resolve` | [`SharedPath`] | [`SharedMaterial`] or null |
 //! | both `GET /internal/v1/health` | – | [`HealthReport`] |
 //! | node `GET /internal/v1/archives/{name}` | – | [`ArchiveListing`](crate::archive::ArchiveListing) |
-//! | node `PUT /internal/v1/archives/{name}/{id}`, repeated | [`ArchiveManifest`] | [`ArchiveProgress`] |
-//! | node `GET`, `DELETE /internal/v1/archives/{name}/{id}` | – | [`ArchiveManifest`], 204 |
+//! | node `POST /internal/v1/archives/{name}/{id}`, repeated | [`ArchiveJob`] | [`ArchiveJobState`] |
+//! | node `GET`, `DELETE /internal/v1/archives/{name}/{id}` | – | [`VersionedManifest`], 204 |
 //! | node `GET /internal/v1/archives/{name}/{id}/{preview}` | – | a JPEG image |
 //! | node `GET /internal/v1/identity`, without a token | – | [`NodeIdentity`] |
 //! | node `POST /internal/v1/uploads` | [`Reserve`] | 204, or 507 `no_space` if the node has none of the upload |
 //! | node `POST /internal/v1/uploads/combined` | [`CombinedCalls`] of the same | for each, its `Upload-Expires` or an error |
 //! | node `GET /internal/v1/copies/unknown` | – | [`UnknownCopies`](crate::recovery::UnknownCopies) |
-//! | node `GET /internal/v1/blobs/{id}/content`, since protocol 8 also `…/inspection` | – | [`Inspection`] |
+//! | node `GET /internal/v1/blobs/{id}/content` | – | [`Inspection`] |
 //! | node `POST /internal/v1/blobs/{id}/verify` | – | 204 once the whole replica is read and intact |
 //! | node `POST /internal/v1/blobs/{id}/twins` | `LostMaterial` | the [`InventoryEntry`] of its new replica |
 //! | node `GET /internal/v1/blobs/{id}/contents/{len}` | – | `ReplicaContents` |
@@ -71,12 +71,12 @@ mod upload_reservation;
 pub use crate::compat::internal::*;
 pub use access_and_location::{ASKED_BY, Located, Reader, TokenPurpose, TokenUse};
 pub use access_reports::{
-    ACCESS_WINDOW_MS, ACCESSES_PER_REPORT_MAX, AccessKind, AccessReport, DetailedAccess, DetailedAccessReport,
-    MaterialAccess, RecentAccesses, SlidePart,
+    ACCESS_WINDOW_MS, ACCESSES_PER_REPORT_MAX, AccessKind, DetailedAccess, DetailedAccessReport, MaterialAccess,
+    RecentAccesses, SlidePart,
 };
 pub use archive::{
     ARCHIVE_LEASE_MS, ARCHIVE_SOURCE_PREFIX, ArchiveDeletion, ArchiveJob, ArchiveJobKind, ArchiveJobState,
-    ArchiveLayout, ArchiveManifest, ArchiveProbe, ArchiveProgress, ExpectedArchive, VersionedManifest,
+    ArchiveLayout, ArchiveProbe, ExpectedArchive, VersionedManifest,
 };
 pub use combined_calls::CombinedCalls;
 pub use heartbeat::{

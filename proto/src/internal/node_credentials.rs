@@ -49,7 +49,7 @@ pub struct Admitted {
     pub registered: Registered,
     /// Its credential.
     pub credential: NodeCredential,
-    /// See [`HeartbeatAdditions::has_earlier_nodes`].
+    /// Always false. Nodes of version 0.9.0 require the field.
     pub has_earlier_nodes: bool,
 }
 
@@ -76,8 +76,6 @@ pub struct NodeCredential {
 pub struct HeartbeatAdditions {
     /// Changes with the cluster's keys, upon which nodes renew their credentials. `None` if the cluster issues none.
     pub keys_digest: Option<String>,
-    /// Whether nodes still have to call each other with the secret, because some are of an earlier version.
-    pub has_earlier_nodes: bool,
     /// Whether the cluster refuses changes, so that a node must not acknowledge DICOM instances.
     pub is_standby: bool,
     /// If the node has asked for them.

@@ -42,8 +42,7 @@ pub enum Order {
         #[serde(default, skip_serializing_if = "Option::is_none")]
         description: Option<MaterialDescription>,
     },
-    /// Concatenate local upload parts, then report [`ReplicaReport::Verified`]. Requires
-    /// [`crate::protocol::CONCATENATION`].
+    /// Concatenate local upload parts, then report [`ReplicaReport::Verified`].
     Join {
         /// The reservation for the result. The node creates it if it does not exist.
         #[serde(flatten)]
@@ -80,11 +79,11 @@ pub enum Order {
         inputs: Vec<MaterialId>,
         /// Its parameters.
         parameters: serde_json::Value,
-        /// Further details. If any are set, the order requires [`crate::protocol::PIPELINES`].
+        /// Further details.
         #[serde(default, skip_serializing_if = "RunDetails::is_none")]
         particulars: RunDetails,
     },
-    /// Pause or resume a run attempt. Requires [`crate::protocol::PIPELINES`].
+    /// Pause or resume a run attempt.
     Hold {
         /// The run.
         run: RunId,
@@ -205,15 +204,14 @@ pub enum ReplicaReport {
         /// Message for the operator.
         reason: String,
     },
-    /// The upload check rejected the complete upload, so the material is deleted. Requires
-    /// [`crate::protocol::ACCOUNTS_AND_SPACES`].
+    /// The upload check rejected the complete upload, so the material is deleted.
     Refused {
         /// The assignment's generation.
         generation: Generation,
         /// Message for the uploader.
         reason: String,
     },
-    /// The upload check accepted the upload. Requires [`crate::protocol::RECOVERY`].
+    /// The upload check accepted the upload.
     Checked {
         /// The assignment's generation.
         generation: Generation,
@@ -232,7 +230,7 @@ pub enum RunReport {
         /// The attempt.
         attempt: Generation,
     },
-    /// The program has exited and its outputs are being published. Requires [`crate::protocol::PIPELINES`].
+    /// The program has exited and its outputs are being published.
     Finalizing {
         /// The attempt.
         attempt: Generation,

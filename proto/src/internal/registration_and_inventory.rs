@@ -24,10 +24,9 @@ pub struct Register {
     pub labels: BTreeMap<String, String>,
     /// Its Microtome version.
     pub version: String,
-    /// Its protocol version.
-    #[serde(default = "crate::protocol::default_version")]
+    /// Only coordinators of version 0.9.0 read it. The report has it too.
     pub protocol: u32,
-    /// See [`NodeIdentity::start`]; nodes before [`crate::protocol::RECOVERY`] have none.
+    /// See [`NodeIdentity::start`].
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub start: Option<String>,
     /// Its first report.
@@ -59,7 +58,6 @@ pub struct Registered {
     /// All coordinators' base URLs, the leader first.
     pub coordinators: Vec<String>,
     /// The coordinator's protocol version.
-    #[serde(default = "crate::protocol::default_version")]
     pub protocol: u32,
     /// A warning for the node's operator.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -105,7 +103,7 @@ pub struct Inventory {
     /// Uploads and clones in progress, whose assignments remain valid. Only on the last page.
     #[serde(default)]
     pub incoming: Vec<(MaterialId, Generation)>,
-    /// See [`InventoryTicket`]. Absent in protocol 1.
+    /// See [`InventoryTicket`].
     #[serde(default)]
     pub count: Option<u64>,
 }

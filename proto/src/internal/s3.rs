@@ -215,7 +215,7 @@ pub struct S3ListedPart {
     /// The part.
     #[serde(flatten)]
     pub part: S3Part,
-    /// Servers before protocol 8 do not keep them.
+    /// Those that the client has sent.
     pub checksums: Option<S3Checksums>,
 }
 

@@ -59,11 +59,6 @@ pub enum Upkeep {
         task: FileTask,
         after: Option<CheckPosition>,
     },
-    /// [`Self::Due`], as nodes of protocol 9 ask it.
-    Unchecked {
-        are_wanted: bool,
-        after: Option<CheckPosition>,
-    },
     Checked(Vec<CheckedFile>),
     Sampled(Vec<SampledFile>),
 }
@@ -111,9 +106,7 @@ pub struct SourceOrder {
     pub landmarks: Vec<String>,
     /// Whether this node scans and hashes.
     pub is_keeper: bool,
-    /// Absent before protocol 10, whose requests the leader would not understand.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub rules: Option<ListingRules>,
+    pub rules: ListingRules,
 }
 
 /// What belongs to a source.
@@ -230,9 +223,6 @@ pub struct KnownFile {
     /// Whether anybody has added to its material, moved it or deleted it.
     #[serde(default, skip_serializing_if = "Not::not")]
     pub has_work: bool,
-    /// Only nodes of protocol 9 read it.
-    #[serde(default, skip_serializing_if = "Not::not")]
-    pub is_annotated: bool,
     #[serde(default, skip_serializing_if = "Not::not")]
     pub is_deleted: bool,
     /// Whether somebody has deleted it, or moved it to the trash or out of the space.
@@ -250,14 +240,14 @@ pub enum FileChange {
         key: String,
         /// Whether its hash has yet to be compared.
         is_unsure: bool,
-        /// In protocol 9, the material that the file became when it was copied, before its original was removed.
+        /// Only in log entries of protocol 9: the material that the file became when it was copied, before its original was removed.
         copy: Option<MaterialId>,
         #[serde(default, skip_serializing_if = "Option::is_none")]
         sample: Option<String>,
     },
     /// New bytes in the place of a withdrawn file. They are not listed before a person has answered.
     Doubted(NewFile),
-    /// The same in protocol 9, without a question.
+    /// The same without a question. Only log entries of protocol 9 have it.
     Withheld(ListedItem),
     Gone {
         material: MaterialId,

@@ -1,6 +1,6 @@
 //! `pipeline.toml` and its rules.
 
-use super::{BUILT_IN, Endpoint, EnvironmentFormat, IHC, INSTALL, Paths, has_new_keys};
+use super::{BUILT_IN, Endpoint, EnvironmentFormat, IHC, INSTALL, Paths};
 use crate::limits::{MEDIA_TYPE_LEN_MAX, NAME_LEN_MAX};
 use schemars::JsonSchema;
 use semver::Version;
@@ -331,11 +331,6 @@ impl Manifest {
         Err(problem.to_owned())
     }
 
-    /// Whether it uses a key that nodes before [`RECOVERY`](crate::protocol::RECOVERY) reject.
-    pub fn has_new_keys(&self) -> bool {
-        has_new_keys(&serde_json::json!({ "manifest": self }))
-    }
-
     /// Returns name and version, as in `count-cells@1.4.0`.
     pub fn title(&self) -> String {
         format!("{}@{}", self.name, self.version)
@@ -431,11 +426,6 @@ mod tests {
             let manifest = manifest(&format!("api = {written}"));
             assert_eq!((manifest.api.as_deref(), manifest.check()), (Some(api), Ok(())));
         }
-        let text = serde_json::to_string(&manifest("")).unwrap();
-        let new = ["api", "paths", "network", "secrets", "icon", "documents", "input_folder"];
-        assert!(!new.iter().any(|key| text.contains(key)), "nodes of 0.6.0 read this: {text}");
-        let result = |manifest: Manifest| serde_json::json!({ "manifest": manifest, "form": {} });
-        assert!(!has_new_keys(&result(manifest(""))) && has_new_keys(&result(manifest("api = 1"))));
     }
 
     #[test]

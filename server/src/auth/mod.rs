@@ -47,10 +47,7 @@ use microtome_proto::{
 use request_token::{in_query, method_override, token};
 use std::{
     net::IpAddr,
-    sync::{
-        Arc, Mutex, PoisonError,
-        atomic::{AtomicBool, Ordering},
-    },
+    sync::{Arc, Mutex, PoisonError},
 };
 use tokio_util::sync::CancellationToken;
 use verifying_keys::{RefreshIntervals, VerifyingKeys};
@@ -75,12 +72,10 @@ enum AnonymousPolicy {
 
 struct AuthState {
     keys: Arc<VerifyingKeys>,
-    /// Signs as earlier versions do. `None` on a node without the secret.
+    /// Signs the tokens by which servers show that they have the secret. `None` on a node without the secret.
     signer: Option<Signer>,
     /// Signs what nodes can verify without the secret. `None` on a node.
     public_signer: Option<Signer>,
-    /// Whether some server knows only the tokens of `signer`.
-    has_earlier_servers: AtomicBool,
     /// `None` on a coordinator.
     node: Option<on_node::NodeAuth>,
     passes: passes::PassCache,
@@ -113,18 +108,6 @@ impl Auth {
     #[must_use]
     pub fn with_cluster_state(self) -> Self {
         Self(self.0, AnonymousPolicy::CheckState)
-    }
-
-    /// Says whether some server is of a version that needs the secret, which is assumed at first.
-    pub fn set_earlier_servers(&self, exist: bool) {
-        if let Some(state) = &self.0 {
-            state.has_earlier_servers.store(exist, Ordering::Relaxed);
-        }
-    }
-
-    /// Whether this server signs with the secret for the sake of earlier versions.
-    pub fn signs_for_earlier_servers(&self) -> bool {
-        self.0.as_ref().is_some_and(|state| state.signer.is_some() && state.has_earlier_servers.load(Ordering::Relaxed))
     }
 
     /// Whether tokens are checked.
@@ -411,7 +394,6 @@ impl AuthState {
             keys: Arc::new(VerifyingKeys::open(settings, intervals)?),
             signer: settings.signer()?,
             public_signer: None,
-            has_earlier_servers: AtomicBool::new(true),
             node: None,
             passes: passes::PassCache::default(),
             recent: recent_tokens::RecentTokens::default(),
@@ -421,8 +403,7 @@ impl AuthState {
 
     /// Returns the signer whose tokens all servers can verify.
     fn signer(&self) -> Result<&Signer, Problem> {
-        let signer = if self.has_earlier_servers.load(Ordering::Relaxed) { &self.signer } else { &self.public_signer };
-        signer.as_ref().ok_or_else(|| Problem::new(Code::NotReady, "only coordinators sign tokens"))
+        self.public_signer.as_ref().ok_or_else(|| Problem::new(Code::NotReady, "only coordinators sign tokens"))
     }
 
     fn viewer(&self, subject: &str, by: &Grantor, material: &MaterialId, seconds: u64) -> Result<IssuedToken, Problem> {

@@ -52,22 +52,18 @@ impl Auth {
         self.node()?.credential.read().clone()
     }
 
-    /// Gives a node its credential, or has it use the secret with coordinators of an earlier version.
+    /// Gives a node its credential.
     ///
     /// # Errors
     /// Fails if the keys are invalid.
-    pub fn set_credential(&self, credential: Option<NodeCredential>) -> Result<(), InvalidKey> {
+    pub fn set_credential(&self, credential: NodeCredential) -> Result<(), InvalidKey> {
         let Some((state, node)) = self.0.as_ref().zip(self.node()) else { return Ok(()) };
-        let published = credential.as_ref().map(|new| &new.public_keys);
-        if self.credential().as_ref().map(|old| &old.public_keys) != published {
-            let keys = match published {
-                Some(set) => node.keys_with(Jwks::read(set.as_bytes())?.keys),
-                None => node.configured.clone(),
-            };
+        if self.credential().is_none_or(|old| old.public_keys != credential.public_keys) {
+            let keys = node.keys_with(Jwks::read(credential.public_keys.as_bytes())?.keys);
             *node.confirmed.write() = empty_cache();
             state.keys.replace_configured(keys);
         }
-        *node.credential.write() = credential.map(Arc::new);
+        *node.credential.write() = Some(Arc::new(credential));
         Ok(())
     }
 
@@ -77,7 +73,7 @@ impl Auth {
 }
 
 impl NodeAuth {
-    /// A secret in the configuration spares the confirmations, as before the upgrade, until the coordinators give it up.
+    /// A secret in the configuration spares the confirmations, until the coordinators give it up.
     fn keys_with(&self, mut published: Vec<Key>) -> Vec<Key> {
         let is_published = |own: &[u8]| published.iter().any(|key| key.ed25519() == Some(own));
         if self.configured.iter().filter_map(Key::ed25519).all(is_published) {

@@ -3,7 +3,7 @@
 use super::records::{CaseRecord, Cases};
 use crate::{
     apply_error::{ApplyError, reject},
-    cluster::records::{has_grants, has_sure_intake},
+    old_data::since,
     search::word_matching::case_key,
     state::{
         key_encoding,
@@ -23,7 +23,7 @@ table!(
 );
 
 pub(crate) fn number_in_team(view: &dyn StateReader, team: &TeamId, number: &str) -> Result<String, StateError> {
-    let key = if has_sure_intake(view)? { number_key(number) } else { case_key(number) };
+    let key = if since::has_sure_intake(view)? { number_key(number) } else { case_key(number) };
     Ok(format!("{team} {key}"))
 }
 
@@ -56,7 +56,7 @@ pub(super) fn claim(txn: &mut StateTransaction<'_>, id: &CaseId, case: Option<&C
     let key_of = |case: &CaseRecord| number_in_team(txn, &case.team, &case.name);
     let old = txn.get_record::<Cases>(id)?.as_ref().map(key_of).transpose()?;
     let new = case.map(key_of).transpose()?;
-    if old == new || !has_grants(txn)? {
+    if old == new || !since::has_grants(txn)? {
         return Ok(());
     }
     if let Some(old) = old {
@@ -68,16 +68,4 @@ pub(super) fn claim(txn: &mut StateTransaction<'_>, id: &CaseId, case: Option<&C
         return reject(Code::Conflict, format!("the team has a case {name} already: use that one, or another number"));
     }
     Ok(txn.put::<CasesByNumber>(&(new, id.clone()), &())?)
-}
-
-pub(crate) fn index_all(txn: &mut StateTransaction<'_>) -> Result<(), StateError> {
-    for key in txn.scan_keys::<CasesByNumber>(&[], None).collect::<Result<Vec<_>, _>>()? {
-        txn.remove::<CasesByNumber>(&key);
-    }
-    for (id, case) in txn.scan_records::<Cases>(&[], None).collect::<Result<Vec<_>, _>>()? {
-        if case.deleted_at.is_none() {
-            txn.put::<CasesByNumber>(&(number_in_team(txn, &case.team, &case.name)?, id), &())?;
-        }
-    }
-    Ok(())
 }

@@ -8,10 +8,11 @@ use super::{
 };
 use crate::{
     apply_error::{ApplyError, ApplyResult, reject},
-    cluster::{id_allocation::next_counter, records::has_grants},
+    cluster::id_allocation::next_counter,
     holds::places::end_with_place,
     idempotency::{RequestRecord, Requests, key_reused, previous_request},
     materials::records::Materials,
+    old_data::since,
     outcome::Outcome,
     spaces::records::CaseOrSpace,
     state::{
@@ -113,7 +114,7 @@ pub(crate) fn set_status(
 
 pub(crate) fn reopen(txn: &mut StateTransaction<'_>, case: &CaseId) -> Result<(), StateError> {
     if let Some(record) = txn.get_record::<Cases>(case)?.filter(|record| record.state == CaseState::Closed)
-        && has_grants(txn)?
+        && since::has_grants(txn)?
     {
         txn.put::<Cases>(case, &CaseRecord { state: CaseState::Open, ..record })?;
         mark_unread(txn, case)?;

@@ -150,7 +150,7 @@ pub enum AccountCommand {
     DeleteCase {
         case: CaseId,
     },
-    /// Registration, invitations and account removal. Since [`microtome_proto::protocol::RECOVERY`].
+    /// Registration, invitations and account removal. Since protocol 7.
     #[serde(rename = "people")]
     Lifecycle(UserLifecycleCommand),
 }

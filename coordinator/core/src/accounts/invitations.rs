@@ -8,9 +8,10 @@ use super::{
 };
 use crate::{
     access::{Action, Decision, Resource, Subject, decide},
-    accounts::{owners::owner_of, preconditions::is_storable_email},
+    accounts::owners::owner_of,
     apply_error::{ApplyError, ApplyResult, reject},
     cluster::{id_allocation::meta, records::is_from_before_restore},
+    old_data::since,
     outcome::Outcome,
     state::{
         reader::{StateError, StateReader, TableReader as _},
@@ -33,7 +34,7 @@ pub(crate) fn invite(txn: &mut StateTransaction<'_>, at: Timestamp, command: &Us
         preconditions::require_team(txn, team)?;
     }
     if let Some(email) = &email
-        && !is_storable_email(meta(txn)?.protocol(), email)
+        && !since::is_storable_email(meta(txn)?.protocol(), email)
     {
         return reject(Code::BadRequest, "the e-mail address is not of the form ada@lab.example");
     }

@@ -3,10 +3,9 @@
 use super::records::{StoredPasswordHash, TeamRecord, Teams, UserRecord, Users};
 use crate::{
     apply_error::{ApplyError, reject},
-    compat::since,
     state::{reader::TableReader as _, transaction::StateTransaction},
 };
-use microtome_proto::{Code, TeamId, UserId, account::is_email, limits::NAME_LEN_MAX};
+use microtome_proto::{Code, TeamId, UserId, limits::NAME_LEN_MAX};
 
 /// Validates the length of a team name, case name or token label.
 pub(crate) fn check_text(field: &str, text: &str) -> Result<(), ApplyError> {
@@ -52,9 +51,4 @@ pub(crate) fn require_team(txn: &StateTransaction<'_>, team: &TeamId) -> Result<
         Some(record) => Ok(record),
         None => reject(Code::NotFound, format!("there is no team {team}")),
     }
-}
-
-/// Coordinators of an earlier version refuse an apostrophe, and all must reach the same state.
-pub fn is_storable_email(protocol: u32, email: &str) -> bool {
-    is_email(email) && (protocol >= since::APOSTROPHES || !email.contains('\''))
 }

@@ -8,9 +8,9 @@ use super::{
     users::{self, unindex_email},
 };
 use crate::{
-    accounts::preconditions::is_storable_email,
     apply_error::{ApplyError, ApplyResult, reject},
     cluster::{id_allocation::meta, records::Meta},
+    old_data::since,
     outcome::Outcome,
     spaces::records::owner_text,
     state::{
@@ -105,7 +105,7 @@ fn update_profile(
         record.display_name = Some(name.to_owned()).filter(|name| !name.is_empty());
     }
     if let Some(email) = email {
-        if !email.is_empty() && !is_storable_email(meta(txn)?.protocol(), email) {
+        if !email.is_empty() && !since::is_storable_email(meta(txn)?.protocol(), email) {
             return reject(Code::BadRequest, "the e-mail address is not of the form ada@lab.example");
         }
         unindex_email(txn, user, &record);

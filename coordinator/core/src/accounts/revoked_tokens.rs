@@ -8,8 +8,8 @@ use super::records::{PRUNED_MAX, Revoked};
 use crate::{
     apply_error::{ApplyError, ApplyResult, reject},
     cluster::{id_allocation::meta, records::Meta},
-    compat::since,
     grants,
+    old_data::since,
     outcome::Outcome,
     state::{
         reader::{StateError, StateReader, TableReader as _},

@@ -8,7 +8,7 @@ use super::{
 use crate::{
     apply_error::{ApplyError, ApplyResult, reject},
     cluster::{id_allocation::meta, records::is_from_before_restore},
-    compat::since,
+    old_data::since,
     outcome::Outcome,
     state::{
         key_encoding,

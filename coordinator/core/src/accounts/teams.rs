@@ -8,9 +8,9 @@ use crate::{
     apply_error::{ApplyError, ApplyResult, reject},
     attributes::{describing, records::ColumnPlace},
     cluster::id_allocation::{meta, next_counter},
-    compat::since,
     idempotency::{RequestRecord, Requests, key_reused, previous_request},
     intake::records::IntakeRules,
+    old_data::since,
     outcome::Outcome,
     state::{
         key_encoding,

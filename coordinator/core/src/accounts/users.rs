@@ -12,7 +12,6 @@ use crate::{
         id_allocation::{meta, next_counter},
         records::Meta,
     },
-    compat::since,
     grants,
     idempotency::{RequestRecord, Requests, key_reused, previous_request},
     outcome::Outcome,
@@ -170,9 +169,6 @@ pub(crate) fn delete(txn: &mut StateTransaction<'_>, at: Timestamp, user: &UserI
 pub fn lacks_first_administrator(view: &dyn StateReader) -> Result<bool, StateError> {
     if !had_users(view)? {
         return Ok(true);
-    }
-    if view.get_record::<Meta>(&())?.unwrap_or_default().protocol() < since::LATE_ADMINISTRATOR {
-        return Ok(false);
     }
     for entry in view.scan_records::<Users>(&[], None) {
         let (_, user) = entry?;

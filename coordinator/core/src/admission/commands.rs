@@ -19,7 +19,7 @@ pub enum AdmissionCommand {
         credential: CredentialRecord,
         key: Option<AdmissionKey>,
     },
-    /// `None` if the node has gone back to an earlier version.
+    /// `None` if the node has registered without authentication.
     SetCredential {
         node: NodeId,
         credential: Option<CredentialRecord>,

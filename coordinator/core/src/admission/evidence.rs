@@ -44,22 +44,8 @@ pub(crate) fn evidence(
     let mut holders = SecretHolders::read(view, &protection.secret_ids)?;
     holders.holding.retain(|id| !statuses.is(id, |node| node.record.labels.contains_key(BESIDE_COORDINATOR_LABEL)));
     let check = Check::new("node_secrets", "", at);
-    if let Some(earlier) = holders.earlier.iter().find(|id| statuses.is(id, |node| node.is_up()))
-        && let Some(lacking) = holders.lacking.first()
-    {
-        let summary = format!(
-            "{} has no secret, so it cannot copy from {}, which is of an earlier version",
-            statuses.name_and_id(lacking),
-            statuses.name_and_id(earlier)
-        );
-        return Ok(Some(check.failed(summary, "Upgrade the remaining nodes.")));
-    }
-    let (nodes, summary, remedy) = if !holders.earlier.is_empty() {
-        (
-            holders.earlier,
-            "Nodes without a credential of their own, for which all nodes need the secret",
-            "Upgrade or remove them, or after a restore give them new admission keys",
-        )
+    let (nodes, summary, remedy) = if !holders.unadmitted.is_empty() {
+        (holders.unadmitted, "Nodes without a credential of their own", "Give them new admission keys, or remove them")
     } else if !holders.holding.is_empty() {
         (holders.holding, "Nodes that still hold the cluster's secret", "Take it from them, and change it")
     } else {

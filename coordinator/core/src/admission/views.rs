@@ -4,7 +4,6 @@ use super::records::{AdmissionKeys, CredentialRecord, NodeCredentials, SeenKeyPa
 use crate::{
     accounts::records::Sessions,
     cluster::records::Meta,
-    compat::since,
     nodes::records::Nodes,
     shares::records::Shares,
     state::{
@@ -77,16 +76,12 @@ pub(super) fn key_pairs_seen(
 /// The nodes, by what they know of the cluster's present secrets.
 #[derive(Debug, Default)]
 pub struct SecretHolders {
-    /// Members of an earlier version, which cannot do without.
-    pub earlier: Vec<NodeId>,
-    /// Other members with a secret in their configuration.
+    /// Members that have not registered since authentication was turned on, or since an older state was opened.
+    pub unadmitted: Vec<NodeId>,
+    /// Members with a secret in their configuration.
     pub holding: Vec<NodeId>,
     /// Members that have given it up, and removed nodes.
     pub former: Vec<NodeId>,
-    /// Members that have never shown it.
-    pub without: Vec<NodeId>,
-    /// Members that cannot call the earlier ones.
-    pub lacking: Vec<NodeId>,
 }
 
 impl SecretHolders {
@@ -97,23 +92,15 @@ impl SecretHolders {
             let is_member = node.lifecycle == Lifecycle::Member;
             let Some(credential) = view.get_record::<NodeCredentials>(&id)? else {
                 if is_member {
-                    holders.earlier.push(id);
+                    holders.unadmitted.push(id);
                 }
                 continue;
             };
             let has_shown = !credential.secret_ids.is_disjoint(secret_ids);
             if is_member && has_shown && credential.holds_secret {
                 holders.holding.push(id);
-                continue;
-            }
-            if credential.has_had(secret_ids) {
-                holders.former.push(id.clone());
-            }
-            if is_member && !has_shown {
-                holders.without.push(id.clone());
-            }
-            if is_member {
-                holders.lacking.push(id);
+            } else if credential.has_had(secret_ids) {
+                holders.former.push(id);
             }
         }
         Ok(holders)
@@ -124,13 +111,6 @@ impl CredentialRecord {
     fn has_had(&self, secret_ids: &BTreeSet<String>) -> bool {
         self.secret_ids.union(&self.reported_secret_ids).any(|id| secret_ids.contains(id))
     }
-}
-
-/// Whether servers must call each other with the secret. They never do so once a node is there that must not have it.
-pub fn has_earlier_servers(view: &dyn StateReader, secret_ids: &BTreeSet<String>) -> Result<bool, StateError> {
-    let holders = SecretHolders::read(view, secret_ids)?;
-    let protocol = view.get_record::<Meta>(&())?.unwrap_or_default().protocol();
-    Ok(protocol < since::NODE_CREDENTIALS || (!holders.earlier.is_empty() && holders.without.is_empty()))
 }
 
 /// Whether the state is that of a cluster with authentication.

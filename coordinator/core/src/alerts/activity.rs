@@ -2,7 +2,6 @@
 
 use super::commands::AlertCommand;
 use crate::{
-    cluster::records::has_grants,
     materials::records::{Materials, MaterialsByAge},
     runs::records::Runs,
     state::{
@@ -38,8 +37,7 @@ table!(
 pub fn due_record(snapshot: &ClusterSnapshot<'_>, at: Timestamp) -> Result<Option<AlertCommand>, StateError> {
     let first_node = snapshot.statuses()?.iter().map(|(_, status)| status.record.registered_at).min();
     let last = snapshot.view.get_record::<Activity>(&())?.and_then(|saved| saved.counted_at).or(first_node);
-    let is_due =
-        last.is_some_and(|last| at.offset_from(last).unsigned_abs() >= SAVE_INTERVAL_MS) && has_grants(snapshot.view)?;
+    let is_due = last.is_some_and(|last| at.offset_from(last).unsigned_abs() >= SAVE_INTERVAL_MS);
     is_due.then(|| Ok(AlertCommand::RecordActivity { record: count(snapshot, at)? })).transpose()
 }
 

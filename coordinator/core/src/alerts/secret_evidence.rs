@@ -3,7 +3,6 @@
 use super::{check::Check, commands::AlertCommand, conditions::AlertInputs, records::CurrentSecret};
 use crate::{
     accounts::{owners::subject_name, records::Sessions},
-    cluster::records::has_grants,
     state::reader::{StateError, TableReader as _},
 };
 use microtome_proto::{Timestamp, evidence::Evidence, internal::SecretsInUse};
@@ -17,7 +16,7 @@ impl AlertInputs<'_> {
     pub fn due_secret_record(&self) -> Result<Option<AlertCommand>, StateError> {
         let recorded = self.snapshot.view.get_record::<CurrentSecret>(&())?.map(|record| record.fingerprint);
         let current = self.secrets_of_leader().map(|secrets| secrets.current.clone());
-        let is_due = current != recorded && has_grants(self.snapshot.view)?;
+        let is_due = current != recorded;
         Ok(current.filter(|_| is_due).map(|fingerprint| AlertCommand::RecordSecret { fingerprint }))
     }
 

@@ -6,11 +6,11 @@ use crate::{
     archive::health::{ArchiveHealth, ArchiveHealthRecord, DamagedCopies, DamagedCopy},
     audit::{events::AuditEvent, log::append_automatic},
     cluster::id_allocation::meta,
-    compat::since,
     materials::{
         records::{ArchiveRecord, ArchiveStage, MaterialRecord, Materials},
         write_record::{require_complete, require_material, require_stored, store_material},
     },
+    old_data::since,
     outcome::Outcome,
     retention::idle_expiry::used_by_runs,
     state::{

@@ -2,8 +2,8 @@
 
 use crate::{
     archive::health::DamagedCopies,
-    cluster::records::has_grants,
     materials::records::{ArchiveStage, MaterialRecord},
+    old_data::since,
     state::{key_encoding, reader::StateError, tables::table, transaction::StateTransaction},
 };
 use microtome_proto::{MaterialId, Timestamp, internal::ARCHIVE_LEASE_MS};
@@ -40,7 +40,7 @@ pub(crate) fn update(
         // A node may still be writing.
         (true, _) => Some(at.plus_millis(2 * ARCHIVE_LEASE_MS)),
         (false, ArchiveStage::Copying { .. }) => None,
-        (false, _) if copy.is_verified && has_grants(txn)? => {
+        (false, _) if copy.is_verified && since::has_grants(txn)? => {
             // The task of a write stays too, because the description may have changed in the meantime.
             if before.is_some_and(|before| {
                 before.verified_archive().is_some() && before.description_version == after.description_version
@@ -54,7 +54,7 @@ pub(crate) fn update(
             return Ok(());
         }
     };
-    if after.is_deleted_for_good() && has_grants(txn)? {
+    if after.is_deleted_for_good() && since::has_grants(txn)? {
         txn.remove::<DamagedCopies>(id);
     }
     txn.put::<ArchiveTasks>(id, &ArchiveTask { archive: copy.name.clone(), delete_at })

@@ -5,12 +5,12 @@ use crate::{
     apply_error::{ApplyError, ApplyResult, reject},
     attributes::entries::check_size,
     cluster::id_allocation::meta,
-    compat::since,
     materials::{
         move_and_trash::move_to_case,
         records::MaterialRecord,
         write_record::{release_key, require_complete, require_material, store_material},
     },
+    old_data::since,
     outcome::Outcome,
     results, schedules,
     schedules::triggers::file_changed,

@@ -6,27 +6,19 @@ use super::{
     commands::AuditCommand,
     events::{AuditEvent, Coverage},
     files,
-    log::{append, append_automatic, automatic},
-    name_index, reads,
-    records::{Audit, AuditChain},
-    run_inputs,
+    log::{append, automatic},
+    name_index, reads, run_inputs,
 };
 use crate::{
     apply_error::ApplyResult,
     cluster::id_allocation::meta,
     command::{Command, Proposal},
-    compat::since,
     materials::records::Materials,
+    old_data::{audit_entries::chain_older_entries, since},
     outcome::Outcome,
-    state::{
-        reader::{StateError, StateReader, TableReader as _},
-        transaction::StateTransaction,
-    },
+    state::{reader::StateError, transaction::StateTransaction},
 };
-use microtome_proto::{
-    Timestamp,
-    audit::{CHAIN_OLDER_ENTRIES, OlderEntries},
-};
+use microtome_proto::Timestamp;
 
 /// Adds the entries for a command whose changes are in `txn`.
 pub(crate) fn record(txn: &mut StateTransaction<'_>, proposal: &Proposal, outcome: &Outcome) -> Result<(), StateError> {
@@ -75,33 +67,4 @@ pub(crate) fn apply(txn: &mut StateTransaction<'_>, at: Timestamp, command: &Aud
         AuditCommand::RecordReads { reads } => reads::record(txn, at, reads)?,
     }
     Ok(Outcome::Done)
-}
-
-/// Whether [`AuditCommand::ChainOlderEntries`] is due.
-pub fn lacks_older_entries(view: &dyn StateReader) -> Result<bool, StateError> {
-    let has_entries = || view.scan_keys::<Audit>(&[], None).next().is_some();
-    Ok(view.get_record::<AuditChain>(&())?.map_or_else(has_entries, |chain| chain.lacks_older_entries))
-}
-
-/// Hashes the entries from before the chain. Scans the whole log.
-pub fn older_entries(view: &dyn StateReader) -> Result<OlderEntries, StateError> {
-    let mut older = OlderEntries::default();
-    for stored in view.scan_records::<Audit>(&[], None) {
-        let (sequence, record) = stored?;
-        if record.hash.is_empty() {
-            older.add(&record.into_entry(sequence));
-        }
-    }
-    Ok(older)
-}
-
-fn chain_older_entries(txn: &mut StateTransaction<'_>, at: Timestamp, older: &OlderEntries) -> Result<(), StateError> {
-    if !lacks_older_entries(txn)? {
-        return Ok(());
-    }
-    append_automatic(txn, at, AuditEvent::new(CHAIN_OLDER_ENTRIES, "").with(older.summary()))?;
-    let mut chain = txn.get_record::<AuditChain>(&())?.unwrap_or_default();
-    chain.lacks_older_entries = false;
-    chain.entries_in_state += older.count;
-    txn.put::<AuditChain>(&(), &chain)
 }

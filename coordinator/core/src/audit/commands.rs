@@ -1,4 +1,4 @@
-//! Commands that maintain the audit log. Since [`microtome_proto::protocol::GRANTS`].
+//! Commands that maintain the audit log. Since protocol 8.
 
 use super::{reads::Read, records::AuditFile};
 use microtome_proto::audit::OlderEntries;

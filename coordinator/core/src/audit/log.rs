@@ -8,7 +8,7 @@ use super::{
 use crate::{
     cluster::id_allocation::meta,
     command::Actor,
-    compat::since,
+    old_data::since,
     state::{
         reader::{StateError, TableReader as _},
         transaction::StateTransaction,

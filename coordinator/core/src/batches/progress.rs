@@ -4,8 +4,8 @@ use super::records::{BatchRecord, Batches, RunsByDedupKey};
 use crate::{
     apply_error::{ApplyError, reject},
     cluster::id_allocation::meta,
-    compat::since,
     notifications::{self, NotificationSubject},
+    old_data::since,
     runs::{self, records::RunRecord},
     schedules,
     state::{reader::TableReader as _, transaction::StateTransaction},

@@ -1,8 +1,8 @@
 //! Finds the earlier run that has done the same work.
 
 use crate::{
-    cluster::records::has_grants,
     materials::records::Materials,
+    old_data::since,
     results::outdated::{Outdated, despite_same_request},
     runs::records::{RunOptions, Runs},
     state::{
@@ -48,7 +48,7 @@ pub fn find_previous_run<V: StateReader + ?Sized>(
     let Some(run) = view.get_record::<Runs>(&id)? else { return Ok(None) };
     // Schedules ask only here, so an upgrade does not set off the analysis of a whole archive.
     let is_outdated = despite_same_request(view, &run)?.iter().any(|reason| *reason != Outdated::Detectors);
-    if is_outdated || (run.was_stopped() && has_grants(view)?) {
+    if is_outdated || (run.was_stopped() && since::has_grants(view)?) {
         return Ok(None);
     }
     for output in &run.outputs {

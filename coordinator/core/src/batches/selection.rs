@@ -8,8 +8,6 @@ use super::{
 };
 use crate::{
     access::{Action, Decision, Resource, Subject, decide},
-    cluster::records::Meta,
-    compat::since,
     materials::records::Materials,
     pipelines::{commands::NewBatch, resolve::ResolvedPipeline},
     runs::records::RunOptions,
@@ -56,8 +54,6 @@ pub struct BatchSelection {
     /// Number of files that a schedule leaves out because an identical run is finished or in progress.
     done_before: usize,
     pub backlog: NewBacklog,
-    /// False until all coordinators know backlogs.
-    may_use_backlog: bool,
     /// Set if the pipeline takes a folder.
     folder: Option<FolderScan>,
     pub handled: HandledArrivals,
@@ -86,7 +82,6 @@ impl BatchSelection {
             schedule: None,
             done_before: 0,
             backlog: NewBacklog { takes_only_slides, ..NewBacklog::default() },
-            may_use_backlog: false,
             folder,
             handled: HandledArrivals::default(),
         }
@@ -102,8 +97,6 @@ impl BatchSelection {
 
     /// Takes the files of [`Self::selection`], if there is one. It may take long.
     pub fn collect(&mut self, state: &impl SharedState, mut selected: Selected) -> Result<(), StateError> {
-        self.may_use_backlog =
-            state.briefly(|view| view.get_record::<Meta>(&()))?.unwrap_or_default().protocol() >= since::SELECTIONS;
         if self.selection().is_none() && self.uses_backlog() {
             return self.look_up_listed(state);
         }
@@ -132,12 +125,10 @@ impl BatchSelection {
         Ok(())
     }
 
-    /// A short list of inputs gets its runs at once, in a command that earlier versions know.
+    /// A short list of inputs gets its runs at once.
     fn uses_backlog(&self) -> bool {
         let is_open_ended = self.selection().is_some() || self.backlog.class_parameter.is_some();
-        self.may_use_backlog
-            && !self.request.together
-            && (is_open_ended || self.request.inputs.len() > BATCH_INPUTS_MAX)
+        !self.request.together && (is_open_ended || self.request.inputs.len() > BATCH_INPUTS_MAX)
     }
 
     /// A file that is gone gets a number that no file has, and is counted as skipped.
@@ -244,10 +235,6 @@ impl BatchSelection {
     /// # Errors
     /// Returns a message for the user if no batch can be created.
     pub fn batch(mut self, owner: Option<Owner>) -> Result<NewBatch, String> {
-        if self.schedule.is_some() && !self.may_use_backlog && !self.request.force && !self.request.together {
-            // The next occurrence takes the others.
-            self.request.inputs.truncate(BATCH_INPUTS_MAX);
-        }
         self.check_count()?;
         if self.uses_backlog() {
             let backlog = Some(std::mem::take(&mut self.backlog));
@@ -287,8 +274,6 @@ impl BatchSelection {
             format!("{count} files selected, but a run of '{pipeline}' takes {min} to {max}")
         } else if count > BATCH_FILES_MAX {
             format!("{count} files selected, but a batch takes {BATCH_FILES_MAX}: divide them by a prefix or a filter")
-        } else if count > BATCH_INPUTS_MAX && !self.may_use_backlog {
-            format!("{count} files selected, but a batch takes {BATCH_INPUTS_MAX} until all coordinators are upgraded")
         } else {
             return Ok(());
         })

@@ -12,11 +12,11 @@ use crate::{
     apply_error::{ApplyError, ApplyResult},
     batches::reuse::Reuse,
     cluster::id_allocation::meta,
-    compat::{since, superseded_regions::is_superseded},
     materials::{
         records::{MaterialRecord, Materials, MaterialsByAge},
         write_record::require_material,
     },
+    old_data::{since, superseded_regions::is_superseded},
     outcome::Outcome,
     runs::{
         lost_rights::stopped,

@@ -4,11 +4,8 @@ use super::{
     id_allocation::meta,
     records::{Meta, MetaRecord},
 };
-use crate::{
-    accounts::case_numbers, apply_error::ApplyResult, compat::since, listing::records::ScopesBuilt, outcome::Outcome,
-    recovery::described_cases::queue_cases, spaces::first_use, state::transaction::StateTransaction,
-};
-use microtome_proto::{ClusterId, cluster::Bandwidth, protocol::GRANTS};
+use crate::{apply_error::ApplyResult, old_data::raising, outcome::Outcome, state::transaction::StateTransaction};
+use microtome_proto::{ClusterId, cluster::Bandwidth};
 
 pub(crate) fn create_cluster(txn: &mut StateTransaction<'_>, cluster: &ClusterId, name: &str) -> ApplyResult {
     let mut meta = meta(txn)?;
@@ -22,25 +19,12 @@ pub(crate) fn create_cluster(txn: &mut StateTransaction<'_>, cluster: &ClusterId
 
 pub(crate) fn raise_protocol(txn: &mut StateTransaction<'_>, protocol: u32) -> ApplyResult {
     let mut meta = meta(txn)?;
-    if protocol > meta.protocol() {
-        if meta.protocol() < GRANTS && protocol >= GRANTS && !matches!(meta.scopes_built, ScopesBuilt::Materials(_)) {
-            // Runs are now indexed by all their inputs.
-            meta.scopes_built = ScopesBuilt::Runs(None);
-        }
-        let changes_number_keys = meta.protocol() < since::SURE_INTAKE && protocol >= GRANTS;
-        if meta.protocol() < since::DESCRIBED_CASES && protocol >= since::DESCRIBED_CASES {
-            queue_cases(txn, None)?;
-        }
-        let records_spaces = meta.protocol() < since::SPACE_RECORDS && protocol >= since::SPACE_RECORDS;
+    let before = meta.protocol();
+    if protocol > before {
         meta.raised_to = protocol;
+        // First, because the migrations write by the new rules.
         txn.put::<Meta>(&(), &meta)?;
-        if records_spaces {
-            first_use::record_all(txn)?;
-        }
-        if changes_number_keys {
-            case_numbers::index_all(txn)?;
-            crate::intake::apply::queue_waiting_slides(txn)?;
-        }
+        raising::migrate(txn, before, protocol)?;
     }
     Ok(Outcome::Done)
 }

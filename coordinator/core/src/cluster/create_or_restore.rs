@@ -4,12 +4,9 @@
 //! counters by a [margin](CounterMargins) larger than the number of ids that can have been issued.
 
 use super::records::{Meta, MetaRecord};
-use crate::{
-    compat::since,
-    state::{
-        reader::{StateChange, StateError, StateReader, TableReader as _, stored_key, stored_record},
-        tables::table,
-    },
+use crate::state::{
+    reader::{StateChange, StateError, StateReader, TableReader as _, stored_key, stored_record},
+    tables::table,
 };
 use microtome_proto::{ClusterId, Timestamp};
 use serde::{Deserialize, Serialize};
@@ -103,8 +100,6 @@ pub fn found_from(
     let mut meta = before.get_record::<Meta>(&())?.unwrap_or_default();
     meta.cluster = Some(cluster.clone());
     name.clone_into(&mut meta.name);
-    // Only versions that know this record can use such a state, so there is no need to wait for older ones.
-    meta.raised_to = meta.raised_to.max(since::RESTORES);
     // A backup holds the result of the attempt before it, and has itself just been read.
     if founding.from == FoundingSource::Backup
         && let Some(check) = &mut meta.backup_check

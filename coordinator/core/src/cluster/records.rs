@@ -1,16 +1,16 @@
 //! The single record with the cluster's identity and counters.
 
 use crate::{
-    compat::since,
     deletions::records::GaveWay,
     last_backup::BackupCheckRecord,
     listing::records::ScopesBuilt,
+    old_data::since,
     state::{
         reader::{StateError, StateReader, TableReader as _},
         tables::{is_default, table},
     },
 };
-use microtome_proto::{ClusterId, Timestamp, cluster::Bandwidth, protocol};
+use microtome_proto::{ClusterId, Timestamp, cluster::Bandwidth};
 use serde::{Deserialize, Serialize};
 
 /// The cluster's identity, id counters and totals. There is one such record.
@@ -135,7 +135,7 @@ impl MetaRecord {
 
     /// Returns the cluster's protocol version. Commands that need a higher one are not proposed.
     pub fn protocol(&self) -> u32 {
-        self.raised_to.max(protocol::FIRST)
+        self.raised_to.max(since::FIRST)
     }
 }
 
@@ -146,11 +146,6 @@ table!(
     events: READ_ON_DEMAND, search: NOT_SEARCHED, recovery: MADE_ANEW, second_site: OF_THIS_CLUSTER,
     erasure: NO_PATIENT_DATA,
 );
-
-/// Whether all coordinators know [`since::GRANTS_WITH_PARENTS`], so that the state may change in its ways.
-pub fn has_grants<V: StateReader + ?Sized>(view: &V) -> Result<bool, StateError> {
-    Ok(view.get_record::<Meta>(&())?.is_some_and(|meta| meta.protocol() >= since::GRANTS_WITH_PARENTS))
-}
 
 /// See [`MetaRecord::awaits_review`].
 pub fn awaits_review<V: StateReader + ?Sized>(view: &V) -> Result<bool, StateError> {
@@ -167,8 +162,4 @@ pub(crate) fn is_from_before_restore<V: StateReader + ?Sized>(
 
 pub fn bandwidth<V: StateReader + ?Sized>(view: &V) -> Result<Bandwidth, StateError> {
     Ok(view.get_record::<Meta>(&())?.unwrap_or_default().bandwidth)
-}
-
-pub fn has_sure_intake(view: &dyn StateReader) -> Result<bool, StateError> {
-    Ok(view.get_record::<Meta>(&())?.unwrap_or_default().protocol() >= since::SURE_INTAKE)
 }

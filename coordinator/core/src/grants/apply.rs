@@ -2,7 +2,7 @@
 //! expired, and a provider's user who was removed gets the same account again.
 
 use crate::{
-    cluster::records::has_grants,
+    old_data::since,
     schedules::records::Schedules,
     shares::apply::remove_where,
     state::{
@@ -16,7 +16,7 @@ pub(crate) fn end_children(
     txn: &mut StateTransaction<'_>,
     has_ended: impl Fn(&Parent) -> bool,
 ) -> Result<(), StateError> {
-    if !has_grants(txn)? {
+    if !since::has_grants(txn)? {
         return Ok(());
     }
     remove_where(txn, |share| has_ended(&share.parent()))?;

@@ -3,8 +3,8 @@
 use crate::{
     accounts::cases::check_case_exists,
     apply_error::{ApplyResult, reject},
-    cluster::records::has_grants,
     materials::write_record::{require_complete, store_material},
+    old_data::since,
     outcome::Outcome,
     retention::idle_expiry::used_by_runs,
     runs::records::Runs,
@@ -18,7 +18,7 @@ pub(crate) fn set(txn: &mut StateTransaction<'_>, at: Timestamp, id: &MaterialId
     // A split run cannot end without deleting the outputs of its shards.
     let run = before.origin.as_ref().map_or(Ok(None), |origin| txn.get_record::<Runs>(&origin.run))?;
     let may_be_intermediate =
-        if has_grants(txn)? { run.is_some_and(|run| run.shard_of().is_some()) } else { before.origin.is_some() };
+        if since::has_grants(txn)? { run.is_some_and(|run| run.shard_of().is_some()) } else { before.origin.is_some() };
     if may_be_intermediate && used_by_runs(txn)?.contains(id) {
         return reject(Code::Conflict, format!("a run uses {id}: wait until it has ended"));
     }

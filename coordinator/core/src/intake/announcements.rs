@@ -74,7 +74,7 @@ pub(super) fn store(txn: &mut StateTransaction<'_>, case: &CaseId, new: &Announc
 }
 
 /// Queues the slides of the case, and those that await one of the keys.
-pub(super) fn decide_again(
+pub(crate) fn decide_again(
     txn: &mut StateTransaction<'_>,
     case: &CaseId,
     keys: impl Iterator<Item = String>,

@@ -11,11 +11,7 @@ use crate::{
     },
     apply_error::{ApplyError, ApplyResult, reject},
     arrivals::apply::Mover,
-    cluster::{
-        id_allocation::meta,
-        records::{has_grants, has_sure_intake},
-    },
-    compat::since,
+    cluster::id_allocation::meta,
     intake::{
         commands::{Filing, IntakeCommand},
         completeness::tell_if_complete,
@@ -27,6 +23,7 @@ use crate::{
         records::{MaterialRecord, Materials},
         write_record::{require_material, store_material},
     },
+    old_data::since,
     outcome::Outcome,
     schedules::triggers::file_changed,
     spaces::first_use,
@@ -38,7 +35,7 @@ use crate::{
 };
 use microtome_proto::{
     CaseId, Code, MaterialId, TeamId, Timestamp,
-    intake::{FullIntakeRule, NEEDS_A_CASE, ScanReport},
+    intake::{FullIntakeRule, ScanReport},
 };
 
 pub(crate) fn apply(txn: &mut StateTransaction<'_>, at: Timestamp, command: &IntakeCommand) -> ApplyResult {
@@ -189,11 +186,11 @@ pub(crate) fn update_pending(
             .filter(|record| record.is_scan() && (record.source.is_none() || record.spec.terms.case.is_some()))
             .map(|record| (&record.spec.terms.case, &record.spec.name))
     });
-    if old != new && has_grants(txn)? {
+    if old != new && since::has_grants(txn)? {
         // The slides that stay may have been in doubt only because this one named another patient.
         if let Some((Some(case), _)) = old
             && before.is_some_and(|record| record.dicom.is_some())
-            && has_sure_intake(txn)?
+            && since::has_sure_intake(txn)?
             && txn.get_record::<Cases>(case)?.is_some_and(|case| case.expected_slides.is_some() && !case.is_complete)
         {
             super::announcements::decide_again(txn, case, std::iter::empty())?;
@@ -208,16 +205,6 @@ pub(crate) fn update_pending(
             txn.put::<PendingIntake>(id, &is_new)?;
         } else {
             txn.remove::<PendingIntake>(id);
-        }
-    }
-    Ok(())
-}
-
-/// Earlier versions did not note which cases the waiting slides name.
-pub(crate) fn queue_waiting_slides(txn: &mut StateTransaction<'_>) -> Result<(), StateError> {
-    for team in rules(txn)?.keys() {
-        if let Some(list) = case_with_number(txn, team, NEEDS_A_CASE)? {
-            super::announcements::decide_again(txn, &list, std::iter::empty())?;
         }
     }
     Ok(())

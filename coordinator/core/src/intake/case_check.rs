@@ -10,9 +10,10 @@ use super::{
 };
 use crate::{
     accounts::case_numbers::case_with_number,
-    cluster::records::{Meta, has_sure_intake},
+    cluster::records::Meta,
     intake::{patients::Patient, views::files_of},
     materials::records::{MaterialRecord, Materials},
+    old_data::since,
     search::word_matching::case_key,
     shares::file_tree::Found,
     state::{
@@ -158,7 +159,7 @@ impl<'a> CaseCheck<'a> {
         let mut relation = CaseRelation { announcement_last, ..CaseRelation::default() };
         let readings = self.reader.read(self.view, record)?;
         if self.is_waiting_list {
-            if has_sure_intake(self.view)? {
+            if since::has_sure_intake(self.view)? {
                 let barcodes =
                     self.reader.texts(record).into_iter().flat_map(|(source, text)| as_barcodes(source, &text));
                 relation.awaits =

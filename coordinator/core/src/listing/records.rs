@@ -91,7 +91,7 @@ impl Default for ScopesBuilt {
 
 table!(
     /// Index: materials, runs, batches and spaces by [`ListScope`], in listing order. Maintained from protocol version
-    /// [`microtome_proto::protocol::RECOVERY`] on.
+    /// protocol 7 on.
     InScope, b'>', (String, Vec<u8>) => String,
     |key| [key_encoding::text(&key.0), key.1.clone()].concat(),
     |bytes| key_encoding::take_text(bytes).map(|(scope, order)| (scope, order.to_vec())),

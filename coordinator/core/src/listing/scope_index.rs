@@ -6,16 +6,13 @@ use crate::{
     apply_error::ApplyResult,
     attributes::entries::is_attached,
     batches::records::{BatchRecord, Batches},
-    cluster::{
-        id_allocation::meta,
-        records::{Meta, has_grants},
-    },
-    compat::since,
+    cluster::{id_allocation::meta, records::Meta},
     listing::records::MATERIALS_WITH,
     materials::{
         pending_inspections,
         records::{MaterialRecord, Materials},
     },
+    old_data::since,
     outcome::Outcome,
     runs::records::{RunRecord, Runs},
     spaces::records::{SpaceRecord, Spaces},
@@ -126,7 +123,7 @@ fn scopes_of_run(txn: &StateTransaction<'_>, record: Option<&RunRecord>) -> Resu
         let input = txn.get_record::<Materials>(first)?.filter(|input| !input.is_deleted());
         scopes.extend(scopes_of_runs_on(txn, input.as_ref())?);
     }
-    if has_grants(txn)? {
+    if since::has_grants(txn)? {
         scopes.extend(
             record.inputs.iter().skip(1).chain(&record.moved_inputs).map(|input| ListScope::RunsAlsoOn(input).text()),
         );

@@ -7,7 +7,7 @@ use std::ops::Not;
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct NewUpload {
-    /// Random id from the proposer. `None` before [`microtome_proto::protocol::RECOVERY`], when ids came from a counter.
+    /// Random id from the proposer. `None` before protocol 7, when ids came from a counter.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub id: Option<MaterialId>,
     /// The caller's `Idempotency-Key`: the same key gives the same material.

@@ -8,18 +8,16 @@ use super::{
 };
 use crate::{
     accounts::cases::check_case_exists,
-    apply_error::{ApplyError, ApplyResult, reject},
+    apply_error::{ApplyResult, reject},
     arrivals::apply::{Mover, depart},
-    cluster::records::has_grants,
     deletions::undo::undo_one,
-    listing::records::{InScope, ListScope},
+    old_data::{moved_outputs::outputs_beside, since},
     outcome::Outcome,
     results,
-    runs::records::{RunRecord, Runs},
     second_sites::records::keep_s,
     spaces::records::FilesByKey,
     standby::set_aside::bring_back,
-    state::{catalog::Ties, key_encoding, reader::TableReader as _, transaction::StateTransaction},
+    state::{catalog::Ties, reader::TableReader as _, transaction::StateTransaction},
     worklist::records::Topic,
 };
 use microtome_proto::{
@@ -41,7 +39,7 @@ pub(crate) fn move_to_case(
     if record.spec.terms.case.as_ref() == case {
         return Ok(Outcome::Done);
     }
-    let (outputs, detached) = if has_grants(txn)? {
+    let (outputs, detached) = if since::has_grants(txn)? {
         (BTreeMap::new(), record.origin.is_some())
     } else {
         (outputs_beside(txn, id, &record.spec.terms)?, false)
@@ -63,30 +61,6 @@ pub(crate) fn move_to_case(
     Ok(Outcome::Done)
 }
 
-/// Returns the outputs that move with their input before protocol 8.
-fn outputs_beside(
-    txn: &StateTransaction<'_>,
-    input: &MaterialId,
-    location: &StorageOptions,
-) -> Result<BTreeMap<MaterialId, MaterialRecord>, ApplyError> {
-    let is_beside = |output: &MaterialRecord| {
-        !output.is_deleted() && (&output.spec.terms.case, &output.spec.terms.space) == (&location.case, &location.space)
-    };
-    let mut outputs = BTreeMap::new();
-    for entry in txn.scan_records::<InScope>(&key_encoding::text(&ListScope::RunsOn(input).text()), None) {
-        let Ok(run) = entry?.1.parse() else { continue };
-        // The outputs of a run on several files also reveal the others.
-        let is_on_input_alone =
-            |run: &RunRecord| run.inputs.len() == 1 && run.options.input_folder.is_none() && run.options.to.is_none();
-        for output in txn.get_record::<Runs>(&run)?.filter(is_on_input_alone).into_iter().flat_map(|run| run.outputs) {
-            if let Some(record) = txn.get_record::<Materials>(&output.material)?.filter(is_beside) {
-                outputs.insert(output.material, record);
-            }
-        }
-    }
-    Ok(outputs)
-}
-
 /// Hides a material and frees its key. It expires unless it is restored.
 pub(crate) fn trash(txn: &mut StateTransaction<'_>, at: Timestamp, id: &MaterialId) -> ApplyResult {
     let before = require_complete(txn, id)?;
@@ -95,7 +69,7 @@ pub(crate) fn trash(txn: &mut StateTransaction<'_>, at: Timestamp, id: &Material
         || txn.get_record::<Ties>(&Topic::Material(id.clone()))?.is_some();
     let kept_s = keep_s(txn, &before.spec.terms)?.filter(|_| is_copy).unwrap_or(TRASH_KEPT_S);
     let trashed_until = before.trashed_until.or(Some(at.plus_millis(kept_s * 1_000)));
-    let left_key_at = before.left_key_at.or(has_grants(txn)?.then_some(at));
+    let left_key_at = before.left_key_at.or(since::has_grants(txn)?.then_some(at));
     store_material(
         txn,
         at,
@@ -112,7 +86,7 @@ pub(crate) fn restore(txn: &mut StateTransaction<'_>, at: Timestamp, id: &Materi
         return Ok(Outcome::Done);
     }
     let before = require_complete(txn, id)?;
-    if before.trashed_until.is_some() && has_grants(txn)? {
+    if before.trashed_until.is_some() && since::has_grants(txn)? {
         results::apply::check_restore(txn, id, &before)?;
     }
     if let (Some(_), Some(space), Some(key)) = (before.trashed_until, &before.spec.terms.space, &before.spec.terms.key)

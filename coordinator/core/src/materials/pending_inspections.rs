@@ -5,9 +5,9 @@ use crate::{
     accounts::cases,
     apply_error::ApplyResult,
     cluster::id_allocation::meta,
-    compat::since,
     intake,
     materials::write_record::slide_in,
+    old_data::since,
     outcome::Outcome,
     state::{
         reader::{StateError, TableReader as _},

@@ -3,7 +3,7 @@
 use super::records::MaterialRecord;
 use crate::{
     cluster::id_allocation::meta,
-    compat::since,
+    old_data::since,
     state::{
         key_encoding,
         reader::{StateError, TableReader as _},

@@ -10,13 +10,13 @@ use crate::{
     annotations,
     apply_error::{ApplyError, reject},
     archive, arrivals, attributes,
-    cluster::{id_allocation::meta, records::has_grants},
-    compat::since,
+    cluster::id_allocation::meta,
     deletions,
     holds::{self, records::ClaimedFiles},
     idempotency::{RequestRecord, Requests},
     intake, listing,
     nodes::records::{NodeTotals, TotalsRecord},
+    old_data::since,
     recovery::descriptions,
     replicas::records::{
         DamagedReplicas, IncomingReplicaRecord, IncomingReplicas, NotFullyReplicated, ReplicasByNode, ReplicasToDelete,
@@ -61,7 +61,7 @@ pub(crate) fn store_material(
         Some(before) if before.set_aside.is_some() && after.is_deleted_for_good() => {
             store_material_alone(txn, at, id, Some(before), after)
         }
-        Some(before) if has_grants(txn)? => {
+        Some(before) if since::has_grants(txn)? => {
             store_material_alone(txn, at, id, Some(before), after.clone())?;
             results::apply::follow(txn, at, id, before, &after)
         }

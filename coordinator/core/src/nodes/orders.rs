@@ -7,7 +7,6 @@ use super::{
     status::NodeStatuses,
 };
 use crate::{
-    compat::since,
     concatenation::node_choice::UploadParts,
     materials::{
         records::{MaterialRecord, Materials},
@@ -245,12 +244,6 @@ fn stale_transfer_orders(
         let replica = record.as_ref().and_then(|record| record.replica(node));
         if replica.is_none_or(|replica| replica.generation > arrival.generation) {
             let keeps_upload = record.is_none() && view.get_record::<DeletedMaterials>(material)?.is_none();
-            if keeps_upload
-                && observation.is_some_and(|observation| observation.report.protocol < since::DROPS_THAT_KEEP_UPLOADS)
-            {
-                // An older node ignores `keeps_upload` and would delete the upload.
-                continue;
-            }
             let (material, generation) = (material.clone(), arrival.generation);
             orders.push(Order::Drop { material, generation, half: true, blake3: None, keeps_upload });
         }

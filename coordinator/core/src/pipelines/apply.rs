@@ -7,13 +7,13 @@ use super::{
 use crate::{
     apply_error::{ApplyError, ApplyResult, reject},
     cluster::id_allocation::{meta, next_counter},
-    compat::since,
     idempotency::{RequestRecord, Requests, key_reused, previous_request},
     materials::{
         self,
         records::{MaterialRecord, Materials},
         write_record::store_material,
     },
+    old_data::since,
     outcome::Outcome,
     retention::idle_expiry::unfinished_runs,
     runs::{

@@ -1,5 +1,5 @@
 //! Commands for pipelines, run control, batches, schedules and notifications. Since
-//! [`microtome_proto::protocol::PIPELINES`].
+//! protocol 5.
 
 use super::records::InstallOptions;
 use crate::{

@@ -7,8 +7,6 @@ use super::{
 };
 use crate::{
     access::{Action, Resource, Subject},
-    cluster::records::Meta,
-    compat::since,
     runs::records::RunOptions,
     state::reader::{StateError, StateReader, TableReader as _},
 };
@@ -213,9 +211,6 @@ impl ResolvedPipeline {
         };
         if memory_mb < MEMORY_MB_MIN {
             return Ok(Err(format!("no program starts with {memory_mb} MiB of memory: give a unit, as in 8G")));
-        }
-        if view.get_record::<Meta>(&())?.unwrap_or_default().protocol() < since::MEMORY_OF_RUNS {
-            return Ok(Err("a run can be given memory once all servers are upgraded".to_owned()));
         }
         let mut manifest = installed.manifest.clone();
         manifest.resources.memory_mb = memory_mb;

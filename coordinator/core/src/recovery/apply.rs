@@ -12,9 +12,8 @@ use crate::{
     cluster::{
         create_or_restore::{CounterMargins, Founding, founding, skip_numbers},
         id_allocation::{meta, next_counter},
-        records::{Meta, has_grants},
+        records::Meta,
     },
-    compat::since,
     materials::{
         portable::{Findings, PortableFile},
         records::{ArchiveRecord, ArchiveStage, MaterialRecord, Materials},
@@ -22,6 +21,7 @@ use crate::{
         write_record::store_material,
     },
     nodes,
+    old_data::since,
     outcome::Outcome,
     pipelines::records::Pipelines,
     recovery::described_cases::DescribedCase,
@@ -155,7 +155,7 @@ fn adopt(
         return not_adopted("none of its nodes has reported its inventory to this leader yet: try again".to_owned());
     }
     let mut findings = Findings { sequence: next_counter(txn, |meta| &mut meta.material_last)?, ..Findings::default() };
-    if has_grants(txn)? {
+    if since::has_grants(txn)? {
         // It is not new, so no rule moves it.
         findings.intake = Some(Box::default());
     }

@@ -36,14 +36,6 @@ pub enum RecoveryCommand {
     },
 }
 
-impl RecoveryCommand {
-    pub(crate) fn needs_versions(&self) -> bool {
-        matches!(self, Self::MergeDescriptions { .. } | Self::DescriptionsStored { .. } | Self::EndReview { .. })
-            || matches!(self, Self::AdoptArchived { manifests, .. } if manifests.iter().any(|found| !found.description.is_plain()))
-            || matches!(self, Self::Adopt { materials } if materials.iter().any(|found| !found.description.is_plain()))
-    }
-}
-
 /// The result of adopting one material.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Adoption {

@@ -5,11 +5,11 @@ use crate::{
     apply_error::ApplyResult,
     cluster::records::Meta,
     command::Command,
-    compat::since,
     materials::{
         records::MaterialRecord,
         write_record::{require_material, store_material_alone},
     },
+    old_data::since,
     outcome::Outcome,
     plan_context::PlanContext,
     recovery::{commands::RecoveryCommand, descriptions::next_version},

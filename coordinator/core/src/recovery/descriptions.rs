@@ -7,7 +7,6 @@ use super::{
 use crate::{
     accounts::records::Cases,
     apply_error::{ApplyError, ApplyResult},
-    compat::since,
     deletions,
     materials::{
         lineage::Lineage,
@@ -15,6 +14,7 @@ use crate::{
         spec::MaterialSpec,
         write_record::{release_key, store_material_alone},
     },
+    old_data::since,
     outcome::Outcome,
     recovery::{commands::RecoveryCommand, described_cases::DescribedCase},
     sources,
@@ -111,7 +111,7 @@ pub fn confirmation(
         let Some(record) = view.get_record::<Materials>(id)? else { continue };
         let stored = exchange.stored.iter().find(|(stored, ..)| stored == id);
         let present = record.stored_description(view)?.fingerprint();
-        // An older node cannot confirm anything. Its inventory shows what is missing once it is upgraded.
+        // A node without a replica has nothing to confirm.
         if stored.is_none_or(|(.., stored)| stored.fingerprint() == present)
             && view.get_record::<OutdatedDescriptions>(&(node.clone(), id.clone()))?.is_some()
         {

@@ -4,12 +4,12 @@ use super::records::ReplicaRecord;
 use crate::{
     apply_error::{ApplyError, ApplyResult, reject},
     cluster::id_allocation::{meta, next_generation},
-    compat::since,
     materials::{
         records::{ArchiveStage, MaterialRecord, Materials},
         write_record::{require_stored, store_material},
     },
     nodes,
+    old_data::since,
     outcome::Outcome,
     spaces,
     state::{reader::TableReader as _, transaction::StateTransaction},

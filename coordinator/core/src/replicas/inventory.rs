@@ -15,7 +15,6 @@ use super::{
 use crate::{
     cluster::records::Meta,
     command::Command,
-    compat::since,
     materials::{
         records::{MaterialRecord, Materials},
         tombstones::{DeletedMaterials, DeletedRecord},
@@ -33,6 +32,7 @@ use microtome_proto::{
     internal::{Inventory, InventoryEntry, InventoryResponse},
     limits::INVENTORY_PAGE_MAX,
     material::ReplicaState,
+    protocol::PROTOCOL,
 };
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -61,7 +61,6 @@ pub fn reconcile_inventory(
         node,
         held: inventory.held.iter().map(|held| (&held.material, held)).collect(),
         generation_last: Generation(meta.generation_last),
-        protocol: meta.protocol(),
         is_restored: meta.awaits_review() || meta.was_restored_recently(at),
         lost: BTreeMap::new(),
         found: Vec::new(),
@@ -115,7 +114,6 @@ struct PageReconciler<'a> {
     node: &'a NodeId,
     held: BTreeMap<&'a MaterialId, &'a InventoryEntry>,
     generation_last: Generation,
-    protocol: u32,
     is_restored: bool,
     lost: BTreeMap<MaterialId, Generation>,
     found: Vec<InventoryEntry>,
@@ -131,7 +129,7 @@ impl PageReconciler<'_> {
     fn raise_counters(&mut self, inventory: &Inventory) -> Option<Command> {
         let held = inventory.held.iter().map(|held| held.generation);
         let generation = held.chain(inventory.incoming.iter().map(|(_, generation)| *generation)).max()?;
-        if generation <= self.generation_last || self.protocol < since::RESTORES {
+        if generation <= self.generation_last {
             return None;
         }
         self.generation_last = generation;
@@ -162,10 +160,6 @@ impl PageReconciler<'_> {
     /// Reconciles the complete replicas on disk.
     fn reconcile_complete(&mut self) -> Result<(), StateError> {
         for (material, held) in mem::take(&mut self.held) {
-            if held.generation > self.generation_last {
-                // Counters cannot be raised while an older coordinator is a member, so leave the replica alone.
-                continue;
-            }
             let record = self.view.get_record::<Materials>(material)?;
             if let Some(record) = &record
                 && self.is_kept(record, held)?
@@ -182,7 +176,7 @@ impl PageReconciler<'_> {
             };
             // Otherwise any node could put its own bytes in place of an upload to another one.
             let is_credible = before.blake3.is_some() || before.replica(self.node).is_some() || self.is_restored;
-            if is_credible && let Some(after) = with_inventory_entry(&before, self.node, held, self.protocol) {
+            if is_credible && let Some(after) = with_inventory_entry(&before, self.node, held, PROTOCOL) {
                 if held.description.as_ref() != Some(&after.stored_description(self.view)?.fingerprint()) {
                     self.response.outdated_descriptions.push(material.clone());
                 }

@@ -11,12 +11,12 @@ use crate::{
     apply_error::{ApplyError, reject},
     audit::{events::AuditEvent, log::append_automatic},
     cluster::id_allocation::meta,
-    compat::since,
     listing::scope_index,
     materials::{
         records::{MaterialRecord, Materials},
         write_record::store_material_alone,
     },
+    old_data::since,
     runs::{
         records::{RunRecord, Runs},
         write_record::store_run,

@@ -8,6 +8,7 @@ use crate::{
         records::{MaterialRecord, Materials},
         write_record::{require_material, store_material},
     },
+    old_data::since,
     runs::records::{RunRecord, Runs},
     spaces::records::FilesByKey,
     state::{
@@ -15,7 +16,7 @@ use crate::{
         transaction::StateTransaction,
     },
 };
-use microtome_proto::{MaterialId, Timestamp, limits::FILE_KEY_LEN_MAX, protocol::UNDO};
+use microtome_proto::{MaterialId, Timestamp, limits::FILE_KEY_LEN_MAX};
 use serde_json::json;
 
 /// Gives an output that is about to be published a second key, if another input's result has its own.
@@ -27,7 +28,7 @@ pub(crate) fn keep_apart(
 ) -> Result<(), ApplyError> {
     // A key that does not name the input, such as `latest.csv`, is meant to be overwritten.
     let names_input = run.options.to.as_ref().is_some_and(|to| to.key.contains("{name}") || to.key.contains("{key}"));
-    if !names_input || meta(txn)?.protocol() < UNDO {
+    if !names_input || meta(txn)?.protocol() < since::KEYS_OF_RESULTS {
         return Ok(());
     }
     let Some(mark) = mark_of_input(txn, run)? else { return Ok(()) };

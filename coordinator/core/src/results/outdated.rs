@@ -9,8 +9,8 @@ use super::{
 };
 use crate::{
     cluster::records::Meta,
-    compat::since,
     materials::records::Materials,
+    old_data::since,
     pipelines::databases,
     runs::{
         pixel_sizes::name_of_size,

@@ -12,12 +12,13 @@ use super::{
 };
 use crate::{
     apply_error::{ApplyError, ApplyResult, reject},
-    cluster::{id_allocation::next_generation, records::has_grants},
+    cluster::id_allocation::next_generation,
     holds,
     idempotency::{RequestRecord, key_reused, previous_request},
     materials,
     materials::records::Materials,
     nodes,
+    old_data::since,
     outcome::Outcome,
     pipelines, results,
     runs::records::{RunOptions, STOPPED},
@@ -156,7 +157,7 @@ pub(crate) fn done(
         return Ok(Outcome::Done);
     }
     let before = require_attempt(txn, run, attempt)?;
-    if has_grants(txn)?
+    if since::has_grants(txn)?
         && let Some(input) = results::apply::removed_input(txn, &before)?
     {
         return fail(txn, at, run, &before, format!("{STOPPED}the input {input} was trashed or deleted"));

@@ -7,10 +7,10 @@ use super::{
 use crate::{
     apply_error::{ApplyError, ApplyResult, reject},
     batches,
-    cluster::records::has_grants,
     materials::write_record::discard,
     notifications,
     notifications::NotificationSubject,
+    old_data::since,
     outcome::Outcome,
     state::{reader::TableReader as _, transaction::StateTransaction},
 };
@@ -129,7 +129,7 @@ pub(crate) fn propagate_end(
                 RunState::Canceled => cancel(txn, at, of).map(drop),
                 _ => {
                     let reason = after.reason.as_deref().unwrap_or_default();
-                    let reason = if after.was_stopped() && has_grants(txn)? {
+                    let reason = if after.was_stopped() && since::has_grants(txn)? {
                         reason.to_owned()
                     } else {
                         format!("part {} of {}: {reason}", share.index + 1, share.count)

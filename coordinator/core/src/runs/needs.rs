@@ -57,8 +57,6 @@ pub struct RunNeeds {
     kind: Option<Kind>,
     /// Users' code and extra mounts need namespaces.
     needs_isolation: bool,
-    /// Whether nodes of version 0.6.0 cannot run it.
-    is_new: bool,
     pub layer: Option<MaterialId>,
 }
 
@@ -98,14 +96,13 @@ impl RunNeeds {
             gpu_memory_mb: manifest.gpu_memory_mb,
             kind: Some(manifest.kind),
             needs_isolation: manifest.kind == Kind::Process && (is_of_space || has_mounts),
-            is_new: is_of_space || manifest.has_new_keys() || !options.large_databases.is_empty(),
             layer,
         })
     }
 
-    /// Whether a node could run it if it were idle. `None` is a node that does not report its capacity.
+    /// Whether a node could run it if it were idle. `None` is a node that has not reported yet.
     pub(super) fn suit(&self, capacity: Option<&RunCapacity>) -> bool {
-        capacity.map_or(!self.is_new, |capacity| self.fit_in(capacity) && self.can_start_on(capacity))
+        capacity.is_none_or(|capacity| self.fit_in(capacity) && self.can_start_on(capacity))
     }
 
     fn fit_in(&self, capacity: &RunCapacity) -> bool {
@@ -165,7 +162,6 @@ impl RunNeeds {
             _ if available.is_empty() => {
                 "a node that takes runs: an administrator has to start one with runs_max above 0".to_owned()
             }
-            _ if available.iter().all(Option::is_none) => "a node that is newer than version 0.6.0".to_owned(),
             _ if !is_large_enough => format!("a node with {}", self.amounts),
             Some(Kind::Container) => "a node that can run containers, which needs podman".to_owned(),
             Some(Kind::Wasm) => "a node that was built with the feature 'wasm'".to_owned(),

@@ -3,10 +3,10 @@
 use super::records::{RunProvenances, RunRecord};
 use crate::{
     apply_error::ApplyError,
-    cluster::{id_allocation::meta, records::has_grants},
-    compat::since,
+    cluster::id_allocation::meta,
     materials::records::Materials,
     nodes::records::Nodes,
+    old_data::since,
     pipelines::records::Pipelines,
     state::{
         reader::{StateError, StateReader, TableReader as _},
@@ -59,7 +59,7 @@ fn from_state<V: StateReader + ?Sized>(view: &V, run: &RunRecord) -> Result<Prov
         microtome_version: None,
         parameters: match installed {
             Some(installed) => with_defaults(&run.parameters, &installed.form),
-            None if has_grants(view)? => with_defaults(&run.parameters, &built_in_parameters(&run.pipeline)),
+            None if since::has_grants(view)? => with_defaults(&run.parameters, &built_in_parameters(&run.pipeline)),
             None => run.parameters.clone(),
         },
         inputs: run.inputs.iter().map(file).collect::<Result<_, _>>()?,

@@ -18,7 +18,7 @@ use microtome_proto::{
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeSet, ops::Not};
 
-/// Run options, introduced with [`microtome_proto::protocol::PIPELINES`].
+/// Run options, introduced with protocol 5.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct RunOptions {

@@ -3,7 +3,6 @@
 use super::{columns::unknown, result_cache::ResultCell, rows::SelectedFile};
 use crate::{
     access::Subject,
-    cluster::records::Meta,
     listing::pagination::{PresentError, bad_query},
     pipelines::resolve::resolve_pipeline,
     results::{
@@ -12,7 +11,7 @@ use crate::{
         regions::region_in,
     },
     search::visible::VisibleIndex,
-    state::reader::{SharedState, StateError, StateReader, TableReader as _},
+    state::reader::{SharedState, StateError, StateReader},
 };
 use microtome_proto::search::MaterialKind;
 use serde_json::Value;
@@ -59,8 +58,7 @@ impl Question {
             for reference in references {
                 let Some(found) = resolve_pipeline(view, index.caller, &reference)? else { continue };
                 let analysis = found.title() + &parameters;
-                let protocol = view.get_record::<Meta>(&())?.unwrap_or_default().protocol();
-                let cache_key = format!("{} {protocol} {analysis}.{figure}", index.results_epoch());
+                let cache_key = format!("{} {analysis}.{figure}", index.results_epoch());
                 return Ok(Some(Self { analysis, figure: figure.to_owned(), cache_key }));
             }
         }

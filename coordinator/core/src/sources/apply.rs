@@ -12,7 +12,7 @@ use crate::{
     apply_error::{ApplyError, ApplyResult, reject},
     audit::{events::AuditEvent, log::append_automatic},
     cluster::id_allocation::meta,
-    compat::since,
+    old_data::since,
     outcome::Outcome,
     spaces::{self, commands::SpaceCommand, records::Spaces},
     standby::records::is_standby,

@@ -40,14 +40,3 @@ pub enum SourceCommand {
         seed: String,
     },
 }
-
-impl SourceCommand {
-    /// Nodes send their other news only once the leader has told them that all coordinators understand it.
-    pub(crate) fn needs_findings(&self) -> bool {
-        match self {
-            Self::Attach(settings) => !settings.exclude.is_empty() || settings.follows_links || settings.population > 0,
-            Self::Sampled(_) | Self::Read(..) | Self::Answer { .. } => true,
-            _ => false,
-        }
-    }
-}

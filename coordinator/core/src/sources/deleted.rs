@@ -5,9 +5,9 @@ use crate::{
     apply_error::{ApplyError, reject},
     audit::{events::AuditEvent, log::append_automatic},
     cluster::id_allocation::meta,
-    compat::since,
     deletions::undo::undo_one,
     materials::records::{MaterialRecord, Materials},
+    old_data::since,
     results::dependents::runs_on,
     state::{
         key_encoding,

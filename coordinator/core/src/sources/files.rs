@@ -152,7 +152,6 @@ impl FileWriter<'_, '_> {
             sample,
             found_in: self.scan,
             has_work: true,
-            is_annotated: false,
             is_deleted: true,
             is_withdrawn: true,
         };

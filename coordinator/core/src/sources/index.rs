@@ -159,7 +159,6 @@ pub(super) fn known(id: &MaterialId, record: &MaterialRecord, file: &SourceFile)
         sample: file.sample.clone(),
         found_in: file.found_in,
         has_work: false,
-        is_annotated: false,
         is_deleted: false,
         is_withdrawn: record.trashed_until.is_some() || record.spec.terms.space.as_ref() != Some(&file.space),
     }

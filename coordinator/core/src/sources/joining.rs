@@ -9,8 +9,8 @@ use super::{
 use crate::{
     apply_error::ApplyError,
     cluster::id_allocation::meta,
-    compat::since,
     materials::records::{MaterialRecord, Materials},
+    old_data::since,
     spaces::records::CaseOrSpace,
     state::{
         key_encoding,

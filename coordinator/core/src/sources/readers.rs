@@ -2,8 +2,7 @@
 
 use super::records::{SourceRecord, Sources, TotalsOfSources};
 use crate::{
-    cluster::records::{Meta, awaits_review},
-    compat::since,
+    cluster::records::awaits_review,
     materials::records::MaterialRecord,
     nodes::{
         observations::Observations,
@@ -125,10 +124,7 @@ impl ClusterSnapshot<'_> {
         Ok(reach.keeper(&statuses).cloned())
     }
 
-    fn listing_rules(&self, source: &SourceRecord) -> Result<Option<ListingRules>, StateError> {
-        if self.view.get_record::<Meta>(&())?.unwrap_or_default().protocol() < since::FINDINGS {
-            return Ok(None);
-        }
+    fn listing_rules(&self, source: &SourceRecord) -> Result<ListingRules, StateError> {
         let mut nested = BTreeMap::new();
         for space in &source.nested {
             if let Some(other) = self.view.get_record::<Sources>(space)?
@@ -139,7 +135,7 @@ impl ClusterSnapshot<'_> {
             }
         }
         let settings = &source.settings;
-        Ok(Some(ListingRules { exclude: settings.exclude.clone(), follows_links: settings.follows_links, nested }))
+        Ok(ListingRules { exclude: settings.exclude.clone(), follows_links: settings.follows_links, nested })
     }
 
     /// Returns, for each source, its readers and the number of files that only they can read.

@@ -10,7 +10,7 @@ use super::{
 use crate::{
     apply_error::ApplyError,
     cluster::id_allocation::meta,
-    compat::since,
+    old_data::since,
     state::reader::{StateError, TableReader as _},
 };
 use microtome_proto::{MaterialId, internal::sources::NewFile, share::ShareTarget};

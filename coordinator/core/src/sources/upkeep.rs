@@ -3,7 +3,7 @@
 use super::{
     index::{FAILED, UNJUDGED, UNVERIFIED, WANTED, known},
     records::{ScanNotes, SourceChecks, SourceFiles, SourceRecord},
-    work::{has_work, is_annotated},
+    work::has_work,
 };
 use crate::{
     materials::records::{MaterialRecord, Materials},
@@ -164,11 +164,7 @@ pub fn known_files(
         } else if let Some(record) = view.get_record::<Materials>(&id)?
             && let Some(file) = &record.source
         {
-            files.push(KnownFile {
-                has_work: has_work(view, &id, &record)?,
-                is_annotated: is_annotated(view, &id)?,
-                ..known(&id, &record, file)
-            });
+            files.push(KnownFile { has_work: has_work(view, &id, &record)?, ..known(&id, &record, file) });
         }
     }
     Ok(files)

@@ -4,12 +4,12 @@ use crate::{
     annotations::records::AnnotationTotals,
     apply_error::ApplyError,
     cluster::id_allocation::meta,
-    compat::since,
     listing::records::{InScope, ListScope},
     materials::{
         records::{MaterialRecord, Materials},
         write_record::store_material,
     },
+    old_data::since,
     results::dependents::{runs_on, runs_on_folder_of},
     shares::records::Shares,
     state::{

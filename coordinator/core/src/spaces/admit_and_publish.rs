@@ -8,9 +8,8 @@ use crate::{
     apply_error::{ApplyError, reject},
     arrivals::repeats,
     audit::{events::AuditEvent, log::append},
-    cluster::{id_allocation::meta, records::has_grants},
+    cluster::id_allocation::meta,
     command::Actor,
-    compat::since,
     deletions::apply::keep_overwritten,
     materials::spec::MaterialSpec,
     materials::{
@@ -19,6 +18,7 @@ use crate::{
     },
     notifications,
     notifications::NotificationSubject,
+    old_data::since,
     schedules,
     second_sites::records::keep_s,
     state::{reader::TableReader as _, transaction::StateTransaction},
@@ -151,7 +151,7 @@ pub(crate) fn retire_overwritten(
         return Ok(());
     }
     let deadline = at.plus_millis(kept_ms.unwrap_or(OVERWRITE_GRACE_MS));
-    let mut overwritten = MaterialRecord { left_key_at: has_grants(txn)?.then_some(at), ..record.clone() };
+    let mut overwritten = MaterialRecord { left_key_at: since::has_grants(txn)?.then_some(at), ..record.clone() };
     // A second site keeps it in the trash. A held file cannot go there, and only expires later.
     if kept_ms.is_some() && !is_held {
         (overwritten.trashed_until, overwritten.request) = (Some(deadline), None);

@@ -10,7 +10,6 @@ use crate::{
     attributes::{describing, records::ColumnPlace},
     cluster::id_allocation::meta,
     command::Actor,
-    compat::since,
     deletions::{
         apply::{Deleter, delete, leave_space},
         commands::Way,
@@ -18,6 +17,7 @@ use crate::{
     holds::places::{end_with_place, require_free},
     intake::apply::forget_space,
     listing::scope_index::index_space,
+    old_data::since,
     outcome::Outcome,
     s3, schedules, shares,
     spaces::records::default_space,

@@ -11,7 +11,6 @@ use crate::{
     },
     apply::apply,
     audit::{
-        apply::older_entries,
         commands::AuditCommand,
         files::next_file,
         filters::AuditFilters,
@@ -24,6 +23,7 @@ use crate::{
         records::Meta,
     },
     command::{Actor, Command, Proposal},
+    old_data::{audit_entries::older_entries, since},
     outcome::Outcome,
     runs::records::RunOptions,
     s3::commands::S3Command,
@@ -37,7 +37,6 @@ use microtome_proto::{
     limits::AUDIT_MAX,
     material::Owner,
     page::PageQuery,
-    protocol,
     run::{Destination, Tails},
 };
 use serde_json::{Value, from_value, json};
@@ -90,7 +89,7 @@ fn verify(world: &TestCluster) -> Verification {
 fn before_grants() -> TestCluster {
     let mut world = TestCluster::new();
     let mut meta = world.view.get_record::<Meta>(&()).unwrap().unwrap();
-    meta.raised_to = protocol::RECOVERY;
+    meta.raised_to = since::RECOVERY;
     world.put::<Meta>(&(), &meta);
     world
 }
@@ -158,7 +157,7 @@ fn until_all_coordinators_are_upgraded_the_stored_bytes_are_those_of_the_former_
     meta.audit_last = AUDIT_MAX;
     world.put::<Meta>(&(), &meta);
     by(&mut world, "ada", rename(&material, "d"));
-    world.accept(Command::RaiseProtocol { protocol: protocol::GRANTS });
+    world.accept(Command::RaiseProtocol { protocol: since::GRANTS });
     delete_for_good(&mut world, &material, &node);
     let kept: Vec<_> = entries(&world, json!({ "object": "d" })).iter().map(|entry| entry.sequence).collect();
     assert_eq!(kept, [AUDIT_MAX + 2, AUDIT_MAX + 1, 2], "only the former version drops an entry");
@@ -260,7 +259,7 @@ fn an_upgraded_and_restored_log_verifies_until_any_entry_is_changed_removed_or_m
     let node = world.node("a", None);
     let add_entries = |world: &mut TestCluster| drop([5, 6].map(|size| by(world, "ada", create(size, 1, &node))));
     add_entries(&mut world);
-    world.accept(Command::RaiseProtocol { protocol: protocol::GRANTS });
+    world.accept(Command::RaiseProtocol { protocol: since::GRANTS });
     add_entries(&mut world);
     for _ in 0..2 {
         world.accept(Command::Audit(AuditCommand::ChainOlderEntries { older: older_entries(&world.view).unwrap() }));

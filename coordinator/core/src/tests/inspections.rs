@@ -2,10 +2,10 @@
 
 use super::support::*;
 use crate::{
-    cluster::records::Meta, command::Command, materials::records::PendingInspections,
+    cluster::records::Meta, command::Command, materials::records::PendingInspections, old_data::since,
     shares::slide_detection::is_known_slide, state::reader::TableReader as _,
 };
-use microtome_proto::{MaterialId, material::Content, protocol};
+use microtome_proto::{MaterialId, material::Content};
 
 fn found_image(id: &MaterialId, shows_tissue: Option<bool>) -> Command {
     let shows_tissue = Vec::from_iter(shows_tissue.map(|shows| (id.clone(), shows)));
@@ -43,12 +43,11 @@ fn a_policy_gives_out_what_a_node_has_found_to_be_tissue() {
 fn an_image_is_inspected_again_only_after_the_upgrade() {
     let (mut world, _, id) = TestCluster::replicated(3);
     let mut meta = world.view.get_record::<Meta>(&()).unwrap().unwrap();
-    meta.raised_to = protocol::RECOVERY;
+    meta.raised_to = since::RECOVERY;
     world.put::<Meta>(&(), &meta);
     world.accept(found_image(&id, None));
     assert!(!is_queued(&world, &id));
-    assert_eq!(found_image(&id, Some(true)).protocol(), protocol::GRANTS);
-    world.accept(Command::RaiseProtocol { protocol: protocol::GRANTS });
+    world.accept(Command::RaiseProtocol { protocol: since::GRANTS });
     world.accept(found_image(&id, Some(true)));
     assert_eq!(world.material(&id).shows_tissue, Some(true));
 }

@@ -14,6 +14,7 @@ use crate::{
     },
     command::Command,
     listing::records::{InScope, ScopesBuilt},
+    old_data::since::{CLUSTERED_IDS, RECOVERY},
     outcome::Outcome,
     runs::commands::NewRun,
     state::reader::TableReader as _,
@@ -22,7 +23,6 @@ use microtome_proto::{
     ClusterId, Generation, MaterialId, RunId,
     material::{Owner, StorageOptions},
     page::PageQuery,
-    protocol::{CLUSTERED_IDS, RECOVERY},
 };
 
 fn owner_named(name: &str) -> Owner {

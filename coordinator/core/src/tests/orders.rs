@@ -5,8 +5,7 @@ use crate::command::Command;
 use microtome_proto::{
     Generation, MaterialId, NodeId,
     internal::{Incoming, Order},
-    node::{NodeReport, Scheduling},
-    protocol::{self, PROTOCOL},
+    node::Scheduling,
 };
 
 /// Plans and applies, then returns each target node with its orders.
@@ -40,16 +39,13 @@ fn the_target_nodes_of_planned_commands_get_orders() {
 }
 
 #[test]
-fn an_older_node_keeps_an_unknown_upload() {
+fn a_node_keeps_an_unknown_upload() {
     let mut world = TestCluster::new();
     let n = world.nodes(1);
     let material = MaterialId::from_random(world.at(), 7);
     let upload = Incoming { material, generation: Generation(9), offset: 3, check: None };
-    for (protocol, orders) in [(PROTOCOL, 1), (protocol::RECOVERY - 1, 0)] {
-        let report = NodeReport { protocol, ..report(GIB) };
-        world.beat_with(&n[0], report, vec![upload.clone()], Vec::new());
-        assert_eq!(world.orders(&n[0]).len(), orders, "{protocol}");
-    }
+    world.beat_with(&n[0], report(GIB), vec![upload], Vec::new());
+    assert!(matches!(world.orders(&n[0])[..], [Order::Drop { keeps_upload: true, .. }]));
 }
 
 #[test]

@@ -17,6 +17,7 @@ use crate::{
         observations::{HeartbeatTimeouts, Observations},
         orders::{NodeOrders, orders},
     },
+    old_data::since::RECOVERY,
     outcome::Outcome,
     placement::{
         room::assigned_bytes,
@@ -37,7 +38,7 @@ use microtome_proto::{
     material::ReplicaState,
     node::{Availability, NodeReport},
     placement::PlacementStatus,
-    protocol::{PROTOCOL, RECOVERY},
+    protocol::PROTOCOL,
 };
 use std::{
     cell::{Cell, RefCell},

@@ -8,12 +8,10 @@ use crate::{
     },
     cluster::records::Meta,
     command::Command,
+    old_data::since::{ARRIVALS, GRANTS},
     state::{reader::TableReader as _, transaction::StateTransaction},
 };
-use microtome_proto::{
-    Code,
-    protocol::{ARRIVALS, GRANTS},
-};
+use microtome_proto::Code;
 
 #[test]
 fn the_upgrade_keeps_twins_apart_and_refuses_a_third() {

@@ -1,12 +1,13 @@
-//! Clusters with coordinators of mixed versions.
+//! The protocol of the cluster state.
 
 use super::support::*;
 use crate::{
     cluster::records::Meta,
     command::Command,
+    old_data::since::{CLUSTERED_IDS, FIRST},
     state::reader::{TableReader as _, stored_key, stored_record},
 };
-use microtome_proto::protocol::{CLUSTERED_IDS, FIRST, PIPELINES, PROTOCOL};
+use microtome_proto::protocol::PROTOCOL;
 
 #[test]
 fn commands_that_a_coordinator_does_not_support_are_not_planned() {
@@ -34,13 +35,13 @@ fn the_protocol_only_rises() {
     }
 }
 
-/// Older coordinators issue ids in the old format, and all must reach the same state.
+/// Later entries of an old log name files by these ids.
 #[test]
-fn ids_change_when_all_coordinators_know_the_new_ones() {
+fn an_old_log_gives_files_their_old_ids() {
     let mut world = TestCluster::new();
     let node = world.node("a", None);
     let mut meta = world.view.get_record::<Meta>(&()).unwrap().unwrap();
-    meta.raised_to = PIPELINES;
+    meta.raised_to = CLUSTERED_IDS - 1;
     let key = stored_key::<Meta>(&());
     world.view.insert(key.clone(), stored_record::<Meta>(&key, &meta).unwrap());
     let id_len = |world: &mut TestCluster| world.upload(5, 1, &node).0.as_str().len();

@@ -15,7 +15,6 @@ use crate::{
         background::records::{Failure, Job},
         cluster::records::Meta,
         command::Command,
-        compat::since,
         outcome::Outcome,
         state::reader::{StateError, StateReader, TableReader as _},
     },
@@ -38,9 +37,6 @@ pub(super) async fn report(control: &Control, group: &RaftGroup, cleanup: &Accou
     let mut timer = LeaderTimer::every(TICK, control, Job::upkeep("Looking for unused accounts"));
     let mut scanned_at: Option<Instant> = None;
     while timer.tick_in_charge(stop).await {
-        if group.protocol() < since::ACCOUNT_ACTIVITY {
-            continue;
-        }
         match group.read(is_activity_tracked) {
             Ok(true) => {}
             Ok(false) => {

@@ -25,7 +25,6 @@ use crate::{
         background::records::Job,
         cluster::records::Meta,
         command::Command,
-        compat::since,
         state::reader::{StateError, TableReader as _},
     },
 };
@@ -133,7 +132,7 @@ impl AlertMonitor {
                 .await
                 .map_err(|error| unreadable(&error))?,
         );
-        if commands.is_empty() || self.control.group.protocol() < since::ALERTS {
+        if commands.is_empty() {
             return Ok(status);
         }
         for command in &commands {

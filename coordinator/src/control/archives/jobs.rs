@@ -1,6 +1,6 @@
 //! Has a node bring one material's archived copies up to date, and records what it has found.
 
-use super::reads::fetch_if_upgraded;
+use crate::control::node_calls::fetch_json;
 use crate::{
     change_broadcast::ChangedObject,
     control::{Control, unreadable},
@@ -16,7 +16,7 @@ use crate::{
 };
 use microtome_proto::{
     Code, MaterialId, Problem,
-    internal::{ArchiveJob, ArchiveJobKind, ArchiveJobState, ArchiveLayout, ExpectedArchive, VersionedManifest},
+    internal::{ArchiveJob, ArchiveJobKind, ArchiveJobState, ExpectedArchive, VersionedManifest},
 };
 use parking_lot::Mutex;
 use reqwest::Method;
@@ -91,14 +91,12 @@ impl<'a> ArchiveKeeper<'a> {
             description,
         };
         let job = Box::new(ArchiveJob { manifest, kind, expected: self.expected(archive)? });
-        let method =
-            if is_write && job.expected.layout == ArchiveLayout::default() { Method::PUT } else { Method::POST };
         while control.stored::<Materials>(id)?.as_ref().is_some_and(is_wanted) {
             if control.group.leads_in_term().is_none() {
                 return Err(Problem::new(Code::Unavailable, "this coordinator is no longer the leader"));
             }
-            let request = control.archive_request(method.clone(), &node, &format!("{archive}/{id}")).json(&job);
-            match fetch_if_upgraded(request).await? {
+            let request = control.archive_request(Method::POST, &node, &format!("{archive}/{id}")).json(&job);
+            match fetch_json(request).await? {
                 ArchiveJobState::Running(percent) if is_write => {
                     control.observe(|observed| observed.archive_transfers.percent.insert(id.clone(), percent));
                     control.group.changes().publish([ChangedObject::Material(id.clone())]);

@@ -12,7 +12,6 @@ use crate::core::{
     archive::policy::{ArchivePolicy, find_unused},
     background::records::Job,
     command::Command,
-    compat::since,
 };
 use futures_util::future::{join, join_all};
 use jobs::ArchiveKeeper;
@@ -44,9 +43,6 @@ async fn archive_unused(control: &Control, policies: &[ArchivePolicy], stop: &Ca
     let mut timer = LeaderTimer::every(STEP_INTERVAL, control, Job::upkeep("Looking for files to archive"));
     let mut cursor = None;
     while timer.tick(stop).await {
-        if control.group.protocol() < since::ARCHIVES {
-            continue;
-        }
         let found = control.group.read(|view| find_unused(view, policies, Timestamp::now(), cursor.as_ref()));
         let commands;
         (commands, cursor) = timer.check(found).unwrap_or_default();

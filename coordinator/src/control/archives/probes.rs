@@ -1,6 +1,7 @@
 //! Has the nodes, in turn, check that each archive is the right one and takes writes.
 
-use super::{STEP_INTERVAL, jobs::ArchiveKeeper, reads::fetch_if_upgraded};
+use super::{STEP_INTERVAL, jobs::ArchiveKeeper};
+use crate::control::node_calls::fetch_json;
 use crate::{
     control::{Control, leader_timer::LeaderTimer, unreadable},
     core::{
@@ -11,7 +12,6 @@ use crate::{
             progress::LatestProbe,
         },
         background::records::{Job, JobKind},
-        compat::since,
         state::reader::TableReader as _,
     },
 };
@@ -47,7 +47,7 @@ impl Control {
         takes_over: bool,
     ) -> Result<ArchiveProbe, Problem> {
         let expected = ExpectedArchive { takes_over, ..self.expected_archive(&policy.name, policy.layout)? };
-        fetch_if_upgraded(self.archive_request(Method::POST, node, &policy.name).json(&expected)).await
+        fetch_json(self.archive_request(Method::POST, node, &policy.name).json(&expected)).await
     }
 }
 
@@ -76,9 +76,7 @@ impl ArchiveKeeper<'_> {
         let mut turn = 0;
         let mut due = Instant::now();
         while timer.tick(self.stop).await {
-            if self.control.group.protocol() < since::ARCHIVE_UPKEEP
-                || (Instant::now() < due && self.latest_probe(&policy.name).is_some())
-            {
+            if Instant::now() < due && self.latest_probe(&policy.name).is_some() {
                 continue;
             }
             self.control

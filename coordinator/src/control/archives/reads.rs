@@ -17,7 +17,6 @@ use microtome_proto::{
 };
 use rand::seq::IndexedRandom as _;
 use reqwest::{Method, RequestBuilder};
-use serde::de::DeserializeOwned;
 use std::time::Duration;
 
 /// Shorter than the time for which a follower waits for the leader.
@@ -54,12 +53,4 @@ impl Control {
         let path = format!("{archive}/{id}/{}", preview.as_str());
         send(self.archive_request(Method::GET, &self.any_node()?, &path)).await?.bytes().await.map_err(no_response)
     }
-}
-
-/// Sends a request for which older nodes have no route. They cause the error `upgrading`.
-pub(super) async fn fetch_if_upgraded<T: DeserializeOwned>(request: RequestBuilder) -> Result<T, Problem> {
-    fetch_json(request).await.map_err(|problem| match problem.code {
-        Code::MethodNotAllowed => Problem::new(Code::Upgrading, "a node has to be upgraded first"),
-        _ => problem,
-    })
 }

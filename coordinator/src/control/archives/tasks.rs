@@ -11,7 +11,6 @@ use crate::{
         },
         background::records::Job,
         cluster::records::Meta,
-        compat::since,
         materials::records::{ArchiveRecord, ArchiveStage, Materials},
         state::reader::{StateError, TableReader as _},
     },
@@ -104,7 +103,7 @@ impl ArchiveKeeper<'_> {
             control.observe(|observed| observed.archive_transfers.task_errors.remove(&id));
             return (id, RETRY_DELAYS.0);
         };
-        if matches!(code, Code::Upgrading | Code::Gone) {
+        if code == Code::Gone {
             tokio::time::sleep(RETRY_DELAYS.0).await;
             return (id, delay);
         }
@@ -126,7 +125,7 @@ impl ArchiveKeeper<'_> {
             .and_then(|record| Some((record.archive?, record.description_version)))
         {
             Some((ArchiveRecord { stage: ArchiveStage::Copying { .. }, .. }, _)) => self.write(id, &task.archive).await,
-            Some((copy, version)) if copy.is_verified && self.control.group.protocol() >= since::ARCHIVE_UPKEEP => {
+            Some((copy, version)) if copy.is_verified => {
                 match self.run_job(&task.archive, id, ArchiveJobKind::Describe).await? {
                     Some(_) => self.propose(ArchiveCommand::Described { material: id.clone(), version }).await,
                     None => Ok(()),

@@ -4,7 +4,6 @@ use crate::{
     control::provider_checks::groups_job,
     core::{
         accounts::{
-            preconditions::is_storable_email,
             provider_login::{ProviderLogin, first_team_named},
             records::Users,
             registration_and_removal_commands::ProviderUser,
@@ -19,6 +18,7 @@ use crate::{
 use microtome_proto::{
     Problem,
     account::TeamRole,
+    account::is_email,
     token::{Person, find_claim},
 };
 use serde_json::Value;
@@ -29,7 +29,7 @@ pub(super) async fn admit(app: &App, settings: &LoginProvider, stated: &Claims) 
     let claims = &stated.values;
     let Person { user, issuer, subject, name, display_name, email } = Person::from_claims(&settings.issuer, claims)
         .ok_or_else(|| forbidden("the identity provider names no subject"))?;
-    let email = email.filter(|email| is_storable_email(app.group.protocol(), email));
+    let email = email.filter(|email| is_email(email));
     let shown_name = name.clone();
     let note_refusal = |why: &str| {
         tracing::warn!(target: "audit", name = shown_name, why, "a login was refused");

@@ -6,7 +6,6 @@ use crate::{
         admission::records::SeenKeyPairs,
         audit::{records::AuditChain, views::AuditPager},
         command::{Actor, Command},
-        compat::since,
         materials::records::Materials,
         sources::records::Sources,
         state::reader::{StateError, StateReader, TableReader as _},
@@ -144,9 +143,6 @@ impl App {
     }
 
     async fn record_accesses(&self, mut accesses: Vec<DetailedAccess>) -> Result<(), Problem> {
-        if self.group.protocol() < since::AUDIT_CHAIN {
-            accesses.iter_mut().for_each(|access| access.part = None);
-        }
         let mut recent = self.recent_accesses.lock().await;
         accesses.retain(|access| !recent.contains_detailed(access));
         if !accesses.is_empty() {

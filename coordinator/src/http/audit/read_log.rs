@@ -7,7 +7,6 @@ use crate::{
             reads::{PLACE_SEPARATOR, REFUSE_LOGIN, Read},
         },
         command::{Actor, Command},
-        compat::since,
     },
     http::{App, Shared},
     raft::Leader,
@@ -156,9 +155,7 @@ impl App {
                 return Ok(());
             }
             match self.group.leader() {
-                Leader::Other(_, url) if self.group.protocol() >= since::RECORDED_READS => {
-                    self.hand_in(&url, &batch).await?;
-                }
+                Leader::Other(_, url) => self.hand_in(&url, &batch).await?,
                 _ => self.propose_reads(batch).await?,
             }
             self.reads.waiting.lock().drain(..len);
@@ -166,9 +163,7 @@ impl App {
     }
 
     async fn propose_reads(&self, reads: Vec<Read>) -> Result<(), Problem> {
-        if self.group.protocol() >= since::RECORDED_READS {
-            self.group.propose(Command::Audit(AuditCommand::RecordReads { reads })).await?.into_result()?;
-        }
+        self.group.propose(Command::Audit(AuditCommand::RecordReads { reads })).await?.into_result()?;
         Ok(())
     }
 

@@ -88,7 +88,7 @@ pub(crate) async fn create(
     }
     app.require_inputs_exist(&params.batch.inputs)?;
     let request = validate::idempotency_key(&headers)?;
-    let (owner, parent) = (caller.owner(), app.stored_parent(&caller)?);
+    let (owner, parent) = (caller.owner(), Box::new(app.parent(&caller)?));
     let command = PipelineCommand::Schedule { request, definition: Box::new(params), owner, parent, next_at };
     let Outcome::Schedule { schedule } = app.group.propose_by(by, Command::Pipeline(command)).await?.into_result()?
     else {

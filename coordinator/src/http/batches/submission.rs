@@ -45,7 +45,7 @@ pub(super) async fn submit(
         Some(class) => app.check_batch(&subject, &class.example_batch(&params)?),
         None => app.check_batch(&subject, &params),
     }?;
-    options.parent = app.stored_parent(caller)?;
+    options.parent = Box::new(app.parent(caller)?);
     let separate_outputs = if params.together { None } else { params.to.clone() };
     let inputs_per_run = params.group_size.unwrap_or(1).max(1);
     let first_inputs: Vec<_> = params.inputs.iter().step_by(inputs_per_run).cloned().collect();

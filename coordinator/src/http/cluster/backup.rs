@@ -2,10 +2,7 @@
 
 use crate::{
     backup::{self, BackupHeader},
-    core::{
-        alerts::commands::AlertCommand, cluster::records::Meta, command::Command, compat::since,
-        state::reader::TableReader as _,
-    },
+    core::{alerts::commands::AlertCommand, cluster::records::Meta, command::Command, state::reader::TableReader as _},
     http::{App, Shared, access::RequestActor},
 };
 use axum::{
@@ -71,10 +68,7 @@ pub(crate) async fn record_check(
     if let BackupCheck::Unreadable { cause } = &mut check {
         *cause = cause.replace(char::is_control, " ").chars().take(BACKUP_CAUSE_LEN_MAX).collect();
     }
-    // A backup during an upgrade must not wait for its end.
-    if app.group.protocol() >= since::BACKUP_CHECKS {
-        app.group.propose(Command::RecordBackupCheck { check }).await?.into_result()?;
-    }
+    app.group.propose(Command::RecordBackupCheck { check }).await?.into_result()?;
     Ok(StatusCode::NO_CONTENT)
 }
 

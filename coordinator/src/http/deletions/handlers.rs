@@ -3,7 +3,6 @@
 use crate::{
     core::{
         access::Subject,
-        accounts::commands::AccountCommand,
         command::{Actor, Command},
         deletions::{
             commands::{DeletionCommand, Way},
@@ -26,7 +25,6 @@ use microtome_proto::{
     CaseId, Code, DeletionId, MaterialId, Problem,
     deletion::{DELETION_HEADER, DeleteOptions, Deletion, DeletionStep, DeletionsQuery},
     page::{Page, PageQuery},
-    protocol::UNDO,
 };
 use microtome_server::{
     auth::Caller,
@@ -45,12 +43,7 @@ pub(crate) async fn delete_material(
     let way = way_of(options);
     let record = app.read_state(|view| view.get_record::<Materials>(&id))?;
     app.require_deletable(&id, record.as_ref(), &way)?;
-    let material = id.clone();
-    let command = if app.group.protocol() >= UNDO {
-        Command::Deletion(DeletionCommand::DeleteFile { material, way })
-    } else {
-        Command::DeleteMaterial { material }
-    };
+    let command = Command::Deletion(DeletionCommand::DeleteFile { material: id, way });
     let outcome = app.group.propose_by(by, command).await?.into_result()?;
     app.control.notify_nodes(record.iter().flat_map(|record| &record.replicas).map(|replica| &replica.node));
     Ok(accepted(outcome))
@@ -63,11 +56,7 @@ pub(crate) async fn delete_case(
     Path(case): Path<CaseId>,
     Query(options): Query<DeleteOptions>,
 ) -> Result<Response, Problem> {
-    let command = if app.group.protocol() >= UNDO {
-        Command::Deletion(DeletionCommand::DeleteCase { case, way: way_of(options) })
-    } else {
-        Command::Account(AccountCommand::DeleteCase { case })
-    };
+    let command = Command::Deletion(DeletionCommand::DeleteCase { case, way: way_of(options) });
     Ok(accepted(app.group.propose_by(by, command).await?.into_result()?))
 }
 

@@ -22,7 +22,6 @@ use microtome_proto::{
     Code, MaterialId, NodeId, Problem, Timestamp,
     deletion::{DeleteMaterials, DeleteOptions, DeletedMaterial},
     limits::PAGE_ITEMS_MAX,
-    protocol::UNDO,
 };
 use microtome_server::extract::{Json, Query};
 use std::{collections::BTreeSet, sync::Arc};
@@ -49,9 +48,6 @@ pub(super) async fn delete(
         return Err(bad_request(format!("{} files: at most {PAGE_ITEMS_MAX} at once", materials.len())));
     }
     app.group.linearize().await?;
-    if app.group.protocol() < UNDO {
-        return Err(Problem::new(Code::Upgrading, "until all coordinators are upgraded, files are deleted one by one"));
-    }
     let mut way = way_of(options);
     let examining = {
         let app = Arc::clone(&app);

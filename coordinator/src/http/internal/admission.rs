@@ -2,14 +2,7 @@
 
 use super::registration::KnownNode;
 use crate::{
-    core::{
-        admission::{
-            commands::AdmissionCommand,
-            records::CredentialRecord,
-            views::{SecretHolders, has_earlier_servers},
-        },
-        compat::since,
-    },
+    core::admission::{commands::AdmissionCommand, records::CredentialRecord},
     http::{App, Shared, validate},
 };
 use axum::extract::State;
@@ -17,14 +10,9 @@ use microtome_proto::{
     Code, Problem,
     admission::{AdmissionKey, Admits},
     internal::node_credentials::{AdmissionRequest, Admitted, key_hash},
-    node::Availability,
 };
 use microtome_server::extract::Json;
-use std::{collections::BTreeSet, sync::Arc, time::Duration};
-use tokio_util::sync::CancellationToken;
-
-/// Followers hear of no registration, so they have to look.
-const EARLIER_SERVERS_INTERVAL: Duration = Duration::from_millis(500);
+use std::collections::BTreeSet;
 
 pub(in crate::http) async fn admit(
     State(app): Shared,
@@ -49,7 +37,6 @@ pub(in crate::http) async fn admit(
         app.check_cluster_of(node).await?;
     }
     let key = key?;
-    app.require_node_credentials().await?;
     if let Some(known) = &known {
         app.require_member(&known.id)?;
     }
@@ -80,7 +67,7 @@ pub(in crate::http) async fn admit(
         ));
     }
     let credential = app.issue_credential(&registered.node, &request.keys).await?;
-    Ok(axum::Json(Admitted { registered, credential, has_earlier_nodes: app.auth.signs_for_earlier_servers() }))
+    Ok(axum::Json(Admitted { registered, credential, has_earlier_nodes: false }))
 }
 
 impl App {
@@ -103,8 +90,7 @@ impl App {
                     known.id, known.record.url
                 ),
             )),
-            Some(_) => Ok(key),
-            None => self.require_upgraded_nodes().map(|()| key),
+            _ => Ok(key),
         }
     }
 
@@ -123,7 +109,7 @@ impl App {
     ) -> CredentialRecord {
         let mut credential = match known {
             Some(KnownNode { credential: Some(before), .. }) => before.clone(),
-            // It has registered as earlier versions do, which takes the secret.
+            // It may be from a version that gave every node the secret.
             Some(_) => CredentialRecord { secret_ids: self.secret_ids().clone(), ..CredentialRecord::default() },
             None => CredentialRecord::default(),
         };
@@ -141,68 +127,7 @@ impl App {
         credential
     }
 
-    /// Fails with `conflict` during an upgrade, upon which a node with the secret registers as earlier versions do.
-    pub(in crate::http) async fn require_node_credentials(&self) -> Result<(), Problem> {
-        if self.group.protocol() < since::NODE_CREDENTIALS {
-            // A new cluster begins with the first protocol.
-            Box::pin(self.group.raise_protocol()).await;
-        }
-        if self.group.protocol() < since::NODE_CREDENTIALS {
-            return Err(Problem::new(
-                Code::Conflict,
-                "nodes get credentials of their own once all coordinators are upgraded",
-            ));
-        }
-        Ok(())
-    }
-
-    pub(super) fn require_upgraded_nodes(&self) -> Result<(), Problem> {
-        let now_ms = self.control.now_ms();
-        for node in self.secret_holders()?.earlier {
-            if self.control.observe(|observed| observed.heartbeats(&node, now_ms, self.control.timing()))
-                != Availability::Down
-            {
-                return Err(Problem::new(
-                    Code::Conflict,
-                    format!(
-                        "{node} is of an earlier version, and serves only nodes that have the secret: upgrade it first"
-                    ),
-                ));
-            }
-        }
-        Ok(())
-    }
-
     pub(in crate::http) const fn secret_ids(&self) -> &BTreeSet<String> {
         &self.config.alerts.protection.secret_ids
-    }
-
-    pub(super) fn secret_holders(&self) -> Result<SecretHolders, Problem> {
-        self.read_state(|view| SecretHolders::read(view, self.secret_ids()))
-    }
-
-    pub(crate) fn note_earlier_servers(&self) {
-        // An older finding must not overwrite a newer one.
-        static TURN: parking_lot::Mutex<()> = parking_lot::Mutex::new(());
-        let _turn = TURN.lock();
-        if self.auth.is_on()
-            && let Ok(exist) = self.read_state(|view| has_earlier_servers(view, self.secret_ids()))
-        {
-            self.auth.set_earlier_servers(exist);
-        }
-    }
-
-    pub(crate) async fn follow_earlier_servers(self: Arc<Self>, stop: CancellationToken) {
-        let mut applied = self.group.applied();
-        let follow = async {
-            loop {
-                tokio::time::sleep(EARLIER_SERVERS_INTERVAL).await;
-                self.note_earlier_servers();
-                if applied.changed().await.is_err() {
-                    return;
-                }
-            }
-        };
-        stop.run_until_cancelled(follow).await;
     }
 }

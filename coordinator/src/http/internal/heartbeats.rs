@@ -10,7 +10,6 @@ use crate::{
     core::{
         cluster::records::{Meta, awaits_review, bandwidth},
         command::Command,
-        compat::since,
         nodes::orders::{NodeOrders, lacks_assigned_upload, orders},
         placement::room::assigned_bytes,
         recovery::{commands::RecoveryCommand, descriptions, review},
@@ -46,6 +45,8 @@ pub(in crate::http) async fn heartbeat(
         app.control.await_registration();
     }
     let record = app.require_member(&id)?;
+    // An old node may have kept running while the coordinators were upgraded.
+    app.check_protocol_of(&record.name, &beat.report)?;
     if record.instance != beat.instance {
         return Err(Problem::new(Code::WrongCluster, format!("{id} is another node's id")));
     }
@@ -101,7 +102,6 @@ pub(in crate::http) async fn heartbeat(
     };
     let added = HeartbeatAdditions {
         keys_digest: app.keys_digest(),
-        has_earlier_nodes: app.auth.signs_for_earlier_servers(),
         is_standby: app.read_state(is_standby)?,
         urls: if wants_urls { Some(app.server_urls(&id)?) } else { None },
     };
@@ -122,7 +122,7 @@ impl App {
             node_applied > *self.group.applied().borrow() && !meta.was_restored_recently(Timestamp::now());
         let lacks_change =
             self.read_state(|view| last_change.map_or(Ok(false), |mark| review::has_gone_back(view, &meta, mark)))?;
-        if !(lacks_entries || lacks_change) || meta.protocol() < since::RESTORES {
+        if !(lacks_entries || lacks_change) {
             return Ok(());
         }
         tracing::warn!(%node, "a node has seen a newer cluster state: this one was restored from an older copy");

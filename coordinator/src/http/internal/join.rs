@@ -9,7 +9,6 @@ use crate::{
     core::{
         admission::commands::AdmissionCommand,
         command::{Actor, Command},
-        compat::since,
     },
     http::{App, Shared},
     join::{self, AUTHORITIES_PATH, JOIN_PATH, JoinGrant, JoinRequest, Wants},
@@ -66,7 +65,6 @@ async fn grant(
     app.ready().map_err(|reason| Problem::new(Code::NotReady, reason))?;
     let used = JoinTokenUse { key, wants: request.wants, address: address.to_string() };
     let admission_key = match app.group.leader() {
-        _ if request.wants != Wants::AdmissionKey && app.group.protocol() < since::NODE_CREDENTIALS => None,
         Leader::Other(_, url) => {
             let call =
                 app.group.peers().call_coordinator(reqwest::Method::POST, &format!("{url}/internal/v1/join/uses"));
@@ -111,7 +109,6 @@ pub(in crate::http) async fn record_use(
             app.group.propose_by(by, command).await?.into_result()?;
         }
         Wants::AdmissionKey => {
-            app.require_upgraded_nodes()?;
             let mut request = CreateAdmissionKey::default();
             request.label = Some(format!("from {}", key.id));
             return Ok(axum::Json(app.create_admission_key(by, request).await?.key.map(|key| key.0)));

@@ -4,7 +4,6 @@ use crate::{
     core::{
         access::{Action, Resource, Subject},
         admission::records::NodeCredentials,
-        compat::since,
         materials::records::Materials,
         runs::records::Runs,
     },
@@ -128,9 +127,6 @@ impl App {
     }
 
     pub(super) fn keys_digest(&self) -> Option<String> {
-        if self.group.protocol() < since::NODE_CREDENTIALS {
-            return None;
-        }
         Some(key_hash(&self.auth.public_keys()?))
     }
 

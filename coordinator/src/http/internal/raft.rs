@@ -60,7 +60,8 @@ async fn status(
         app.group.note_caller(query.of, url);
     }
     if query.confirm {
-        app.group.linearize().await?;
+        // The migration may be waiting for this very caller.
+        app.group.confirm_lead().await?;
     }
     Ok(axum::Json(app.group.status(query.of).await))
 }
@@ -149,11 +150,12 @@ impl App {
             tracing::warn!(detail, "rejected a coordinator with a different state");
             return Err(Problem::new(Code::WrongCluster, detail));
         }
-        let theirs =
-            text(PROTOCOL).and_then(|protocol| protocol.parse().ok()).unwrap_or_else(protocol::default_version);
-        let ours = self.group.peers().protocol;
-        if !protocol::work_together(theirs, ours) {
-            let detail = format!("coordinator {own} speaks protocol {ours}, the sender {theirs}");
+        let theirs = match text(PROTOCOL).and_then(|protocol| protocol.parse().ok()) {
+            // Whether it is older still shows in its status, which keeps the protocol from being raised.
+            Some(protocol::STATED_BY_0_9) => protocol::OLDEST_SUPPORTED,
+            stated => stated.unwrap_or_default(),
+        };
+        if let Some(detail) = protocol::refusal("the sender", theirs, self.group.peers().protocol) {
             tracing::warn!(detail, "rejected a coordinator with an incompatible version");
             return Err(Problem::new(Code::VersionGap, detail));
         }

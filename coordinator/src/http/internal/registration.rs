@@ -21,22 +21,20 @@ use microtome_proto::{
     ClusterId, Code, NodeId, Problem, Timestamp,
     internal::{Register, Registered},
     limits::LABELS_MAX,
+    node::NodeReport,
     protocol,
 };
 use microtome_server::extract::Json;
 
-/// `POST /internal/v1/nodes`, for clusters without authentication and for nodes of earlier versions.
+/// `POST /internal/v1/nodes`, for clusters without authentication .
 pub(in crate::http) async fn register(
     State(app): Shared,
     Json(node): Json<Register>,
 ) -> Result<axum::Json<Registered>, Problem> {
     app.check_cluster_of(&node).await?;
-    if app.auth.is_on()
-        && let Some(other) = app.secret_holders()?.without.first()
-    {
-        let detail =
-            format!("node {} cannot exchange replicas with {other}, which has no secret: upgrade it", node.name);
-        return Err(Problem::new(Code::VersionGap, detail));
+    if app.auth.is_on() {
+        let detail = format!("this cluster has authentication, so node {} must ask for its admission", node.name);
+        return Err(Problem::new(Code::Forbidden, detail));
     }
     app.check_identity(&node, None).await?;
     let forget = match app.known_node(&node.instance)? {
@@ -58,12 +56,7 @@ impl App {
     /// Rejects a node that is malformed, of an incompatible version or of another cluster.
     pub(super) async fn check_cluster_of(&self, node: &Register) -> Result<(), Problem> {
         check_registration(node)?;
-        let own_protocol = self.group.peers().protocol;
-        if !protocol::work_together(node.protocol, own_protocol) {
-            let detail =
-                format!("node {} speaks protocol {}, the coordinators {own_protocol}", node.name, node.protocol);
-            return Err(Problem::new(Code::VersionGap, detail));
-        }
+        self.check_protocol_of(&node.name, &node.report)?;
         self.group.linearize().await?;
         let own = self.cluster_id().inspect_err(|problem| {
             if let (Code::NotReady, Some(other)) = (problem.code, &node.cluster) {
@@ -76,6 +69,13 @@ impl App {
             return Err(Problem::new(Code::WrongCluster, detail));
         }
         Ok(())
+    }
+
+    pub(super) fn check_protocol_of(&self, name: &str, report: &NodeReport) -> Result<(), Problem> {
+        match protocol::refusal(&format!("node {name}"), report.protocol, self.group.peers().protocol) {
+            Some(detail) => Err(Problem::new(Code::VersionGap, detail)),
+            None => Ok(()),
+        }
     }
 
     pub(super) fn known_node(&self, instance: &String) -> Result<Option<KnownNode>, Problem> {
@@ -105,7 +105,6 @@ impl App {
         let Some(KnownNode { id, .. }) = self.known_node(&node.instance)? else {
             return Err(Problem::new(Code::Internal, "a command returned an unexpected outcome"));
         };
-        self.note_earlier_servers();
         let now_ms = self.control.now_ms();
         self.public_urls.invalidate();
         self.control.observe(|observed| {
@@ -118,7 +117,7 @@ impl App {
             cluster: self.cluster_id()?,
             heartbeat_ms: self.config.heartbeat_ms,
             coordinators: self.group.urls(),
-            protocol: protocol::for_handshake(self.group.peers().protocol),
+            protocol: self.group.peers().protocol,
             warning,
         })
     }

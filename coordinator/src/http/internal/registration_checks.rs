@@ -50,8 +50,8 @@ enum IdentityClaim {
 }
 
 impl App {
-    /// Rejects a node that is unreachable at its address or whose identity is in use. Nodes older than
-    /// [`microtome_proto::protocol::RECOVERY`] cannot be probed.
+    /// Rejects a node that is unreachable at its address or whose identity is in use.  One that names no start of its
+    /// process cannot be probed.
     pub(super) async fn check_identity(
         &self,
         node: &Register,

@@ -4,7 +4,6 @@ use super::truncate_reason;
 use crate::{
     core::{
         command::Command,
-        compat::since,
         retention::{commands::RetentionCommand, idle_expiry},
     },
     http::{App, Shared, validate},
@@ -40,11 +39,6 @@ pub(in crate::http) async fn replicas(
 }
 
 async fn record(app: &App, node: NodeId, material: MaterialId, report: ReplicaReport) -> Result<(), Problem> {
-    if matches!(report, ReplicaReport::Checked { .. }) && app.group.protocol() < since::CHECK_RESULTS {
-        // Not all coordinators support this command yet. After an error the node would retry, and every report restarts
-        // its inventory.
-        return Ok(());
-    }
     app.control.invalidate_inventory(&node).await;
     let command = match report {
         ReplicaReport::Verified { generation, size, blake3 } => {
@@ -74,9 +68,7 @@ async fn record(app: &App, node: NodeId, material: MaterialId, report: ReplicaRe
         ReplicaReport::Refused { generation, reason } => {
             let reason = truncate_reason(reason);
             tracing::info!(%material, %node, reason, "a node's check rejected an upload");
-            // Coordinators of the previous version do not send this notification.
-            let reason = Some(reason).filter(|_| app.group.protocol() >= since::REJECTION_NOTICES);
-            Command::Retention(RetentionCommand::RejectUpload { material, node, generation, reason })
+            Command::Retention(RetentionCommand::RejectUpload { material, node, generation, reason: Some(reason) })
         }
         ReplicaReport::Checked { generation, result } => {
             let result = CheckResult {

@@ -7,7 +7,6 @@ use crate::{
         arrivals::commands::ArrivalCommand,
         arrivals::{records::Address, repeats::Delivery, views::original_id},
         command::Command,
-        compat::since,
         materials::{
             dedup::{DedupQuery, find_duplicate},
             records::{MaterialRecord, Materials},
@@ -23,19 +22,18 @@ use microtome_proto::{
     limits::SLIDE_PARTS_MAX,
     material::{Condition, CreateMaterial, CreateMaterialAdditions, StorageOptions},
     media_type::is_slide_archive,
-    protocol::UNDO,
     site::REPLICATED_FROM,
 };
 
 impl App {
-    /// Validates what a request says about the file's past. Coordinators of the previous version would not store it.
+    /// Validates what a request says about the file's past.
     pub(crate) fn add_lineage(
         &self,
         params: &CreateMaterial,
         added: CreateMaterialAdditions,
         details: &mut UploadDetails,
     ) -> Result<(), Problem> {
-        if self.group.protocol() < since::LINEAGES || params.origin.is_some() {
+        if params.origin.is_some() {
             return Ok(());
         }
         if added.parts.len() > SLIDE_PARTS_MAX {
@@ -103,7 +101,6 @@ impl App {
             self.set_population(details.by.clone(), &id, population).await?;
         }
         if corrects_metadata(params, details, &record)
-            && self.group.protocol() >= UNDO
             && self.may(subject, Action::Change, Resource::Material(&id, &record))?
         {
             let command = ArrivalCommand::Restate { material: id.clone(), metadata: details.terms.metadata.clone() };
@@ -162,7 +159,6 @@ impl App {
         if let Some((id, record)) = self.read_local(|snapshot| snapshot.under_key(space, key))?
             && record.spec.owner == spec.owner
             && record.is_current_upload()
-            && self.group.protocol() >= since::LINEAGES
             && !self.read_local(|snapshot| snapshot.is_present(&id, &record))?
         {
             spec.terms.condition = Some(Condition::AnyOf(Vec::from_iter(record.blake3.clone())));

@@ -7,7 +7,6 @@ use crate::{
         access::{Action, Subject},
         arrivals::views::original_id,
         command::{Actor, Command},
-        compat::since,
         materials::{
             lineage::{Lineage, Via},
             records::Materials,
@@ -251,8 +250,7 @@ impl App {
     /// Returns the notification address in an uploader's token, if it is an allowed recipient.
     pub(crate) fn notification_address(&self, caller: &Caller) -> Option<String> {
         let to = caller.bearer().and_then(|bearer| bearer.email.as_ref()).map(|email| format!("mailto:{email}"))?;
-        let is_supported = self.group.protocol() >= since::REJECTION_NOTICES;
-        (is_supported && self.check_notify(std::slice::from_ref(&to)).is_ok()).then_some(to)
+        self.check_notify(std::slice::from_ref(&to)).is_ok().then_some(to)
     }
 
     /// Validates the request and creates the material.
@@ -349,9 +347,7 @@ impl App {
             owner: details.owner.clone(),
             terms: details.terms.clone(),
             notify: details.notify.clone(),
-
-            // Coordinators of the previous version would not store it.
-            lineage: if self.group.protocol() >= since::LINEAGES { details.lineage.clone() } else { Box::default() },
+            lineage: details.lineage.clone(),
         })
     }
 }

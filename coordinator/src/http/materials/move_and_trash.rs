@@ -3,7 +3,6 @@
 use crate::{
     core::{
         access::{Action, Place, Resource, Subject},
-        cluster::records::has_grants,
         command::Command,
         materials::records::Materials,
         results::dependents::Dependents,
@@ -82,10 +81,8 @@ pub(super) async fn count_results(
 ) -> Result<axum::Json<ResultCounts>, Problem> {
     app.material(&id).await?;
     let counts = app.scan(move |snapshot| match snapshot.view.get_record::<Materials>(&id)? {
-        Some(record) if has_grants(snapshot.view)? => {
-            Ok(Dependents::of(snapshot.view, &id, &record)?.counts(Timestamp::now()))
-        }
-        _ => Ok(ResultCounts::default()),
+        Some(record) => Ok(Dependents::of(snapshot.view, &id, &record)?.counts(Timestamp::now())),
+        None => Ok(ResultCounts::default()),
     });
     counts.await.map(axum::Json)
 }

@@ -5,8 +5,6 @@ use crate::{
         access::{Action, Resource, Subject},
         accounts::records::Cases,
         arrivals::views::slide_with_part,
-        cluster::records::has_grants,
-        compat::since,
         materials::records::Materials,
         runs::records::Runs,
         spaces::records::{FilesByKey, space_or_default},
@@ -99,8 +97,7 @@ impl App {
             case: params.case.clone(),
             expires_at: params.expires_in_s.or(expires_in_s).map(ends_at),
             idle_s: params.idle_expires_in_s.or(idle_s),
-            // Coordinators of the previous version would not store it.
-            metadata: if self.group.protocol() >= since::METADATA { metadata } else { BTreeMap::new() },
+            metadata,
         })
     }
 
@@ -128,7 +125,7 @@ impl App {
             return Ok((run.owner.clone(), options));
         }
         self.read_state(|view| {
-            let goes_with_input = run.has_dependent_results() && has_grants(view)?;
+            let goes_with_input = run.has_dependent_results();
             let Some(id) = run.inputs.into_iter().next() else { return Ok((run.owner, StorageOptions::default())) };
             let Some(input) = view.get_record::<Materials>(&id)? else { return Ok(Default::default()) };
             let mut storage_options = StorageOptions { condition: None, metadata: BTreeMap::new(), ..input.spec.terms };

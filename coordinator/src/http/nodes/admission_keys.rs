@@ -116,7 +116,6 @@ impl App {
         if !(1..=ADMISSION_KEY_S_MAX).contains(&seconds) {
             return Err(validate::bad_request("a key lasts from a second to 3650 days"));
         }
-        self.require_node_credentials().await?;
         let authorities = authorities(State(Arc::clone(self))).await?;
         let mut token = match request.admits {
             Admits::Servers => JoinToken::issue(secret, &authorities, now_s()),

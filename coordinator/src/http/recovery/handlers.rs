@@ -5,7 +5,6 @@ use crate::{
     control::{account_maintenance::sync_revoked, unknown_replicas::RecoveryAction},
     core::{
         access::{Action, Subject},
-        cluster::records::has_grants,
         command::Command,
         materials::records::Materials,
         recovery::{commands::RecoveryCommand, descriptions, review::restore_state},
@@ -84,13 +83,7 @@ pub(crate) async fn descriptions(
         if !app.control.observe(|observed| observed.unsigned.has(id, node.as_str()))
             && let Some(record) = app.read_state(|view| view.get_record::<Materials>(id))?
         {
-            // Without versions, the release of a hold could not outvote the hold.
-            let description = if app.read_state(|view| has_grants(view))? {
-                app.control.signed_description(id, &record)?
-            } else {
-                record.description().into()
-            };
-            present.push((id.clone(), description));
+            present.push((id.clone(), app.control.signed_description(id, &record)?));
         }
     }
     Ok(axum::Json(present))

@@ -76,7 +76,7 @@ fn route_in(app: &App, answer: &Response) -> Option<Route> {
             let others = holders.to_str().ok()?.split_whitespace().filter(|node| *node != server);
             [server].into_iter().chain(others).map(str::to_owned).collect()
         }
-        // The leader is of an earlier version.
+        // Only a redirect to a replica names other nodes.
         None => vec![members::find(app, server)?],
     };
     Some(Route { nodes, path: path.to_owned() })

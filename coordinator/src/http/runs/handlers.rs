@@ -121,7 +121,7 @@ pub(crate) async fn create(
         priority: params.priority,
         notify: params.notify,
         to,
-        parent: app.stored_parent(&caller)?,
+        parent: Box::new(app.parent(&caller)?),
         ..options
     };
     app.require(&subject, Action::Analyse, Resource::Work(&params.inputs, &options))?;

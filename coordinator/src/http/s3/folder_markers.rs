@@ -3,7 +3,6 @@
 use super::{Bucket, S3Result, objects::ListedRange};
 use crate::{
     core::{
-        compat::since,
         s3::{commands::S3Command, records::FolderMarkers},
         state::{key_encoding, reader::TableReader as _},
     },
@@ -31,8 +30,7 @@ impl Bucket<'_> {
                 );
             }
         };
-        // The log decides between two writers at once, unless a coordinator is too old for that.
-        let existed = if self.app.group.protocol() >= since::CONDITIONAL_MARKERS { existed } else { None };
+        // The log decides between two writers at once.
         self.propose(S3Command::MarkFolder { space: self.space.clone(), key: key.to_owned(), exists, existed }).await
     }
 

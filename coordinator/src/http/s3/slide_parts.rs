@@ -1,12 +1,9 @@
 //! Serves the files of a slide under their own paths. The slide itself is one object, and a node knows what is in it.
 
 use super::{Bucket, S3Result, objects::ListedRange};
-use crate::{
-    control::node_calls::fetch_json,
-    core::{compat::since, shares::file_tree::Found, state::reader::StateError},
-};
+use crate::{control::node_calls::fetch_json, core::shares::file_tree::Found};
 use microtome_proto::{
-    Code, Extended, MaterialId, Problem,
+    Extended, MaterialId, Problem,
     arrival::{own_path, part_paths},
     internal::{S3Listing, S3Object, S3ObjectAdditions},
 };
@@ -83,7 +80,6 @@ impl Bucket<'_> {
     }
 
     async fn files_of(&self, (id, record): &Found) -> Result<SlideFiles, Problem> {
-        self.require_upgraded_nodes()?;
         if record.is_only_in_archive() {
             return Err(self.app.restore_for_reading(id).await);
         }
@@ -98,23 +94,5 @@ impl Bucket<'_> {
         recent.push_front((id.clone(), Arc::clone(&files)));
         recent.truncate(CACHED_SLIDES_MAX);
         Ok(files)
-    }
-
-    /// An older node would serve the start of the archive instead of the file.
-    fn require_upgraded_nodes(&self) -> Result<(), Problem> {
-        let has_older = self.app.read_local(|snapshot| {
-            let statuses = snapshot.statuses()?;
-            let mut running = statuses.iter().filter(|(_, status)| status.counts());
-            Ok::<_, StateError>(
-                running.any(|(_, status)| status.observation.is_none_or(|seen| seen.report.protocol < since::LINEAGES)),
-            )
-        })?;
-        if has_older {
-            return Err(Problem::new(
-                Code::Upgrading,
-                "S3 serves the single files of a slide once all nodes are known to be upgraded",
-            ));
-        }
-        Ok(())
     }
 }

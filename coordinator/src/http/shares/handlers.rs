@@ -151,7 +151,7 @@ impl App {
             created_at,
             expires_at: self.parent(caller)?.ends_at.map_or(wanted, |end| end.min(wanted)),
             used_at: None,
-            parent: *self.stored_parent(caller)?,
+            parent: self.parent(caller)?,
             is_guest_link: false,
             consultation: None,
         })

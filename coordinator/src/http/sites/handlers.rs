@@ -4,7 +4,6 @@ use crate::{
     core::{
         access::{Action, Resource, Subject},
         command::Command,
-        compat::since,
         second_sites::{
             commands::SiteCommand,
             conflicts::Conflicts,
@@ -59,12 +58,8 @@ pub(super) async fn report(
     RequestActor(by): RequestActor,
     Json(Extended { base: mut report, added, .. }): Json<Extended<SiteReport, SiteAdditions>>,
 ) -> Result<StatusCode, Problem> {
-    let mut finding = None;
-    if app.group.protocol() >= since::STANDBYS
-        && let Some(text) = added.finding
-    {
-        finding = Some(text.replace(char::is_control, " ").chars().take(FINDING_CHARS_MAX).collect());
-    }
+    let finding =
+        added.finding.map(|text| text.replace(char::is_control, " ").chars().take(FINDING_CHARS_MAX).collect());
     let id = allowed_id(&app, &caller, &subject, &mut report.link).await?;
     app.group.propose_by(by, Command::Site(SiteCommand::Report { id, report, finding })).await?.into_result()?;
     Ok(StatusCode::NO_CONTENT)

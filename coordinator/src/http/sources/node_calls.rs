@@ -2,7 +2,6 @@
 
 use crate::{
     core::{
-        compat::since,
         materials::records::Materials,
         sources::{
             commands::SourceCommand,
@@ -104,7 +103,7 @@ async fn follow_configuration(app: &App, sources: &BTreeMap<String, SourceRecord
 
 async fn poll(app: &App, node: &NodeId, mut seen: BTreeMap<String, Reach>) -> Result<Vec<SourceOrder>, Problem> {
     let sources = app.read_state(|view| view.scan_records::<Sources>(&[], None).collect())?;
-    if app.group.protocol() >= since::SOURCES && !app.read_state(is_standby)? {
+    if !app.read_state(is_standby)? {
         follow_configuration(app, &sources).await?;
     }
     app.control.observe(|observed| {
@@ -158,10 +157,6 @@ async fn upkeep(app: &App, node: NodeId, space: String, step: Upkeep) -> Result<
             app.scan(move |snapshot| source.due(snapshot.view, &space, now, FileTask::Sample, after)).await.map(json)
         }
         Upkeep::Due { task, after } => app.read_state(|view| source.due(view, &space, now, task, after)).map(json),
-        Upkeep::Unchecked { are_wanted, after } => {
-            let task = if are_wanted { FileTask::HashWanted } else { FileTask::Hash };
-            app.read_state(|view| source.due(view, &space, now, task, after)).map(json)
-        }
         Upkeep::Sampled(files) => app.change_source(None, &space, SourceCommand::Sampled(files)).await.map(json),
         Upkeep::Record { revision, changes } => {
             for change in &changes {

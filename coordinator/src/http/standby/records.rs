@@ -6,7 +6,6 @@ use crate::{
         accounts::commands::AccountCommand,
         cluster::records::Meta,
         command::Command,
-        compat::since,
         standby::{
             commands::{CopyTerms, StandbyCommand},
             pages::{Position, RecordPage},
@@ -56,9 +55,6 @@ pub(super) async fn read(
 ) -> Result<Response, Problem> {
     require_encryption(&app, &request).await?;
     app.group.linearize().await?;
-    if app.group.protocol() < since::STANDBYS {
-        return Err(Problem::new(Code::Upgrading, "all coordinators must be upgraded before a standby can be used"));
-    }
     let from: Position = serde_json::from_str(&query.position.unwrap_or_default()).unwrap_or_default();
     let page =
         app.read_with_journal(move |view, journal| RecordPage::read(view, journal, &from, Timestamp::now())).await?;

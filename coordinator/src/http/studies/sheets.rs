@@ -27,7 +27,6 @@ use microtome_proto::{
     MaterialId, Problem, Timestamp,
     attributes::AttributeChanges,
     columns::ColumnDescription,
-    protocol::UNDO,
     search::MaterialKind,
     selection::Selection,
     sheet::{AttachOptions, AttachReport},
@@ -93,8 +92,7 @@ impl Attachment {
         let _turn = self.app.spool.turn.lock().await;
         let selected = self.select().await?;
         let all = self.app.select_places(&self.caller, &self.selection).await?;
-        // While servers of an earlier version are at work, a sheet is attached as they do it.
-        let sheet = if self.app.group.protocol() >= UNDO { Some(Timestamp::now()) } else { None };
+        let sheet = Timestamp::now();
         let own = Arc::clone(&self);
         let Planned { sheet: mut plan, changes, descriptions } =
             compute(move || own.plan(file, selected, &all, sheet)).await?;
@@ -104,7 +102,7 @@ impl Attachment {
         }
         self.app.describe_columns(self.by.as_ref(), descriptions).await?;
         let mut writer = AttributeWriter::new(&self.app, &self.caller, self.by.clone(), &plan.report.columns);
-        writer.sheet = sheet;
+        writer.sheet = Some(sheet);
         for (done, (id, assignment)) in changes.iter().enumerate() {
             writer.add(id.clone(), plan.values(*assignment)).await?;
             self.progress.send_replace(0.5 + done as f64 / changes.len() as f64 / 2.0);
@@ -125,7 +123,7 @@ impl Attachment {
         file: SpooledFile,
         mut selected: Selected,
         all: &Selected,
-        sheet: Option<Timestamp>,
+        sheet: Timestamp,
     ) -> Result<Planned, Problem> {
         selected.sort_by_path();
         let targets: Vec<_> = selected.files.iter().map(target).collect();
@@ -154,18 +152,11 @@ impl Attachment {
         plan.report.changes = counts;
         let written: Vec<_> = changes.iter().map(|(_, assignment)| *assignment).collect();
         plan.report.overwritten = plan.overwritten(&written, &targets, &stored);
-        let mut descriptions = Vec::new();
-        if sheet.is_some() {
-            descriptions = describe(&mut plan, &accepted, &selected, all);
-            // A sheet that changes nothing leaves the one before it to be undone.
-            let changed: BTreeSet<_> = written.iter().map(|it| selected.files[it.target].place()).collect();
-            for command in descriptions.iter_mut().filter(|command| changed.contains(&command.place)) {
-                command.sheet = sheet;
-            }
-        } else {
-            plan.report
-                .notes
-                .push("the columns get no types, and there is no undo, until all servers are upgraded".to_owned());
+        let mut descriptions = describe(&mut plan, &accepted, &selected, all);
+        // A sheet that changes nothing leaves the one before it to be undone.
+        let changed: BTreeSet<_> = written.iter().map(|it| selected.files[it.target].place()).collect();
+        for command in descriptions.iter_mut().filter(|command| changed.contains(&command.place)) {
+            command.sheet = Some(sheet);
         }
         // The report can then tell stored values, also in a dry run.
         if plan.report.attribute.is_some() || plan.report.columns.iter().any(|name| all.has_attribute(name)) {

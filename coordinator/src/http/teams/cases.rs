@@ -5,7 +5,6 @@ use crate::{
         access::{Action, Resource, Subject},
         accounts::commands::{AccountCommand, CaseChanges, NewCase},
         command::Command,
-        compat::since,
         outcome::Outcome,
         versions::Edited,
         worklist::views::may_describe,
@@ -77,7 +76,7 @@ pub(crate) async fn create(
     app.group.linearize().await?;
     app.require(&subject, Action::Upload, Resource::Team(&params.team))?;
     let command = AccountCommand::CreateCase(NewCase {
-        identity: if app.group.protocol() >= since::LINEAGES { added.identity } else { None },
+        identity: added.identity,
         request: validate::idempotency_key(&headers)?,
         team: params.team,
         name: params.name,

@@ -5,7 +5,6 @@ use crate::{
     core::{
         access::{Action, Resource, Subject},
         command::Command,
-        compat::since,
         outcome::Outcome,
         pipelines::{
             admission::check_space_limits,
@@ -41,8 +40,7 @@ pub(super) async fn create(
 ) -> JsonResult {
     // Generated clients send null for fields that are not set.
     let body = super::views::without_nulls(body);
-    let unused_task_fields =
-        if app.group.protocol() >= since::UNUSED_TASK_FIELDS { unused_fields(&body) } else { Vec::new() };
+    let unused_task_fields = unused_fields(&body);
     let task = serde_json::from_value::<Task>(body);
     let task = task.map_err(|error| bad_request(format!("this is not a task: {error}")))?;
     task.check().map_err(bad_request)?;
@@ -64,7 +62,7 @@ pub(super) async fn create(
     let options = RunOptions {
         task: Some(Box::new(accepted)),
         unused_task_fields,
-        parent: app.stored_parent(&caller)?,
+        parent: Box::new(app.parent(&caller)?),
         ..options
     };
     app.require(&subject, Action::Analyse, Resource::Work(&inputs, &options))?;

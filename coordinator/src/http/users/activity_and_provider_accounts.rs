@@ -5,18 +5,17 @@ use crate::{
     core::{
         accounts::{
             commands::AccountCommand,
-            preconditions::is_storable_email,
             records::{ProviderRights, UserRecord, Users},
             registration_and_removal_commands::{ProviderUser, UserLifecycleCommand},
         },
         command::Command,
-        compat::since,
         state::reader::TableReader as _,
     },
     http::App,
 };
 use microtome_proto::{
     Problem, Timestamp, UserId,
+    account::is_email,
     token::{Bearer, Person, Role},
 };
 use microtome_server::auth::Caller;
@@ -47,9 +46,6 @@ impl App {
             },
             _ => return Ok(()),
         };
-        if self.group.protocol() < since::ACCOUNT_ACTIVITY {
-            return Ok(());
-        }
         let record = self.read_state(|view| view.get_record::<Users>(&user))?;
         let Some(person) = &bearer.person else {
             if record.is_some_and(|record| is_activity_stale(&record)) {
@@ -58,17 +54,10 @@ impl App {
             return Ok(());
         };
         let stored = record.as_ref().and_then(|record| record.identity.as_ref()?.rights.as_ref());
-        let rights = (self.group.protocol() >= since::PROVIDER_RIGHTS).then(|| newest_rights(bearer, stored));
-        let has_new_rights = rights.as_ref().map(|new| (new.administrator, &new.space))
-            != stored.map(|old| (old.administrator, &old.space));
-        let command = || {
-            UserLifecycleCommand::SyncProviderUser(Box::new(provider_user(
-                self.group.protocol(),
-                bearer,
-                person,
-                rights,
-            )))
-        };
+        let rights = newest_rights(bearer, stored);
+        let has_new_rights =
+            stored.is_none_or(|old| old.administrator != rights.administrator || old.space != rights.space);
+        let command = || UserLifecycleCommand::SyncProviderUser(Box::new(provider_user(bearer, person, rights)));
         match record {
             Some(record) if record.disabled => {}
             Some(_) if has_new_rights => drop(self.propose_for_people(None, command()).await?),
@@ -130,15 +119,15 @@ fn newest_rights(bearer: &Bearer, stored: Option<&ProviderRights>) -> ProviderRi
     newer.unwrap_or_else(|| ProviderRights { administrator, space: bearer.space.clone(), issued_s })
 }
 
-fn provider_user(protocol: u32, bearer: &Bearer, person: &Person, rights: Option<ProviderRights>) -> ProviderUser {
+fn provider_user(bearer: &Bearer, person: &Person, rights: ProviderRights) -> ProviderUser {
     ProviderUser {
-        rights,
+        rights: Some(rights),
         user: person.user.clone(),
         issuer: person.issuer.clone(),
         subject: person.subject.clone(),
         name: person.name.clone(),
         display_name: person.display_name.clone(),
-        email: person.email.clone().filter(|email| is_storable_email(protocol, email)),
+        email: person.email.clone().filter(|email| is_email(email)),
         owner: bearer.owner().filter(|_| bearer.role == Role::Member && bearer.space.is_some()),
     }
 }

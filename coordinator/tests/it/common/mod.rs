@@ -104,8 +104,7 @@ impl Server {
         self.running.is_some()
     }
 
-    /// Waits until the cluster has a leader and uses this coordinator's protocol. A new cluster starts at the first
-    /// protocol, and its leader raises that a moment later.
+    /// Waits until the cluster has a leader and uses this coordinator's protocol.
     pub async fn ready(&self) {
         self.wait_for_leader().await;
         eventually("its protocol", || async {

@@ -17,11 +17,10 @@ use crate::{
     },
 };
 use microtome_proto::{
-    Code, Problem, internal::ReplicaReport, limits::CHECK_STATUS_LEN_MAX, material::CheckResult, protocol::RECOVERY,
-    tus,
+    Code, Problem, internal::ReplicaReport, limits::CHECK_STATUS_LEN_MAX, material::CheckResult, tus,
 };
 use std::{
-    sync::{Arc, atomic::Ordering},
+    sync::Arc,
     time::{Duration, Instant},
 };
 
@@ -115,15 +114,13 @@ impl Upload {
         }
     }
 
-    /// Reports the check result if the coordinators' protocol supports it.
+    /// Reports the check result .
     fn report_check(&self, transfers: &Arc<Transfers>, result: CheckResult) {
         let (id, generation) = (self.spec().replica.material.clone(), self.spec().replica.generation);
         if let Some(reason) = &result.not_scanned {
             tracing::warn!(material = %id, reason, "accepted an upload without a scan");
         }
-        if transfers.coordinator_protocol.load(Ordering::Relaxed) >= RECOVERY {
-            drop(transfers.store.report(id, ReplicaReport::Checked { generation, result }));
-        }
+        drop(transfers.store.report(id, ReplicaReport::Checked { generation, result }));
     }
 
     /// Deletes a rejected upload, reports it so that its material is deleted, and returns the error for the client.

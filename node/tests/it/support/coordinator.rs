@@ -13,12 +13,16 @@ use axum::{
 };
 use microtome_proto::{
     ClusterId, Code, MaterialId, NodeId, Problem,
+    account::Confidential,
     internal::{
         Heartbeat, HeartbeatResponse, Inventory, InventoryResponse, InventoryTicket, Located, Order, Reader, Register,
         Registered, ReplicaReport,
+        node_credentials::{AdmissionRequest, Admitted, NodeCredential},
     },
     protocol::PROTOCOL,
+    token::Settings,
 };
+use microtome_server::Auth;
 use std::{
     collections::BTreeMap,
     sync::{Arc, Mutex, MutexGuard},
@@ -62,6 +66,8 @@ pub struct FakeCoordinator {
     serving: Mutex<Option<JoinHandle<()>>>,
 }
 
+pub const SECRET: &str = "a secret of some length";
+
 type Fake = State<Arc<FakeCoordinator>>;
 
 impl FakeCoordinator {
@@ -76,6 +82,7 @@ impl FakeCoordinator {
         });
         let router = Router::new()
             .route("/internal/v1/nodes", post(register))
+            .route("/internal/v1/admissions", post(admit))
             .route("/internal/v1/nodes/{id}/inventory/begin", post(begin_inventory))
             .route("/internal/v1/nodes/{id}/inventory", post(inventory))
             .route("/internal/v1/nodes/{id}/heartbeat", post(heartbeat))
@@ -151,22 +158,35 @@ impl FakeCoordinator {
     }
 }
 
-async fn register(State(fake): Fake, Json(register): Json<Register>) -> Response {
+async fn register(State(fake): Fake, Json(register): Json<Register>) -> Result<Json<Registered>, Problem> {
     let rejection = fake.seen().rejects_registrations;
     let heartbeat_ms = fake.seen().heartbeat_ms;
     fake.update(|seen| seen.registered.push(register));
     if let Some(code) = rejection {
-        return Problem::new(code, "the test wants it").into_response();
+        return Err(Problem::new(code, "the test wants it"));
     }
-    Json(Registered {
+    Ok(Json(Registered {
         node: NodeId::from_counter(1),
         cluster: ClusterId::from_random(1),
         heartbeat_ms: heartbeat_ms.unwrap_or(20),
         coordinators: vec![fake.url.clone()],
         protocol: PROTOCOL,
         warning: None,
-    })
-    .into_response()
+    }))
+}
+
+/// Admits any node to a cluster with [`SECRET`].
+async fn admit(fake: Fake, Json(request): Json<AdmissionRequest>) -> Result<Json<Admitted>, Problem> {
+    let Json(registered) = register(fake, Json(request.registration)).await?;
+    let credential = NodeCredential {
+        pass: Confidential("a pass".to_owned()),
+        certificate: None,
+        authorities: String::new(),
+        public_keys: Auth::new(&Settings::of_secret(SECRET)).unwrap().public_keys().unwrap(),
+        secrets: None,
+        keys_digest: String::new(),
+    };
+    Ok(Json(Admitted { registered, credential, has_earlier_nodes: false }))
 }
 
 async fn begin_inventory(State(fake): Fake) -> Json<InventoryTicket> {

@@ -201,7 +201,6 @@ async fn configure(
 ) -> anyhow::Result<()> {
     let answers = answers::collect(options, invitation)?;
     services.map(|services| services.check_data_folder(&answers.data_dir)).transpose()?;
-    let mut admits_by_key = true;
     let (secret, mut configuration, coordinators, id) = match &answers.invitation {
         None => (Some(files::existing_or_new_secret(path)?), Configuration::first()?, BTreeMap::new(), Some(1)),
         Some(invitation) => {
@@ -211,10 +210,7 @@ async fn configure(
             let is_needed = replaces || grant.coordinators.len() < COORDINATORS_WANTED;
             let is_coordinator = options.coordinator.unwrap_or(is_needed);
             let id = is_coordinator.then(|| new_id(&grant.coordinators)).transpose()?;
-            let secret =
-                if is_coordinator { invitation.redeem(Wants::Secret).await?.secret } else { grant.secret.clone() };
-            // Coordinators of earlier versions always give the secret, and admit no node without it.
-            admits_by_key = grant.secret.is_none();
+            let secret = if is_coordinator { invitation.redeem(Wants::Secret).await?.secret } else { None };
             let mut configuration = Configuration::inherit(&grant.configuration, &grant.cluster_name)?;
             if is_of_serve(&grant.configuration) && id.is_none() {
                 for folder in configuration.remove_unreached_sources() {
@@ -231,9 +227,7 @@ async fn configure(
     configuration.set_node(host, options.node_port, &answers.data_dir.join("node"));
     configuration.set_coordinators(&coordinators, id.map(|id| (id, host, options.port, folder.as_path())))?;
     readiness_checks::check_ports(host, id.map(|_| options.port).into_iter().chain([options.node_port]))?;
-    if admits_by_key {
-        configuration.set_admission_key_file(&path.with_file_name(files::ADMISSION_KEY));
-    }
+    configuration.set_admission_key_file(&path.with_file_name(files::ADMISSION_KEY));
     let secret_file = secret.map(|secret| files::write_secret(path, &secret)).transpose()?;
     match &secret_file {
         Some(file) => configuration.set_secret_file(file),
@@ -248,9 +242,7 @@ async fn configure(
         fs::remove_file(&file).with_context(|| format!("cannot remove {}", file.display()))?;
     }
     written?;
-    if admits_by_key {
-        node_admission::supply_key(path, &Machine::load(path)?, answers.invitation.as_ref()).await?;
-    }
+    node_admission::supply_key(path, &Machine::load(path)?, answers.invitation.as_ref()).await?;
     Ok(())
 }
 

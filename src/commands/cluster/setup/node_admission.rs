@@ -71,9 +71,6 @@ pub(super) async fn take_secret(config: &Path, services: Option<&Services>) -> a
     if configuration.to_string() == before {
         return Ok(false);
     }
-    if machine.node.auth.is_on() {
-        super::readiness_checks::require_upgraded_nodes(&machine).await?;
-    }
     super::write(config, &configuration)?;
     for file in unused {
         // Any other file may be shared with coordinators.

@@ -141,23 +141,6 @@ async fn admit_node(config: &Path, machine: &Machine, invitation: Option<&Invita
     }
 }
 
-/// Nodes of earlier versions serve only those that have the secret.
-pub(super) async fn require_upgraded_nodes(machine: &Machine) -> anyhow::Result<()> {
-    let client = client(machine, Role::Administrator)?.with_deadline(RESPONSE_TIMEOUT);
-    for node in fetch_all_pages(async |query| client.nodes(&query).await).await? {
-        if node.lifecycle != Lifecycle::Removed
-            && node.report.is_some_and(|report| report.protocol < microtome_proto::protocol::ARRIVALS)
-        {
-            return Err(Refused(format!(
-                "the node {} is of an earlier version: upgrade or remove it first",
-                node.name
-            ))
-            .into());
-        }
-    }
-    Ok(())
-}
-
 /// Has the cluster create a join token, so that it can be listed and ended.
 pub(super) async fn listed_join_token(machine: &Machine) -> anyhow::Result<JoinToken> {
     let mut request = CreateAdmissionKey::default();

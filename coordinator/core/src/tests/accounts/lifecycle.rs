@@ -8,9 +8,10 @@ use crate::{
         registration_and_removal_commands::{InvitationPass, NewUser, ProviderUser, UserLifecycleCommand},
     },
     materials::{commands::NewUpload, spec::MaterialSpec},
+    old_data::since,
     spaces::records::owner_text,
 };
-use microtome_proto::{InvitationId, account::INVITATIONS_MAX, protocol, space::PUBLIC, token::Parent};
+use microtome_proto::{InvitationId, account::INVITATIONS_MAX, space::PUBLIC, token::Parent};
 
 fn lifecycle_command(command: UserLifecycleCommand) -> Command {
     account(AccountCommand::Lifecycle(command))
@@ -393,9 +394,8 @@ fn a_user_being_removed_stays_disabled_until_deleted() {
 }
 
 #[test]
-fn lifecycle_commands_round_trip_and_need_the_recovery_protocol() {
+fn lifecycle_commands_round_trip() {
     let command = invite(7, None, TeamRole::Member, None);
-    assert_eq!(command.protocol(), protocol::RECOVERY);
     let text = serde_json::to_string(&command).unwrap();
     assert!(text.starts_with(r#"{"do":"account","account":"people","people":"invite""#), "{text}");
     for command in [
@@ -411,11 +411,11 @@ fn lifecycle_commands_round_trip_and_need_the_recovery_protocol() {
     let mut world = TestCluster::new();
     let ada = user(&mut world, "ada");
     let mut meta = world.view.get_record::<Meta>(&()).unwrap().unwrap();
-    meta.raised_to = protocol::CLUSTERED_IDS;
+    meta.raised_to = since::CLUSTERED_IDS;
     world.put::<Meta>(&(), &meta);
     world.accept(login(&ada, "ada", 1, far_future()));
     assert_eq!(user_record(&world, &ada).last_login_at, None);
-    meta.raised_to = protocol::RECOVERY;
+    meta.raised_to = since::RECOVERY;
     world.put::<Meta>(&(), &meta);
     world.accept(login(&ada, "ada", 2, far_future()));
     assert_eq!(user_record(&world, &ada).last_login_at, Some(world.at()));

@@ -29,7 +29,7 @@ pub(super) fn check(view: &MemoryState) {
             for (key, value) in &record.spec.terms.metadata {
                 let scope = ListScope::MaterialsWith(key, value).text();
                 let entry = (scope, key_encoding::newest_first(record.sequence));
-                if meta.protocol() < crate::compat::since::SELECTIONS
+                if meta.protocol() < crate::old_data::since::SELECTIONS
                     || view.get_record::<InScope>(&entry).unwrap().is_some()
                 {
                     expected.insert(entry, id.to_string());

@@ -14,13 +14,14 @@ use crate::{
         },
     },
     arrivals::records::{Departures, FormerIds, InheritedAliases, SlideParts, UnsettledUploads, add_to_index},
-    cluster::records::{Meta, has_grants},
+    cluster::records::Meta,
     idempotency::{RequestRecord, Requests},
     materials::{
         records::{ConcatRole, MaterialRecord, Materials, MaterialsByAge, PendingConcatenations, PendingInspections},
         tombstones::{DeletedByAge, DeletedMaterials},
     },
     nodes::records::{NodeTotals, Nodes, TotalsRecord},
+    old_data::since,
     replicas::records::{
         DamagedReplicas, IncomingReplicaRecord, IncomingReplicas, NotFullyReplicated, ReplicasByNode, ReplicasToDelete,
     },
@@ -331,7 +332,7 @@ fn check_accounts(view: &MemoryState, expected: &mut Expected, is_mirrored: bool
             expected.add::<DeletedCases>(&id, &());
         } else {
             assert!(view.get_record::<Teams>(&case.team).unwrap().is_some(), "{id} is of no team");
-            if has_grants(view).unwrap() {
+            if since::has_grants(view).unwrap() {
                 expected
                     .add::<CasesByNumber>(&(number_in_team(view, &case.team, &case.name).unwrap(), id.clone()), &());
             }

@@ -312,7 +312,7 @@ fn a_source_around_another_leaves_its_folder_out_until_it_is_detached() {
     let (mut lab, slide) = annotated(Known::Hash);
     lab.attach("all", "");
     let node = lab.world.node("reader", None);
-    let nested = |lab: &Facility| lab.world.snapshot().source_orders(&node).unwrap().remove(0).rules.unwrap().nested;
+    let nested = |lab: &Facility| lab.world.snapshot().source_orders(&node).unwrap().remove(0).rules.nested;
     assert_eq!(nested(&lab).into_keys().collect::<Vec<_>>(), ["one", "other"]);
     lab.step("one", SourceCommand::Detach);
     assert_eq!(nested(&lab).into_keys().collect::<Vec<_>>(), ["other"]);

@@ -6,15 +6,13 @@
 //! 2. The commit index, as a length (`u32`) and bytes. Empty if it is not known.
 //! 3. For each entry its index (`u64`), its length (`u32`) and its bytes.
 
-use super::{
+use crate::store::{
     StoreError,
-    log::Log,
     log_record::{LogRecord, RecordKind},
     log_segments::{SEGMENT_LEN, SegmentWriter, StoredMetadata},
     saved_state::catch_panic,
     snapshot_format::damaged,
 };
-use microtome_server::durable_fs;
 use redb::{Builder, ReadableDatabase as _, TableDefinition};
 use std::{fs, io, path::Path};
 
@@ -27,7 +25,7 @@ const PAGE_LEN: usize = 4096;
 const HEADER_LEN: usize = 16;
 
 /// Copies the database and its journal to a new log.
-pub(super) fn import(database: &Path, journal: &Path, to: &mut SegmentWriter) -> Result<(), StoreError> {
+pub(crate) fn import(database: &Path, journal: &Path, to: &mut SegmentWriter) -> Result<(), StoreError> {
     let salt = catch_panic(|| import_database(database, to).map_err(io_error));
     let Some(salt) = salt.map_err(|error| StoreError::reading(database, error))? else { return Ok(()) };
     fs::read(journal)
@@ -60,39 +58,6 @@ fn import_database(path: &Path, to: &mut SegmentWriter) -> Result<Option<u64>, r
         StoredMetadata { vote: get("vote")?, committed: get("committed")?, purged: get("purged")?, start }.records(),
     )?;
     Ok(number("journal")?)
-}
-
-/// Copies a log to a database that protocols 6 and 7 can open.
-pub(super) fn export(log: &Log, path: &Path) -> io::Result<()> {
-    let write = || -> Result<(), redb::Error> {
-        let db = Builder::new().set_cache_size(CACHE_LEN).create(path)?;
-        let transaction = db.begin_write()?;
-        let (mut facts, mut entries) = (transaction.open_table(METADATA)?, transaction.open_table(ENTRIES)?);
-        let StoredMetadata { vote, committed, purged, start } = log.metadata();
-        let number = |number: u64| Some(number.to_le_bytes().to_vec());
-        for (key, value) in [
-            ("version", number(1)),
-            ("start", number(start)),
-            ("vote", vote),
-            ("committed", committed),
-            ("purged", purged),
-        ] {
-            if let Some(value) = value {
-                facts.insert(key, value.as_slice())?;
-            }
-        }
-        let mut left = log.bounds();
-        while !left.is_empty() {
-            for (index, bytes) in log.read(left.clone(), SEGMENT_LEN)? {
-                entries.insert(index, &*bytes)?;
-                left.start = index + 1;
-            }
-        }
-        drop((facts, entries));
-        Ok(transaction.commit()?)
-    };
-    durable_fs::remove(path)?;
-    write().map_err(io_error)
 }
 
 fn io_error(error: redb::Error) -> io::Error {
@@ -149,4 +114,52 @@ fn take<const LEN: usize>(bytes: &mut &[u8]) -> Option<[u8; LEN]> {
 fn take_with_length<'a>(bytes: &mut &'a [u8]) -> Option<&'a [u8]> {
     let len = u32::from_le_bytes(take(bytes)?);
     bytes.split_off(..len as usize)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::store::log::Log;
+
+    /// Writes a log as protocols 6 and 7 did, with the entries 3 to 9.
+    fn write_database(path: &Path) {
+        let db = Builder::new().create(path).unwrap();
+        let transaction = db.begin_write().unwrap();
+        let mut facts = transaction.open_table(METADATA).unwrap();
+        facts.insert("start", 3_u64.to_le_bytes().as_slice()).unwrap();
+        facts.insert("vote", b"vote".as_slice()).unwrap();
+        facts.insert("purged", b"two".as_slice()).unwrap();
+        let mut entries = transaction.open_table(ENTRIES).unwrap();
+        for index in 3..10 {
+            entries.insert(index, format!("entry {index}").as_bytes()).unwrap();
+        }
+        drop((facts, entries));
+        transaction.commit().unwrap();
+    }
+
+    #[tokio::test]
+    async fn a_log_in_redb_is_converted_unless_it_is_damaged() {
+        let root = tempfile::tempdir().unwrap();
+        let database = root.path().join("log.redb");
+        let new = root.path().join("converted");
+        write_database(&database);
+        let convert = || SegmentWriter::create(&new, |to| import(&database, &root.path().join("log.journal"), to));
+        convert().unwrap();
+        let converted = Log::open(&new).unwrap();
+        let expected =
+            StoredMetadata { vote: Some(b"vote".to_vec()), committed: None, purged: Some(b"two".to_vec()), start: 3 };
+        assert_eq!(converted.metadata(), expected);
+        let entries: Vec<_> = (3..10).map(|index| (index, format!("entry {index}").into_bytes().into())).collect();
+        assert_eq!(converted.read(0..10, usize::MAX).unwrap(), entries);
+
+        let mut bytes = fs::read(&database).unwrap();
+        let at = bytes.windows(7).position(|text| text == b"entry 9").unwrap();
+        bytes[at] ^= 1;
+        fs::write(&database, bytes).unwrap();
+        for _ in 0..2 {
+            assert!(matches!(convert(), Err(StoreError::Damaged { .. })));
+        }
+        fs::write(&database, []).unwrap();
+        assert!(matches!(convert(), Err(StoreError::Damaged { .. })));
+    }
 }

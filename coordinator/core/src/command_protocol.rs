@@ -1,0 +1,81 @@
+//! The protocol version of each command. There is no default, so a new command does not compile without one.
+//!
+//! A new step or field within one of these commands needs an arm of its own, above the others.
+
+use crate::command::Command;
+use microtome_proto::protocol::OLDEST_SUPPORTED;
+
+impl Command {
+    /// Returns the protocol version that all coordinators must support before this command is proposed. Otherwise their
+    /// states could diverge.
+    pub fn protocol(&self) -> u32 {
+        match self {
+            Self::Once { command, .. } => command.protocol(),
+            Self::Together { commands } => commands.iter().map(Self::protocol).fold(OLDEST_SUPPORTED, u32::max),
+            Self::FoundCluster { .. }
+            | Self::RaiseProtocol { .. }
+            | Self::IndexScopes { .. }
+            | Self::RegisterNode(_)
+            | Self::ScheduleNode { .. }
+            | Self::MaintainNode { .. }
+            | Self::EndMaintenance { .. }
+            | Self::RemoveNode { .. }
+            | Self::SetBandwidth { .. }
+            | Self::Rebalance { .. }
+            | Self::ReconcileInventory { .. }
+            | Self::CreateMaterial(_)
+            | Self::ConcatenateParts(_)
+            | Self::ReleaseParts { .. }
+            | Self::MoveUpload { .. }
+            | Self::UpdateMaterial { .. }
+            | Self::DeleteMaterial { .. }
+            | Self::Deletion(_)
+            | Self::MoveToCase { .. }
+            | Self::TrashMaterial { .. }
+            | Self::RestoreMaterial { .. }
+            | Self::RecordContents { .. }
+            | Self::SetCaseStatus { .. }
+            | Self::Annotate(_)
+            | Self::PurgeAnnotations { .. }
+            | Self::AddReplica { .. }
+            | Self::MoveReplica { .. }
+            | Self::ReplicaVerified { .. }
+            | Self::ReplicaDamaged { .. }
+            | Self::DropReplica { .. }
+            | Self::ReplicaGone { .. }
+            | Self::Account(_)
+            | Self::CreateRun(_)
+            | Self::AssignRun { .. }
+            | Self::RequeueRun { .. }
+            | Self::RunStarted { .. }
+            | Self::RunDone { .. }
+            | Self::RunFailed { .. }
+            | Self::CancelRun { .. }
+            | Self::Space(_)
+            | Self::Retention(_)
+            | Self::Pipeline(_)
+            | Self::SetHold { .. }
+            | Self::Hold(_)
+            | Self::RecordAccesses { .. }
+            | Self::Audit(_)
+            | Self::RecordBackupCheck { .. }
+            | Self::Archive(_)
+            | Self::Intake(_)
+            | Self::ProviderLogin(_)
+            | Self::Arrival(_)
+            | Self::Worklist(_)
+            | Self::Alert(_)
+            | Self::Admission(_)
+            | Self::Standby(_)
+            | Self::Site(_)
+            | Self::RequireVersion { .. }
+            | Self::SetAttributes(_)
+            | Self::DescribeColumns(_)
+            | Self::UndoSheet { .. }
+            | Self::Source { .. }
+            | Self::S3(_)
+            | Self::Share(_)
+            | Self::Recovery(_) => OLDEST_SUPPORTED,
+        }
+    }
+}

@@ -1,0 +1,90 @@
+//! Brings the records up to date, in the log entry that raises the protocol.
+
+use super::since;
+use crate::{
+    accounts::{
+        case_numbers::{CasesByNumber, case_with_number, number_in_team},
+        records::Cases,
+    },
+    cluster::{id_allocation::meta, records::Meta},
+    intake::{announcements, records::IntakeRules, views::rules},
+    listing::records::ScopesBuilt,
+    recovery::described_cases::queue_cases,
+    schedules::records::Schedules,
+    shares::records::Shares,
+    spaces::{first_use, records::SpaceTotals},
+    state::{
+        reader::{StateError, TableReader as _},
+        transaction::StateTransaction,
+    },
+};
+use microtome_proto::{intake::NEEDS_A_CASE, share::ShareTarget};
+use std::collections::BTreeSet;
+
+pub(crate) fn migrate(txn: &mut StateTransaction<'_>, before: u32, after: u32) -> Result<(), StateError> {
+    let passes = |protocol: u32| before < protocol && protocol <= after;
+    if passes(since::GRANTS) {
+        index_runs_again(txn)?;
+    }
+    if passes(since::DESCRIBED_CASES) {
+        queue_cases(txn, None)?;
+    }
+    if passes(since::SPACE_RECORDS) {
+        record_spaces(txn)?;
+    }
+    if passes(since::GRANTS) || passes(since::SURE_INTAKE) {
+        index_case_numbers(txn)?;
+        queue_waiting_slides(txn)?;
+    }
+    Ok(())
+}
+
+/// Runs were indexed only by their first input.
+fn index_runs_again(txn: &mut StateTransaction<'_>) -> Result<(), StateError> {
+    let mut meta = meta(txn)?;
+    if matches!(meta.scopes_built, ScopesBuilt::Materials(_)) {
+        return Ok(());
+    }
+    meta.scopes_built = ScopesBuilt::Runs(None);
+    txn.put::<Meta>(&(), &meta)
+}
+
+/// Records the spaces that an earlier version knew only by name.
+fn record_spaces(txn: &mut StateTransaction<'_>) -> Result<(), StateError> {
+    let mut names: BTreeSet<_> = txn.scan_keys::<SpaceTotals>(&[], None).collect::<Result<_, _>>()?;
+    for entry in txn.scan_records::<Shares>(&[], None) {
+        if let ShareTarget::Space(name) = entry?.1.target {
+            names.insert(name);
+        }
+    }
+    for entry in txn.scan_records::<Schedules>(&[], None) {
+        names.extend(entry?.1.spaces().cloned());
+    }
+    for entry in txn.scan_records::<IntakeRules>(&[], None) {
+        names.extend(entry?.1.base.spaces);
+    }
+    names.iter().try_for_each(|name| first_use::record(txn, name))
+}
+
+/// Indexes all cases by the present key of their number.
+fn index_case_numbers(txn: &mut StateTransaction<'_>) -> Result<(), StateError> {
+    for key in txn.scan_keys::<CasesByNumber>(&[], None).collect::<Result<Vec<_>, _>>()? {
+        txn.remove::<CasesByNumber>(&key);
+    }
+    for (id, case) in txn.scan_records::<Cases>(&[], None).collect::<Result<Vec<_>, _>>()? {
+        if case.deleted_at.is_none() {
+            txn.put::<CasesByNumber>(&(number_in_team(txn, &case.team, &case.name)?, id), &())?;
+        }
+    }
+    Ok(())
+}
+
+/// Earlier versions did not note which cases the waiting slides name.
+fn queue_waiting_slides(txn: &mut StateTransaction<'_>) -> Result<(), StateError> {
+    for team in rules(txn)?.keys() {
+        if let Some(list) = case_with_number(txn, team, NEEDS_A_CASE)? {
+            announcements::decide_again(txn, &list, std::iter::empty())?;
+        }
+    }
+    Ok(())
+}
