@@ -54,9 +54,3 @@ def stored(cluster, tmp_path_factory):
         return path, cluster.store(path)
 
     return store
-
-
-@pytest.fixture
-def current_release(cluster):
-    if not cluster.has_route("/v1/shares"):
-        pytest.skip("servers newer than 0.6.0")

@@ -59,7 +59,7 @@ class Cluster:
         try:
             for server in self.coordinators + self.nodes:
                 server.start()
-            self.token = self.command("token").strip() if self._secret else None
+            self.token = self.command("cluster", "token").strip() if self._secret else None
             self.client = microtome.Client(self.urls, token=self.token, timeout=TIMEOUT)
             eventually(lambda: self.client._transport.get("/v1/cluster")["nodes_up"] == len(self.nodes))
         except BaseException:
@@ -84,9 +84,6 @@ class Cluster:
         material = self.client.upload(path, **options)
         eventually(lambda: len(self.client.material(material).nodes) == material.json["population"])
         return self.client.material(material)
-
-    def has_route(self, route):
-        return route in self.client._transport.get("/openapi.json")["paths"]
 
     def tiles_served(self):
         """Returns the number of tile responses of each node."""

@@ -130,20 +130,12 @@ def test_a_filter_is_never_ignored(client, note):
     assert list(client.materials(where={"batch": "none"})) == []
 
 
-def test_metadata_and_search(client, note, current_release):
+def test_metadata_and_search(client, note):
     material = client.upload(note, name="S26-77 Müller", metadata={"batch": "7&8"}, expires_in=timedelta(hours=1))
     assert [found.id for found in client.materials(where={"batch": "7&8"})] == [material.id]
     assert [found.id for found in client.search("muller s26-77")] == [material.id]
     assert list(client.search("muller", kind="slide")) == []
     assert "expires_at" in material.json
-
-
-def test_an_older_server_is_named_as_the_cause(client, cluster):
-    if cluster.has_route("/v1/shares"):
-        pytest.skip("servers of 0.6.0")
-    for call in (lambda: list(client.search("a")), lambda: client.share(space="lab", expires_in=timedelta(1))):
-        with pytest.raises(microtome.UnsupportedError, match="Upgrade"):
-            call()
 
 
 def test_a_run_and_its_results(client, stored, tmp_path):

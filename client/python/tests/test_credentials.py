@@ -57,7 +57,7 @@ def test_the_login_of_the_command_line_is_used_and_refreshed(cluster, password_f
     with ThreadPoolExecutor(4) as threads:
         assert set(threads.map(user_of, [microtome.Client() for _ in range(4)])) == {"ada"}
     assert change_login(home, lambda login: None)["refresh_token"] != old["refresh_token"]
-    assert "ada" in cluster.command("whoami", HOME=str(home))
+    assert "ada" in cluster.command("account", "show", HOME=str(home))
 
 
 def test_a_login_from_python_is_saved_privately(cluster, password_file, home, stored):
@@ -65,7 +65,7 @@ def test_a_login_from_python_is_saved_privately(cluster, password_file, home, st
     with pytest.raises(microtome.ApiError, match="microtome login"):
         list(client.materials())
     client.login("ada", PASSWORD)
-    assert "ada" in cluster.command("whoami", HOME=str(home))
+    assert "ada" in cluster.command("account", "show", HOME=str(home))
     assert (home / ".config/microtome/credentials.json").stat().st_mode & 0o777 == 0o600
 
     # The server's clock decides, whatever the file says.
@@ -97,13 +97,13 @@ def test_a_node_serves_as_the_server(cluster, stored):
 
 def test_a_token_for_one_material_opens_it(cluster, stored):
     material = stored("rgb.svs")[1]
-    client = microtome.Client(token=cluster.command("token", "--material", material.id))
+    client = microtome.Client(token=cluster.command("cluster", "token", "--material", material.id))
     assert client.slide(material).read_array((0, 0), 4).shape == (4, 4, 3)
 
 
 def test_a_token_for_uploads_only_starts_and_resumes_one(cluster, stored):
     path, material = stored("deflate.svs")
-    client = microtome.Client(token=cluster.command("token", "--space", "scanner"))
+    client = microtome.Client(token=cluster.command("cluster", "token", "--space", "scanner"))
     with pytest.raises(ZeroDivisionError):
         client.upload(path, name="scanned", progress=lambda done, total: 1 / 0)
     uploaded = client.upload(path, name="scanned")
@@ -136,7 +136,7 @@ def test_tls_reaches_the_nodes(cluster, client, stored, tmp_path):
     url = cluster.url.replace("http:", "https:")
     with pytest.raises(microtome.MicrotomeError, match="microtome cluster ca"):
         list(microtome.Client(url, token=cluster.token).materials())
-    (tmp_path / "ca.pem").write_text(cluster.command("ca"))
+    (tmp_path / "ca.pem").write_text(cluster.command("cluster", "ca"))
     secure = microtome.Client(url, token=cluster.token, ca=tmp_path / "ca.pem")
     material = secure.upload(path)
     slide = secure.slide(material)
@@ -169,6 +169,19 @@ def test_a_redirect_to_a_login_page_is_not_followed(status):
         pytest.raises(microtome.MicrotomeError, match="Microtome server"),
     ):
         microtome.Client(url, token="secret").material("m-0000000000")
+    assert requests == []
+
+
+@pytest.mark.parametrize("prefix", ["", "/login"])
+def test_a_sign_on_proxy_that_keeps_the_path_gets_no_token_to_its_login_server(prefix):
+    with (
+        mock_server(lambda path: response(200)) as (other, requests),
+        mock_server(lambda path: response(307, Location=other + prefix + path)) as (url, _),
+    ):
+        client = microtome.Client(url, token="secret")
+        for call in (lambda: client.material("m-1"), lambda: microtome.Slide(f"{url}/t/a/files/b", client=client)):
+            with pytest.raises(microtome.MicrotomeError, match="not part of the cluster"):
+                call()
     assert requests == []
 
 

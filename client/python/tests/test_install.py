@@ -60,7 +60,7 @@ except microtome.MicrotomeError as error:
 
 
 def test_a_pipeline_imports_its_own_module(cluster, tmp_path, monkeypatch):
-    cluster.command("pipeline", "new", "count-cells")
+    cluster.command("pipelines", "new", "count-cells")
     inputs, outputs = tmp_path / "inputs", tmp_path / "outputs"
     inputs.mkdir()
     outputs.mkdir()
@@ -71,5 +71,5 @@ def test_a_pipeline_imports_its_own_module(cluster, tmp_path, monkeypatch):
     assert json.loads((outputs / "result.json").read_text()) == {"tissue_fraction": 0.25, "rows": 1}
 
 
-def test_the_wheel_has_the_version_of_the_program(cluster, current_release):
+def test_the_wheel_has_the_version_of_the_program(cluster):
     assert version("microtome") in cluster.command("--version").split()

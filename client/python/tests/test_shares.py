@@ -13,7 +13,6 @@ from local_cluster import eventually
 import microtome
 from microtome._transport import Request
 
-pytestmark = pytest.mark.usefixtures("current_release")
 DAY = timedelta(days=1)
 
 

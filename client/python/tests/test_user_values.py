@@ -25,9 +25,7 @@ def test_tiles_and_labels_go_by_position(client, stored, index):
 
 
 @pytest.fixture
-def material(cluster, stored):
-    if not cluster.has_route("/v1/materials/{id}/annotations/import"):
-        pytest.skip("servers that import annotations")
+def material(stored):
     return stored("rgb.svs")[1]
 
 

@@ -305,16 +305,33 @@ def test_only_its_sender_moves_an_upload_and_its_demands_count(lab):
 
 
 @pytest.mark.parametrize("client", CLIENTS)
-def test_an_http_proxy_is_used_where_nothing_else_works(lab, client):
+def test_an_http_proxy_carries_everything(lab, client):
     for line in lab.lines:
         line.target = None
     with Proxy(urlsplit(lab.url).port) as proxy:
         variables = {"MICROTOME_SERVER": "slides.lab.invalid:7400", "MICROTOME_CA": "ca.pem"}
         lab.round_trip(client, HTTPS_PROXY=proxy.url.replace("//", "//a:b@"), **variables)
         assert len(proxy.sent) > 100_000 and b"Bearer" not in proxy.sent
-        if client == "command":
-            refused = lab.attempt("ls", HTTPS_PROXY=proxy.url, TEST_SHORT_TIMERS="retries", **variables)
-            assert "with HTTPS_PROXY" in refused.stderr and "Check its user and password" in refused.stderr
+
+
+@pytest.mark.parametrize("client", CLIENTS)
+def test_a_failure_behind_a_proxy_names_it_and_the_line_to_set(lab, client):
+    def list_files(**variables):
+        if client == "python":
+            return lab.python("list(microtome.Client(timeout=0).materials())", **variables)
+        return lab.attempt("ls", TEST_SHORT_TIMERS="retries", **variables)
+
+    port = urlsplit(lab.url).port
+    with Proxy(port) as proxy:
+        wrong = proxy.url.replace("//", "//a:sesame@")
+        # This leads to the cluster, but does not count as this computer's address.
+        variables = {"MICROTOME_SERVER": f"http://0.0.0.0:{port}", "ALL_PROXY": wrong}
+        refused = list_files(MICROTOME_SERVER=f"https://0.0.0.0:{port}", ALL_PROXY=wrong, NO_PROXY="other.invalid")
+        assert refused.returncode != 0 and "sesame" not in refused.stderr, refused.stderr
+        assert f"The request went through the proxy {proxy.url}" in refused.stderr
+        assert "If 0.0.0.0 is in your own network, set NO_PROXY=other.invalid,0.0.0.0" in refused.stderr
+        for done in list_files(NO_PROXY="other.invalid,0.0.0.0", **variables), list_files(ALL_PROXY=wrong):
+            assert done.returncode == 0, done.stderr
 
 
 def test_http_beside_an_authority_gets_a_warning(lab):
@@ -354,7 +371,7 @@ def test_a_second_login_names_the_one_that_stays_at_other_addresses(lab):
     first = f"https://localhost:{urlsplit(lab.url).port}"
     assert "still logged in" not in log_in(lab, "ada", first)
     warning = log_in(lab, "ben", lab.url.replace("http", "https"))
-    assert "ada is still logged in" in warning and f"logout --server {first}" in warning
+    assert "ada is still logged in" in warning and f"account logout --server {first}" in warning
 
 
 def test_a_socks_proxy_is_used_too(lab):

@@ -86,6 +86,10 @@ def redirect_target(source: str, path: str, location: str) -> str:
     path = path.partition("?")[0]
     target = urljoin(source + path, location).partition("?")[0]
     if not target.endswith(path):
-        remedy = "Use an address that leads to a Microtome server."
-        raise MicrotomeError(f"{source} redirects to {target}, which is not part of the cluster. {remedy}")
+        raise foreign_redirect(source, target)
     return named_server(source, target.removesuffix(path))
+
+
+def foreign_redirect(source: str, target: str) -> MicrotomeError:
+    remedy = "Use an address that leads to a Microtome server."
+    return MicrotomeError(f"{source} redirects to {target}, which is not part of the cluster. {remedy}")

@@ -4,7 +4,6 @@ import io
 import os
 import time
 from collections.abc import Callable, Iterable, Iterator, Mapping
-from contextlib import contextmanager
 from datetime import timedelta
 from pathlib import Path
 from typing import Any, Literal
@@ -13,16 +12,15 @@ from . import _annotations, _download, _saved_clusters, _upload
 from ._addresses import segment, server_list
 from ._annotations import ImportReport, Origin
 from ._credentials import FixedToken, SavedLogin, default_credentials
-from ._errors import ApiError, RunFailedError, UnsupportedError
+from ._errors import RunFailedError
 from ._files import distinct_names, safe_name
 from ._records import Material, MaterialRef, Run, Share, SpaceFile, id_of
+from ._retries import growing_delays
 from ._selection import CORRECTED_PIXEL_SIZE, Selection, set_attributes
 from ._slide import Slide
 from ._slide_address import SlideAddress, write_pointer
 from ._transport import DEFAULT_TIMEOUT_S, Request, Transport, default_ca
 from ._upload import Progress
-
-_POLL_S_MAX = 2.0
 
 
 class Client:
@@ -64,23 +62,20 @@ class Client:
         """Yields the materials that the caller may read, the newest first. `where` is metadata that they must have."""
         pairs = _texts(where).items()
         items = self._transport.items("/v1/materials", space=space, where=[f"{key}={value}" for key, value in pairs])
-        # Servers of 0.6.0 ignore the filter.
-        return (material for material in map(Material.from_json, items) if pairs <= material.metadata.items())
+        return map(Material.from_json, items)
 
     def select(self, filter: str | None = None, *, space: str | None = None, prefix: str | None = None) -> Selection:
         """Returns the files that meet conditions such as "diagnosis in (ILC, IDC) and age >= 50"."""
         if not isinstance(filter, str | None):
             raise TypeError('select takes conditions as one text, such as "name in (a.svs, b.svs)"')
         selection = Selection(self._transport, {"filter": filter, "space": space, "prefix": prefix})
-        with self._needs_route("/v1/selection", "selections"):
-            # A wrong filter fails where it is written.
-            len(selection)
+        # A wrong filter fails where it is written.
+        len(selection)
         return selection
 
     def set_attributes(self, material: MaterialRef, values: Mapping[str, object]) -> None:
         """Changes these entries of a material's metadata. None removes one."""
-        with self._needs_route("/v1/attributes", "changes of metadata"):
-            set_attributes(self._transport, [id_of(material)], values)
+        set_attributes(self._transport, [id_of(material)], values)
 
     def set_pixel_size(self, material: MaterialRef, microns: float | None) -> None:
         """Corrects a slide's pixel size. None returns to the file's own. An open `Slide` keeps the size that it has."""
@@ -99,9 +94,8 @@ class Client:
         sort: Literal["newest", "oldest", "name", "case", "sender"] | None = None,
     ) -> Iterator[Material]:
         """Yields the materials that have all `words` in their name, barcode, case's name or uploader's name."""
-        with self._needs_route("/v1/search/materials", "search"):
-            for item in self._transport.items("/v1/search/materials", q=words or None, kind=kind, case=case, sort=sort):
-                yield Material.from_json(item["material"])
+        for item in self._transport.items("/v1/search/materials", q=words or None, kind=kind, case=case, sort=sort):
+            yield Material.from_json(item["material"])
 
     def upload(
         self,
@@ -194,14 +188,12 @@ class Client:
         QuPath counts from the slide's `"bounds"`. `progress` is called with the part that is done.
         """
         options = {"origin": origin, "replace": "true" if replace else None, "dry_run": "true" if dry_run else None}
-        with self._needs_route("/v1/materials/{id}/annotations/import", "import of annotations"):
-            path = f"{_material_path(material)}/annotations/import"
-            return _annotations.import_from(self._transport, path, source, options, progress)
+        path = f"{_material_path(material)}/annotations/import"
+        return _annotations.import_from(self._transport, path, source, options, progress)
 
     def export_annotations(self, material: MaterialRef, *, origin: Origin | None = None) -> dict[str, Any]:
         """Returns a slide's annotations as a GeoJSON collection."""
-        with self._needs_route("/v1/materials/{id}/annotations/export", "export of annotations"):
-            return _annotations.export(self._transport, f"{_material_path(material)}/annotations/export", origin)
+        return _annotations.export(self._transport, f"{_material_path(material)}/annotations/export", origin)
 
     def start_run(
         self,
@@ -231,7 +223,8 @@ class Client:
         self, run: str | Run, *, timeout: float | None = None, progress: Callable[[Run], object] | None = None
     ) -> Run:
         """Returns the run once it is done. Raises `RunFailedError`, or `TimeoutError` after `timeout` seconds."""
-        start, delay = time.monotonic(), 0.05
+        start = time.monotonic()
+        delays = growing_delays()
         while True:
             run = self.run(run)
             if progress:
@@ -245,8 +238,7 @@ class Client:
                 raise TimeoutError(
                     f"The run {run.id} is still {run.state} after {timeout} s. Wait again, or cancel it."
                 )
-            time.sleep(delay)
-            delay = min(1.5 * delay, _POLL_S_MAX)
+            time.sleep(next(delays))
 
     def cancel(self, run: str | Run) -> Run:
         """Cancels a run."""
@@ -285,30 +277,16 @@ class Client:
         if len(target) != 1:
             raise ValueError("A share has one target. Give either a material, `space` or `case`.")
         fields = {"target": target, "expires_in_s": round(expires_in.total_seconds()), "label": label, "hide": hide}
-        with self._needs_route("/v1/shares", "share links"):
-            created = self._transport.post("/v1/shares", fields)
+        created = self._transport.post("/v1/shares", fields)
         return Share.from_json(created, self._transport.preferred_server + created.pop("path"))
 
     def shares(self) -> Iterator[Share]:
         """Yields the shares that the caller may revoke, without their links."""
-        with self._needs_route("/v1/shares", "share links"):
-            yield from map(Share.from_json, self._transport.items("/v1/shares"))
+        yield from map(Share.from_json, self._transport.items("/v1/shares"))
 
     def unshare(self, share: str | Share) -> None:
         """Revokes a share."""
-        with self._needs_route("/v1/shares", "share links"):
-            self._transport.send(Request("DELETE", f"/v1/shares/{segment(id_of(share))}"))
-
-    @contextmanager
-    def _needs_route(self, route: str, feature: str) -> Iterator[None]:
-        """Tells a route that an older server lacks from an object that does not exist."""
-        try:
-            yield
-        except ApiError as error:
-            if error.status in (404, 405) and route not in self._transport.get("/openapi.json")["paths"]:
-                server = self._transport.preferred_server
-                raise UnsupportedError(f"The version of {server} has no {feature}. Upgrade the cluster.") from None
-            raise
+        self._transport.send(Request("DELETE", f"/v1/shares/{segment(id_of(share))}"))
 
 
 def _texts(metadata: Mapping[str, object] | None) -> dict[str, str]:

@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import NamedTuple
 from urllib.parse import urlsplit
 
-from . import _saved_clusters
+from . import _proxies, _saved_clusters
 from ._errors import MicrotomeError, UnreachableError
 from ._fork import ProcessLock, after_fork
 from ._sockets import open_socket
@@ -52,8 +52,12 @@ class Connection:
         url = urlsplit(server)
         self._prefix, self._host = url.path, url.netloc
         context = _tls_context(ca) if url.scheme == "https" else None
+        address = (url.hostname or "", url.port or (443 if context else 80))
+        timeout = probe_timeout or CONNECT_TIMEOUT_S
+        proxy = _proxies.proxy_for(url)
+        self._proxy_advice = f" {_proxies.advice(proxy, address[0])}" if proxy else ""
         try:
-            self._socket = open_socket(url, probe_timeout or CONNECT_TIMEOUT_S, may_use_proxy=not probe_timeout)
+            self._socket = _proxies.tunnel(proxy, address, timeout) if proxy else open_socket(address, timeout)
             self._socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             self._socket.settimeout(probe_timeout or READ_TIMEOUT_S)
             if context:
@@ -62,7 +66,8 @@ class Connection:
             remedy = "Set MICROTOME_CA or `ca` to its issuer: your organisation's CA, or 'microtome cluster ca'."
             if "mismatch" in error.verify_message:
                 remedy = "Use one of its names, or have an administrator add this one to 'names' under [tls]."
-            raise MicrotomeError(f"The certificate of {server} is invalid: {error.verify_message}. {remedy}") from None
+            message = f"The certificate of {server} is invalid: {error.verify_message}. {remedy}"
+            raise MicrotomeError(message + self._proxy_advice) from None
         except OSError as error:
             raise self._failure(error) from None
         self._reader = self._socket.makefile("rb", 1 << 16)
@@ -170,7 +175,8 @@ class Connection:
         cause = error.strerror or str(error) if isinstance(error, OSError) else "the response is not HTTP"
         is_stale = self.idle_since is not None and not isinstance(error, TimeoutError)
         kind = StaleConnectionError if is_stale else UnreachableError
-        return kind(f"Cannot reach {self.server}: {cause}. Check the address, and that the server is running.")
+        message = f"Cannot reach {self.server}: {cause}. Check the address, and that the server is running."
+        return kind(message + self._proxy_advice)
 
 
 _pool: dict[tuple[str, str | None], list[Connection]] = {}

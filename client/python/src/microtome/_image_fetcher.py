@@ -7,7 +7,7 @@ import time
 from collections.abc import Callable, Sequence
 from dataclasses import replace
 
-from ._addresses import redirect_target, segment
+from ._addresses import segment
 from ._connection import Connection, Head, StaleConnectionError, connect
 from ._errors import ApiError, MicrotomeError, UnreachableError, error_of_response
 from ._retries import Retries, is_temporary
@@ -163,8 +163,7 @@ class _Round:
             elif head.status in REDIRECTS:
                 self._transport.note_response(connection.server, head)
                 self.redirects.add(node)
-                location = self._transport.encrypted(head.header(b"location"))
-                self.targets.append(redirect_target(node, self._paths[index], location))
+                self.targets.append(self._transport.follow_redirect(node, self._paths[index], head))
             else:
                 self._note(node, _failure(node, connection.server, head.status, body))
         return True

@@ -181,10 +181,7 @@ class Selection:
 
     def marks(self, *, progress: OnProgress = None) -> Any:
         """Returns a `pandas.DataFrame` with a row for each mark that was drawn on the slides."""
-        table = self._table({"marks": "true"}, progress)
-        if "mark.id" not in table:
-            raise MicrotomeError("The cluster's version is too old for a table of marks.")
-        return table
+        return self._table({"marks": "true"}, progress)
 
     def _table(self, options: Json, progress: OnProgress) -> Any:
         pandas = importlib.import_module("pandas")

@@ -9,7 +9,7 @@ from typing import Any, NamedTuple, Protocol
 from urllib.parse import urlencode
 
 from . import _saved_clusters, _ways
-from ._addresses import named_server, redirect_target
+from ._addresses import foreign_redirect, named_server, redirect_target
 from ._connection import READ_TIMEOUT_S, Connection, Head, StaleConnectionError, connect
 from ._errors import ApiError, MicrotomeError, UnreachableError, error_of_response
 from ._retries import Retries, is_temporary
@@ -88,7 +88,7 @@ class Transport:
     ca: str | None
     timeout: float
     _preferred: str = ""
-    # The coordinator that has answered last. Those of earlier versions do not relay.
+    # The coordinator that has answered last.
     _relay: str = ""
     # The other coordinators that the command line has saved.
     _stand_ins: Sequence[str] = ()
@@ -120,6 +120,15 @@ class Transport:
         """Checks the address of a node that the cluster has named."""
         return named_server(self.servers[0], self.encrypted(url))
 
+    def follow_redirect(self, source: str, path: str, head: Head) -> str:
+        """Returns the server that gets the request, and so the token, after a redirect."""
+        target = redirect_target(source, path, self.encrypted(head.header(b"location")))
+        # Only the cluster can say which other servers are its own. A sign-on proxy can keep the path too.
+        known = [source, source.replace("http:", "https:", 1), *self.all_servers]
+        if target not in known and not _is_from_cluster(head):
+            raise foreign_redirect(source, target)
+        return target
+
     def forget_way(self, server: str) -> None:
         _ways.forget(server, self._relay)
 
@@ -143,7 +152,7 @@ class Transport:
         return self.send(Request("GET", with_query(path, query))).json()
 
     def post(self, path: str, fields: Mapping[str, Any]) -> Json:
-        """Leaves out the fields that are None, because older servers reject fields that they do not know."""
+        """Leaves out the fields that are None, so that the server takes its defaults."""
         body = to_json({name: value for name, value in fields.items() if value is not None}).encode()
         headers = {"Content-Type": "application/json", "Content-Length": str(len(body))}
         headers["Idempotency-Key"] = secrets.token_hex(16)
@@ -201,7 +210,7 @@ class Transport:
                 return response
             if response.head.status not in REDIRECTS:
                 raise error_of_response(server, response.head.status, response.body)
-            server = redirect_target(server, request.path, self.encrypted(response.head.header(b"location")))
+            server = self.follow_redirect(server, request.path, response.head)
         raise too_many_redirects(server)
 
     def _exchange(self, server: str, request: Request, token: str | None) -> Response:
@@ -222,10 +231,14 @@ def too_many_redirects(server: str) -> UnreachableError:
     return UnreachableError(f"{server} and other servers redirect to each other. Check 'microtome status'.")
 
 
+def _is_from_cluster(head: Head) -> bool:
+    # Every response of the cluster has it, also a stored HTML file.
+    return "microtome" in head.header(b"access-control-expose-headers")
+
+
 def _refuse_foreign_answer(server: str, head: Head) -> None:
     """The status of a sign-on page must not be taken for the cluster's."""
-    # Every response of the cluster has it, also a stored HTML file.
-    if "microtome" in head.header(b"access-control-expose-headers"):
+    if _is_from_cluster(head):
         return
     remedy = "Use an address that leads to a Microtome server."
     if head.status in (301, 302, 303):

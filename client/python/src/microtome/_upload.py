@@ -159,7 +159,7 @@ class _Upload:
         try:
             head = replace(self._transport, timeout=0).send(request).head
         except MicrotomeError:
-            # No other node has room, or the cluster is of an earlier version.
+            # No other node has room, or no coordinator answers. The caller tries again.
             return None
         if head.status == 201:
             _log.warning("The node stays away, so %s begins again on another.", self._material.name)
