@@ -8,7 +8,6 @@
 pub mod auth;
 mod call_combiner;
 mod client_facing_urls;
-mod compat;
 mod connection_threads;
 pub mod cors;
 pub mod dicom;

@@ -1,9 +1,6 @@
 //! Metrics in the OpenMetrics text format, served at `/metrics`.
 
-use crate::{
-    compat::with_earlier_metric_names,
-    gauges::{GaugeCollector, Gauges},
-};
+use crate::gauges::{GaugeCollector, Gauges};
 use axum::{
     extract::{MatchedPath, Request, State},
     http::header,
@@ -82,7 +79,7 @@ impl Metrics {
         let encoding = tokio::task::spawn_blocking(move || {
             let mut text = String::new();
             let registry = metrics.registry.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
-            encode(&mut text, &registry).map(|()| with_earlier_metric_names(&text))
+            encode(&mut text, &registry).map(|()| text)
         });
         let Ok(Ok(text)) = encoding.await else {
             return Problem::new(Code::Internal, "the metrics cannot be collected").into_response();

@@ -1,12 +1,7 @@
 //! Serves the pages of `docs/` as HTML, so that the manual matches the running version and needs no internet access.
 
 use super::PAGE_HEADERS;
-use axum::{
-    Router,
-    http::header::CONTENT_TYPE,
-    response::{Html, Redirect},
-    routing::get,
-};
+use axum::{Router, http::header::CONTENT_TYPE, response::Html, routing::get};
 use pulldown_cmark::{Event, Options, Parser, Tag, TagEnd, html::push_html};
 
 const ROOT: &str = "/docs/manual/";
@@ -112,14 +107,6 @@ const PAGES: &[(&str, &str)] = pages![
 
 const INDEX: &str = PAGES[0].1;
 
-/// Where released versions have a page. They have all others directly under the root.
-const FORMER_PATHS: &[(&str, &str)] = &[
-    ("guide/scanner.md", "tasks/scanner.md"),
-    ("guide/study.md", "tasks/study.md"),
-    ("reference/classifier.md", "tasks/classifier.md"),
-    ("reference/people.md", "tasks/people.md"),
-];
-
 /// Lies beside the manual's folder, in the source and on the server.
 const THREATS: &str = include_str!("../../SECURITY.md");
 
@@ -150,23 +137,8 @@ pub(super) fn routes() -> Router {
     for &(path, markdown) in PAGES {
         let page = move || async move { (PAGE_HEADERS, render(path, markdown)) };
         router = router.route(&format!("{ROOT}{path}"), get(page));
-        if let Some(former) = former_path(path) {
-            let redirect = move || async move { Redirect::temporary(&format!("{ROOT}{path}")) };
-            router = router.route(&format!("{ROOT}{former}"), get(redirect));
-        }
     }
     router
-}
-
-/// Messages and bookmarks name a page by this path.
-fn former_path(path: &str) -> Option<&str> {
-    if let Some((_, former)) = FORMER_PATHS.iter().find(|(present, _)| *present == path) {
-        return Some(former);
-    }
-    if path.ends_with("README.md") {
-        return None;
-    }
-    path.strip_prefix("reference/")
 }
 
 /// Links to the two parts of the manual, and marks the one that has the page.

@@ -45,7 +45,6 @@ async fn reading_a_damaged_replica_returns_correct_data_and_repairs_it() {
     assert!(response.bytes().await.unwrap() == data);
     assert!(fs::read(one.path(&id, "file")).unwrap() == data, "the file on disk is repaired");
     assert_eq!(metric(&one, "microtome_repaired_groups_total").await, 3);
-    assert_eq!(metric(&one, "microtome_mended_groups_total").await, 3, "its earlier name");
     assert!(metric(&one, "microtome_damaged_reads_total").await > 0);
     wait_for_damaged(&one, &[]).await;
 }

@@ -22,9 +22,6 @@ def test_the_tutorial(tmp_path):
             for port in ports[0], ports[3]:
                 assert "{version} ({commit})".format_map(json.load(urlopen(f"http://127.0.0.1:{port}/v1"))) in version
             assert b'href="manual/reference/access.md"' in urlopen(f"http://127.0.0.1:{ports[0]}/docs/SECURITY.md").read()
-            manual = f"http://127.0.0.1:{ports[0]}/docs/manual/"
-            assert urlopen(manual + "events/secret.md").url == manual + "reference/events/secret.md"
-            assert urlopen(manual + "tasks/scanner.md").url == manual + "guide/scanner.md"
             printed = run("".join(steps), tmp_path, environment)
             assert int(re.search(r"^ *nuclei +(\d+)", printed, re.M)[1]) > 200 and "the same file" in printed, printed
             assert re.search(r"^ *case +case-", printed, re.M), printed
