@@ -65,7 +65,7 @@ impl ConfigLayers {
             }
         }
         let unconfined = self.get_or(&section.unconfined, None, "PROGRAMS_UNCONFINED", false)?;
-        // Still accepted, although bubblewrap creates every sandbox.
+        // Has no effect and is not listed, but an unknown key would stop the server.
         self.get(&section.bubblewrap_only, None, "PROGRAMS_BUBBLEWRAP_ONLY")?;
         // This binary is also the sandbox launcher.
         let launcher = std::env::current_exe().ok();

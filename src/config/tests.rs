@@ -162,6 +162,13 @@ fn the_commented_lines_of_the_example_are_right() {
     layers.coordinator(&ConfigFlags { id: Some(1), ..ConfigFlags::default() }).unwrap();
 }
 
+/// An unknown key would stop the server.
+#[test]
+fn a_setting_without_effect_is_still_accepted() {
+    let layers = ConfigLayers::of("[programs]\nbubblewrap_only = true\n", &[]).unwrap();
+    assert!(layers.node(&ConfigFlags::default()).is_ok());
+}
+
 #[test]
 fn coordinators_can_be_listed_without_a_file() {
     let layers =
