@@ -34,7 +34,7 @@ def cluster(program: str, slide: str) -> Iterator[Cluster]:
             return dict(json.loads(run("curl", "--fail", "--oauth2-bearer", token, "--json", json.dumps(body), url + path)))
 
         os.environ["XDG_STATE_HOME"] = folder
-        administrator = run(program, "token").strip()
+        administrator = run(program, "cluster", "token").strip()
         post(administrator, "/v1/users", name="reader", password=SECRET)
         user = post(administrator, "/v1/login", name="reader", password=SECRET)["access_token"]
         material = json.loads(run(program, "put", slide, "--wait", "--server", url, "--token", user, "--json"))["id"]

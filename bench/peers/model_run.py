@@ -80,12 +80,12 @@ def run_locally(path: str, mpp: float) -> None:
 
 def compare(material: str, path: str, mpp: str, model: str | None) -> None:
     def install(*options: str) -> float:
-        return timed("microtome", "pipeline", "install", ".", "--json", *options)[0]
+        return timed("microtome", "pipelines", "install", ".", "--json", *options)[0]
 
     def run(mpp: str) -> tuple[float, Any]:
         return timed("microtome", "run", "bench-model", material, f"--param=mpp={mpp}", "--follow", "--json")
 
-    subprocess.run(["microtome", "pipeline", "new", "bench-model", "--template=onnx", "--folder=."], check=True)
+    subprocess.run(["microtome", "pipelines", "new", "bench-model", "--template=onnx", "--folder=."], check=True)
     # At this resolution a slide has few tiles.
     print(f"from the folder to the first result: {install() + run('32')[0]:.1f} s")
     print(f"after an edit: {statistics.median(install('--bump') + run('32')[0] for _ in range(ROUNDS)):.1f} s")

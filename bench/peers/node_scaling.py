@@ -77,7 +77,7 @@ def measure(program: str, slide: str, nodes: int, rounds: int) -> list[float]:
         groups = [start_node(stack, program, number + 1) for number in range(nodes)]
         microtome = lambda *arguments: json.loads(run(program, *arguments, "--server", COORDINATOR, "--json"))
         material = microtome("put", slide, "--population", str(nodes))["id"]
-        while microtome("show", material)["population_live"] < nodes:
+        while microtome("materials", "show", material)["population_live"] < nodes:
             time.sleep(0.5)
         for group in groups:
             limit_cpu(group)
@@ -89,7 +89,7 @@ def measure(program: str, slide: str, nodes: int, rounds: int) -> list[float]:
 def main(program: str, slide: str, rounds: str = "3") -> None:
     program, slide = os.path.abspath(program), os.path.abspath(slide)
     os.environ.update(MICROTOME_AUTH_SECRET=secrets.token_hex(16), NO_PROXY="*")
-    os.environ["MICROTOME_TOKEN"] = run(program, "token").strip()
+    os.environ["MICROTOME_TOKEN"] = run(program, "cluster", "token").strip()
     print("| nodes | tiles/s | ratio to one node |\n|---|---|---|")
     single = None
     for nodes in (1, 2, 4):

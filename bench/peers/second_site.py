@@ -85,7 +85,7 @@ class Sites:
 
     @contextmanager
     def following(self, program: str, scope: str) -> Iterator[subprocess.Popen[str]]:
-        words = f"replicate {scope} --follow --population 1 --jobs 32 --server {self.first} --to {self.second}"
+        words = f"cluster replicate {scope} --follow --population 1 --jobs 32 --server {self.first} --to {self.second}"
         with subprocess.Popen([program, *words.split()], stdout=subprocess.PIPE, text=True) as job:
             try:
                 yield job
@@ -94,7 +94,7 @@ class Sites:
 
     def delay_of_slide(self, name: str) -> float:
         (self.folder / name).write_bytes(small_slide())
-        self.run(f"put {name} --space lab --key {name} --population 1", self.first)
+        self.run(f"put {name} --space lab --path {name} --population 1", self.first)
         return seconds_until(lambda: answers(f"{self.second}/v1/spaces/lab/files/{name}"))
 
     def delay_of_note(self, name: str) -> float:
@@ -142,7 +142,7 @@ def main(program: str, before: str, count: int, folder: Path) -> None:
             delays = [sites.delay_of_slide(f"before{number}.tif") for number in range(2)]
             print(f"lab, before: slide {delays[1]:.1f} s", flush=True)
         start = time.monotonic()
-        sites.run(f"replicate --all --to {sites.first} --population 1", sites.second)
+        sites.run(f"cluster replicate --all --to {sites.first} --population 1", sites.second)
         print(f"going back, which compares everything twice: {time.monotonic() - start:.0f} s")
 
 

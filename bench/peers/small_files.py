@@ -56,7 +56,7 @@ def main(program: str, rounds: str = "3") -> None:
     with tempfile.TemporaryDirectory() as folder, contextlib.chdir(folder), start("coordinator"), start("node", "--coordinator", url):
         os.environ["XDG_STATE_HOME"] = folder
         run(*put(new_folder()))
-        key = json.loads(run(program, "s3-key", "lab", "--write", "--server", url, "--json"))
+        key = json.loads(run(program, "shares", "add-key", "lab", "--write", "--server", url, "--json"))
         ours = s3_client(ports["node"], key["id"], key["secret_key"], "us-east-1")
         print("| files/s | Microtome | peer | ratio |\n|---|---|---|---|")
         with garage(durable=True) as first, minio(durable=True) as second, minio(durable=False) as third:

@@ -66,11 +66,11 @@ def get(url: str) -> Any:
 
 
 def run_pipeline(program: str, slide: str, size: dict[str, int]) -> Any:
-    run(program, "pipeline", "new", "cells", "--folder", "cells")
+    run(program, "pipelines", "new", "cells", "--folder", "cells")
     Path("cells/pipeline.toml").write_text(MANIFEST)
     Path("cells/main.py").write_text(f"WIDTH, HEIGHT = {size['width']}, {size['height']}\n{PROGRAM}")
-    run(program, "pipeline", "pack", "cells", "--output", "cells.zip")
-    run(program, "pipeline", "install", "cells.zip")
+    run(program, "pipelines", "pack", "cells", "--output", "cells.zip")
+    run(program, "pipelines", "install", "cells.zip")
     run(program, "run", "cells", slide, "--follow")
     return get(f"{os.environ['MICROTOME_SERVER']}/v1/runs")["items"][0]
 

@@ -206,8 +206,11 @@ async fn coordinators_and_nodes_reject_a_revoked_token() {
     for url in [&control, &tile] {
         assert_eq!(get(&cluster, url, &stolen).await.0, 200);
     }
-    let revoked =
-        cluster.program(&["token", "revoke", &stolen]).env("MICROTOME_TOKEN", &administrator).output().unwrap();
+    let revoked = cluster
+        .program(&["cluster", "token", "revoke", &stolen])
+        .env("MICROTOME_TOKEN", &administrator)
+        .output()
+        .unwrap();
     assert!(revoked.status.success(), "{}", String::from_utf8_lossy(&revoked.stderr));
     assert_eq!(get(&cluster, &control, &stolen).await, rejection(403, "token_revoked"));
     eventually("the node rejects the token", || async {
@@ -248,20 +251,20 @@ async fn accounts_work_from_the_command_line() {
     };
     let admin = |args: &[&str]| as_user("admin", args);
     let ada = |args: &[&str]| as_user("ada", args);
-    assert!(ada(&["whoami"]).unwrap_err().contains("unauthorized"));
+    assert!(ada(&["account", "show"]).unwrap_err().contains("unauthorized"));
     admin(&["login", "admin", "--password-file", &password]).unwrap();
     let kept = cluster.dir.path().join("admin/.config/microtome/credentials.json");
     let mode = std::os::unix::fs::PermissionsExt::mode(&fs::metadata(&kept).unwrap().permissions());
     assert_eq!(mode & 0o777, 0o600);
-    assert!(admin(&["whoami"]).unwrap().contains("administrator of the cluster"));
+    assert!(admin(&["account", "show"]).unwrap().contains("administrator of the cluster"));
     admin(&["users", "add", "ada", "--password-file", &password]).unwrap();
     admin(&["users", "add", "robot", "--service"]).unwrap();
     let service = admin(&["users", "token", "robot", "--label", "nightly"]).unwrap();
-    assert!(run(&mut cluster.program(&["whoami", "--token", &service])).unwrap().contains("robot"));
+    assert!(run(&mut cluster.program(&["account", "show", "--token", &service])).unwrap().contains("robot"));
 
     ada(&["login", "ada", "--password-file", &password]).unwrap();
-    assert!(ada(&["users", "list"]).unwrap_err().contains("forbidden"));
-    ada(&["passwd", "--old-file", &password, "--new-file", &new]).unwrap();
+    assert!(ada(&["users", "ls"]).unwrap_err().contains("forbidden"));
+    ada(&["account", "passwd", "--old-file", &password, "--new-file", &new]).unwrap();
     assert!(ada(&["login", "ada", "--password-file", &password]).unwrap_err().contains("wrong_login"));
     let team: Value = serde_json::from_str(&ada(&["teams", "add", "pathology", "--json"]).unwrap()).unwrap();
     let team = team["id"].as_str().unwrap();
@@ -271,7 +274,7 @@ async fn accounts_work_from_the_command_line() {
     let put = ada(&["put", "--case", case, &bytes]).unwrap();
     let id = put.split_whitespace().next().unwrap();
     assert!(ada(&["cases", "ls", case]).unwrap().contains(id));
-    assert!(admin(&["audit"]).unwrap().contains("create_case"));
+    assert!(admin(&["cluster", "audit"]).unwrap().contains("create_case"));
 
     // An expired access token is refreshed automatically.
     let kept = cluster.dir.path().join("ada/.config/microtome/credentials.json");
@@ -279,12 +282,12 @@ async fn accounts_work_from_the_command_line() {
     let before = document["logins"][0].clone();
     document["logins"][0]["access_ends_at"] = json!("2020-01-01T00:00:00.000Z");
     fs::write(&kept, document.to_string()).unwrap();
-    assert!(ada(&["whoami"]).unwrap().contains("pathology"));
+    assert!(ada(&["account", "show"]).unwrap().contains("pathology"));
     let after: Value = serde_json::from_slice(&fs::read(&kept).unwrap()).unwrap();
     assert_ne!(after["logins"][0]["refresh_token"], before["refresh_token"]);
     ada(&["cases", "rm", case]).unwrap();
-    ada(&["logout"]).unwrap();
-    assert!(ada(&["whoami"]).unwrap_err().contains("unauthorized"));
+    ada(&["account", "logout"]).unwrap();
+    assert!(ada(&["account", "show"]).unwrap_err().contains("unauthorized"));
     // No password and no token is in any log.
     let refresh = after["logins"][0]["refresh_token"].as_str().unwrap();
     for server in cluster.coordinators.iter().chain(&cluster.nodes) {

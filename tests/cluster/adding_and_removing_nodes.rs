@@ -60,21 +60,21 @@ async fn a_node_is_drained_during_reads_then_removed_and_rejoins() {
     let (_, slide_bytes) = slides::generate(cluster.dir.path(), 3000, 2000);
     let only_bytes = noise(3_000_000, 1);
     for name in ["node-2", "node-3"] {
-        assert!(run_ok(&cluster, &["cordon", name]).contains("it receives no new data"));
+        assert!(run_ok(&cluster, &["nodes", "cordon", name]).contains("it receives no new data"));
     }
     let slide = cluster.put("drawn.svs", &slide_bytes, 2).await.id;
     let only = cluster.put("only.bin", &only_bytes, 1).await.id;
     for name in ["node-2", "node-3"] {
-        run_ok(&cluster, &["uncordon", name]);
+        run_ok(&cluster, &["nodes", "uncordon", name]);
     }
     cluster.wait_until_replicated(&slide).await;
     let first = id_of(&cluster, "node-1").await;
 
-    let message = run_failing(&cluster, &["remove", "node-1"]);
+    let message = run_failing(&cluster, &["nodes", "rm", "node-1"]);
     assert!(message.contains("exist on no other node") && message.contains("drain"), "{message}");
-    let preview = run_ok(&cluster, &["remove", "node-1", "--dry-run"]);
+    let preview = run_ok(&cluster, &["nodes", "rm", "node-1", "--dry-run"]);
     assert!(preview.contains("would be rejected") && preview.contains(only.as_str()), "{preview}");
-    let preview = cluster.command_json(&["drain", first.as_str(), "--dry-run"]);
+    let preview = cluster.command_json(&["nodes", "drain", first.as_str(), "--dry-run"]);
     assert_eq!(
         (&preview["departure"]["to_copy"]["copies"], &preview["dry_run"]),
         (&Value::from(2), &Value::Bool(true))
@@ -93,14 +93,14 @@ async fn a_node_is_drained_during_reads_then_removed_and_rejoins() {
             }
         })
     };
-    let output = run_ok(&cluster, &["drain", "node-1", "--wait"]);
+    let output = run_ok(&cluster, &["nodes", "drain", "node-1", "--wait"]);
     assert!(output.contains("is drained"), "{output}");
-    assert!(run_ok(&cluster, &["nodes"]).contains("drained"));
+    assert!(run_ok(&cluster, &["nodes", "ls"]).contains("drained"));
     eventually("its disk is free", || async {
         (![&slide, &only].iter().any(|id| Cluster::holds(&cluster.nodes[0], id))).then_some(())
     })
     .await;
-    assert!(run_ok(&cluster, &["remove", "node-1", "--wait"]).contains("removed from the cluster"));
+    assert!(run_ok(&cluster, &["nodes", "rm", "node-1", "--wait"]).contains("removed from the cluster"));
     let code = eventually("the node exits", || std::future::ready(cluster.nodes[0].ended())).await;
     assert_eq!(code, 1);
     assert!(cluster.nodes[0].log().contains("an operator removed this node"), "{}", cluster.nodes[0].log());
@@ -126,9 +126,9 @@ async fn a_node_is_drained_during_reads_then_removed_and_rejoins() {
     let new_id = id_of(&cluster, "node-1").await;
     assert_ne!(new_id, first);
     // All nodes share one disk here, so they are equally full.
-    assert!(run_ok(&cluster, &["rebalance", "--wait"]).contains("nothing to move"));
-    assert!(run_ok(&cluster, &["rebalance", "--cancel"]).contains("rebalancing cancelled"));
-    assert!(run_ok(&cluster, &["rebalance", "--cancel", "--json"]).contains(r#""goes_on": false"#));
+    assert!(run_ok(&cluster, &["nodes", "rebalance", "--wait"]).contains("nothing to move"));
+    assert!(run_ok(&cluster, &["nodes", "rebalance", "--cancel"]).contains("rebalancing cancelled"));
+    assert!(run_ok(&cluster, &["nodes", "rebalance", "--cancel", "--json"]).contains(r#""goes_on": false"#));
 }
 
 /// After a disk replacement the machine returns as a new node with the old name and address. The old node's replicas
@@ -153,14 +153,17 @@ async fn a_wiped_node_is_another_node() {
     })
     .await;
     assert_eq!(healed.url, cluster.nodes[1].url);
-    let message = run_failing(&cluster, &["cordon", "node-2"]);
+    let message = run_failing(&cluster, &["nodes", "cordon", "node-2"]);
     assert!(message.contains(&format!("{old} or {}", healed.node)), "{message}");
     eventually("the old one is down", || async {
         (cluster.client.node(&old).await.seen()?.availability == Availability::Down).then_some(())
     })
     .await;
-    run_ok(&cluster, &["remove", old.as_str()]);
-    assert!(run_ok(&cluster, &["cordon", "node-2"]).contains(healed.node.as_str()), "the name is unambiguous now");
+    run_ok(&cluster, &["nodes", "rm", old.as_str()]);
+    assert!(
+        run_ok(&cluster, &["nodes", "cordon", "node-2"]).contains(healed.node.as_str()),
+        "the name is unambiguous now"
+    );
     let whole = cluster.wait_until_replicated(&material).await;
     assert!(whole.replicas.iter().all(|replica| replica.node != old), "{whole:?}");
     check_file(&cluster, &material, &bytes).await;
@@ -182,15 +185,15 @@ async fn rebalancing_evens_out_real_disks() {
         on_disks.push(ServerSpec { data_dir: Some(data_dir), ..spec });
     }
     let cluster = Cluster::start_at(&loopback(1), &on_disks, None).await;
-    run_ok(&cluster, &["cordon", "node-3"]);
+    run_ok(&cluster, &["nodes", "cordon", "node-3"]);
     let mut files = Vec::new();
     for seed in 0..24 {
         let bytes = noise(FILE_LEN, seed);
         files.push((cluster.put("moved.bin", &bytes, 1).await.id, bytes));
     }
-    run_ok(&cluster, &["uncordon", "node-3"]);
+    run_ok(&cluster, &["nodes", "uncordon", "node-3"]);
 
-    let preview = cluster.command_json(&["rebalance", "--dry-run"]);
+    let preview = cluster.command_json(&["nodes", "rebalance", "--dry-run"]);
     assert_eq!((&preview["dry_run"], &preview["evens_out"]), (&Value::Bool(true), &Value::Bool(true)), "{preview}");
     let replicas = preview["to_move"]["copies"].as_u64().unwrap();
     assert_eq!(preview["to_move"]["bytes"], replicas * FILE_LEN as u64);
@@ -199,7 +202,7 @@ async fn rebalancing_evens_out_real_disks() {
 
     let (rebalanced, late) = tokio::join!(
         tokio::task::spawn_blocking({
-            let mut program = cluster.program(&["rebalance", "--wait"]);
+            let mut program = cluster.program(&["nodes", "rebalance", "--wait"]);
             move || program.output().unwrap()
         }),
         async {
@@ -248,7 +251,7 @@ fn utilisation(folder: &Path) -> f64 {
 /// A drain cannot finish with two nodes and population 2. The wait can be interrupted, reports the cause, and the drain
 /// can be cancelled.
 async fn check_interrupted_drain_wait(cluster: &Cluster, node: &NodeId) {
-    let mut program = cluster.program(&["drain", node.as_str(), "--wait"]);
+    let mut program = cluster.program(&["nodes", "drain", node.as_str(), "--wait"]);
     let waiting = program.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
     eventually("it is being drained", || async { cluster.client.node(node).await.seen()?.drain }).await;
     signal(waiting.id(), "INT");
@@ -257,10 +260,10 @@ async fn check_interrupted_drain_wait(cluster: &Cluster, node: &NodeId) {
     assert!(output.status.success() && message.contains(&format!("uncordon {node}")), "{message}");
     let drain = cluster.client.node(node).await.unwrap().drain.unwrap();
     assert_eq!(drain.copies, 1);
-    assert!(run_ok(cluster, &["nodes"]).contains("draining: 1 replica"));
-    let message = run_failing(cluster, &["drain", node.as_str(), "--wait"]);
+    assert!(run_ok(cluster, &["nodes", "ls"]).contains("draining: 1 replica"));
+    let message = run_failing(cluster, &["nodes", "drain", node.as_str(), "--wait"]);
     assert!(message.contains("every other active node already has a replica"), "{message}");
-    run_ok(cluster, &["uncordon", node.as_str()]);
+    run_ok(cluster, &["nodes", "uncordon", node.as_str()]);
     assert_eq!(cluster.client.node(node).await.unwrap().drain, None);
 }
 

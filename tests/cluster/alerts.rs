@@ -61,7 +61,7 @@ async fn an_outage_is_reported_once_at_its_beginning_and_end_also_by_another_lea
     })
     .await;
     let backup = eventually("an empty queue", || async {
-        Some(cluster.command(&["backup", "-"]).stdout)
+        Some(cluster.command(&["cluster", "backup", "-"]).stdout)
             .filter(|state| !String::from_utf8_lossy(state).contains("\"about\":\"alert\""))
     })
     .await;
@@ -137,7 +137,7 @@ async fn certificates_clocks_backups_disks_scanners_and_providers_are_watched() 
     fs::write(file("scanner"), "").unwrap();
     wait_until(&|kinds| kinds.is_disjoint(&repairable)).await;
     assert_eq!(cluster.client.alerts().await.unwrap().backup_at, None);
-    assert!(cluster.command(&["backup", "-", "--token", &token(SECRET)]).status.success());
+    assert!(cluster.command(&["cluster", "backup", "-", "--token", &token(SECRET)]).status.success());
     assert!(cluster.client.alerts().await.unwrap().backup_at.is_some());
     wait_until(&|kinds| kinds.contains(&AlertKind::BackupTooOld)).await;
 }

@@ -138,10 +138,10 @@ async fn operator_mistakes_get_clear_errors() {
     fs::write(dir.join("wrong-key.toml"), "[node]\n\nlisten = \"127.0.0.1:0\"\ndatadir = \"x\"\n").unwrap();
     let text = fails(&["node", "--config", "wrong-key.toml"], 2);
     assert!(text.contains("datadir") && text.contains("line 4"), "{text}");
-    let text = fails(&["check", "wrong-key.toml"], 2);
+    let text = fails(&["cluster", "check", "wrong-key.toml"], 2);
     assert!(text.contains("datadir") && text.contains("data_dir"), "{text}");
     fs::write(dir.join("right.toml"), "[node]\nlisten = \"127.0.0.1:0\"\n").unwrap();
-    assert_eq!(fails(&["check", "right.toml"], 0), "");
+    assert_eq!(fails(&["cluster", "check", "right.toml"], 0), "");
     fs::write(dir.join("wrong-value.toml"), "[cluster]\npopulation = \"two\"\n").unwrap();
     let text = fails(&["node", "--config", "wrong-value.toml"], 2);
     assert!(text.contains("population") && text.contains("line 2"), "{text}");
@@ -156,11 +156,11 @@ async fn operator_mistakes_get_clear_errors() {
     assert!(text.contains(in_use), "{text}");
     let text = fails(&["ls", "--server", "http://127.0.0.1:1"], 5);
     assert!(text.contains("127.0.0.1:1"), "{text}");
-    let text = fails(&["slide", "info", "missing.svs"], 1);
+    let text = fails(&["slides", "show", "missing.svs"], 1);
     assert!(text.contains("missing.svs"), "{text}");
     fails(&["no-such-command"], 2);
     // Usage errors are reported before the file is opened.
-    let text = fails(&["slide", "region", "missing.svs", "0", "0", "0", "9", "9", "-o", "corner"], 2);
+    let text = fails(&["slides", "region", "missing.svs", "0", "0", "0", "9", "9", "-o", "corner"], 2);
     assert!(text.contains("--format"), "{text}");
     let mut command = Command::new(env!("CARGO_BIN_EXE_microtome"));
     let output = command

@@ -110,7 +110,7 @@ async fn parts_on_two_nodes_are_concatenated() {
     let mut parts = vec![create_part(&cluster, 0, first.len()).await];
     assert_eq!(cluster.patch(&parts[0], 0, first.to_vec()).await.status(), 204);
     let on = cluster.nodes.iter().find(|node| parts[0].starts_with(&node.url)).unwrap().name.clone();
-    assert!(cluster.command(&["cordon", &on]).status.success());
+    assert!(cluster.command(&["nodes", "cordon", &on]).status.success());
     parts.push(create_part(&cluster, 0, second.len()).await);
     assert_eq!(cluster.patch(&parts[1], 0, second.to_vec()).await.status(), 204);
     assert_ne!(parts[0].split("/v1/").next(), parts[1].split("/v1/").next());
@@ -118,7 +118,7 @@ async fn parts_on_two_nodes_are_concatenated() {
     let whole = concatenate(&cluster, 0, &parts).await;
     let material = cluster.wait_until_arrived(&id(&whole)).await;
     assert_eq!(material.blake3.as_deref(), Some(blake3(&bytes).as_str()));
-    assert!(cluster.command(&["uncordon", &on]).status.success());
+    assert!(cluster.command(&["nodes", "uncordon", &on]).status.success());
     assert_concatenated(&cluster, &id(&whole), &bytes, &parts).await;
 }
 

@@ -125,7 +125,7 @@ async fn each_fault_raises_its_alert_which_ends_with_it() {
     let config = format!("[alerts]\ndelay = '0s'\ndisk_percent = {percent}\n[archives.cold]\nlocation = {archive:?}\n");
     let mut cluster = Cluster::start_with(&specs[..3], &specs[3..], &config, None).await;
     let archived = cluster.put("archived", &noise(1_000, 1), 1).await.id;
-    cluster.command_json(&["archive", archived.as_str()]);
+    cluster.command_json(&["materials", "archive", archived.as_str()]);
     eventually("it is archived", || async {
         cluster.client.material(&archived).await.seen().filter(|it| it.replicas.is_empty())
     })
@@ -196,7 +196,7 @@ async fn all_is_well_only_when_vanished_files_are_back_and_every_node_is_seen() 
     fs::rename(&folder, cluster.dir.path().join("away")).unwrap();
     wait_for(&cluster, "another clone", |status| is_well(status) && holders().count() == 2).await;
 
-    cluster.command_json(&["maintenance", "node-1", "--for", "1h"]);
+    cluster.command_json(&["nodes", "maintenance", "node-1", "--for", "1h"]);
     cluster.nodes[0].kill();
     let text = status(&cluster);
     assert!(text.contains("not everything is known") && !text.contains("All is well"), "{text}");
@@ -214,7 +214,7 @@ async fn a_node_gets_no_uploads_or_clones_while_its_disk_is_faulty() {
     for seed in 0..4 {
         ids.push(cluster.put("a", &noise(1_100_000, seed), 1).await.id);
     }
-    cluster.command_json(&["population", "2", "--all", "--force"]);
+    cluster.command_json(&["materials", "population", "2", "--all", "--force"]);
     eventually("the wait names the disk", || async {
         let waits = cluster.client.placement().await.seen()??.waits;
         waits.into_iter().find(|wait| wait.text.contains("faulty disk"))

@@ -102,7 +102,9 @@ async fn expiry_can_be_set_changed_and_cleared() {
     let lives_ms = material.terms.expires_at.unwrap().millis_since(material.created_at);
     assert!((1_790_000..=1_800_000).contains(&lives_ms), "{lives_ms}");
     assert!(material.used_at.is_some(), "the upload counts as a use");
-    for (arguments, word) in [(vec!["ls"], "unread for 10 minutes"), (vec!["show", id.as_str()], "last read")] {
+    for (arguments, word) in
+        [(vec!["ls"], "unread for 10 minutes"), (vec!["materials", "show", id.as_str()], "last read")]
+    {
         let output = cluster.command(&arguments);
         let text = String::from_utf8_lossy(&output.stdout);
         assert!(text.contains(word), "{text}");

@@ -23,7 +23,7 @@ fn ids(list: &Value) -> BTreeSet<MaterialId> {
 /// The output of `recover --dry-run` once all nodes have reported their inventories.
 async fn unknown_files(cluster: &Cluster, count: usize) -> Value {
     eventually(&format!("{count} unknown files"), || async {
-        let report = cluster.command_json(&["recover", "--dry-run"]);
+        let report = cluster.command_json(&["cluster", "recover", "--dry-run"]);
         let is_whole = |item: &Value| item["nodes"].as_array().is_some_and(|nodes| nodes.len() == 2);
         let items = report["recovered"].as_array()?;
         (items.len() == count && items.iter().all(is_whole)).then_some(report)
@@ -104,7 +104,7 @@ async fn files_that_are_newer_than_a_restored_coordinator_are_kept_and_recovered
         let unknown = cluster.client.material(&material.id).await.unwrap_err();
         assert_eq!(unknown.code(), Some(Code::NotFound), "a dry run changes nothing");
     }
-    let report = cluster.command_json(&["recover"]);
+    let report = cluster.command_json(&["cluster", "recover"]);
     assert_eq!((ids(&report["recovered"]).len(), &report["left"]), (2, &Value::Array(Vec::new())));
     for (material, bytes) in old.iter().chain(&new) {
         assert_contents(&cluster, material, bytes).await;
@@ -138,6 +138,7 @@ async fn all_files_are_recovered_from_the_nodes_alone() {
     fs::remove_dir_all(&folder).unwrap();
     let config = cluster.dir.path().join("cluster.toml");
     let restored = cluster.command(&[
+        "cluster",
         "restore",
         "--cluster",
         id.as_str(),
@@ -154,11 +155,11 @@ async fn all_files_are_recovered_from_the_nodes_alone() {
     }
     cluster.wait_for_nodes(2).await;
     eventually("the replicas of all files", || async {
-        let report = cluster.command_json(&["recover", "--dry-run"]);
+        let report = cluster.command_json(&["cluster", "recover", "--dry-run"]);
         (report["recovered"].as_array()?.len() == stored.len() + 1).then_some(())
     })
     .await;
-    cluster.command_json(&["recover"]);
+    cluster.command_json(&["cluster", "recover"]);
     for (material, bytes) in &stored {
         assert_contents(&cluster, material, bytes).await;
         assert_eq!(cluster.client.material(&material.id).await.unwrap().name, material.name);

@@ -67,9 +67,9 @@ async fn a_folder_is_stored_by_path_and_only_changes_are_uploaded_again() {
     assert_eq!(cluster.get(&url).await, b"other");
 
     // Like `cp -r` with an existing folder and with a new name as the target.
-    assert!(cluster.command(&["put", "scans", "--space", "second", "--key", "2026/"]).status.success());
-    assert!(cluster.command(&["put", "scans/deep", "--space", "second", "--key", "renamed"]).status.success());
-    assert!(cluster.command(&["put", "scans/a b.svs", "--space", "second", "--key", "one/"]).status.success());
+    assert!(cluster.command(&["put", "scans", "--space", "second", "--path", "2026/"]).status.success());
+    assert!(cluster.command(&["put", "scans/deep", "--space", "second", "--path", "renamed"]).status.success());
+    assert!(cluster.command(&["put", "scans/a b.svs", "--space", "second", "--path", "one/"]).status.success());
     let second = keys(&cluster, "second").await;
     for key in ["2026/scans/deep/er/empty", "renamed/er/empty", "one/a b.svs"] {
         assert!(second.contains_key(key), "{key}: {second:?}");

@@ -26,8 +26,16 @@ fn token(secret: &str, issued_s: u64) -> String {
 /// Runs setup for a new server whose files are in the cluster's folder `new`.
 async fn join(cluster: &Cluster, invitation: &str) -> Output {
     let ports: Vec<_> = loopback(2).iter().map(|spec| spec.address.replace("127.0.0.1:", "")).collect();
-    let mut setup =
-        cluster.program(&["setup", "--join", invitation, "--config", "new/cluster.toml", "--data-dir", "new"]);
+    let mut setup = cluster.program(&[
+        "cluster",
+        "setup",
+        "--join",
+        invitation,
+        "--config",
+        "new/cluster.toml",
+        "--data-dir",
+        "new",
+    ]);
     setup.args(["--address", "127.0.0.2", "--port", &ports[0], "--node-port", &ports[1]]);
     tokio::process::Command::from(setup).output().await.unwrap()
 }
@@ -43,7 +51,7 @@ async fn assert_rejected(cluster: &Cluster, invitation: &str, reason: &str) {
 async fn an_eavesdropper_sees_neither_the_secret_nor_the_token() {
     let (cluster, address) = cluster(SECRET).await;
     let recorder = Recorder::start(&address).await;
-    let invitation = cluster.command_json(&["setup", "--invite", "--config", "cluster.toml"]);
+    let invitation = cluster.command_json(&["cluster", "setup", "--invite", "--config", "cluster.toml"]);
     let token = invitation["join"].as_str().unwrap().strip_prefix(&format!("{address}/")).unwrap();
     let output = join(&cluster, &format!("{}/{token}", recorder.address)).await;
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));

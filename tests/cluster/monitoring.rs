@@ -36,7 +36,7 @@ async fn start() -> (Cluster, String) {
     cluster.client.upload(&stored, source, &|_| {}).await.unwrap();
     cluster.wait_until_replicated(&stored.id).await;
     cluster.client.create_material(&new).await.unwrap();
-    let token = output_of(&cluster, &["token", "--role", "metrics"]);
+    let token = output_of(&cluster, &["cluster", "token", "--role", "metrics"]);
     (cluster, token)
 }
 
@@ -114,9 +114,11 @@ async fn a_metrics_token_reads_nothing_else_and_can_be_revoked() {
     }
     let swift = cluster.http.get(format!("{}/swift/v1", servers[0])).header("x-auth-token", &metrics_token);
     assert_eq!(status(swift).await, 403);
-    assert_eq!(cluster.command(&["token", "--role", "metrics", "--space", "lab"]).status.code(), Some(2));
+    assert_eq!(cluster.command(&["cluster", "token", "--role", "metrics", "--space", "lab"]).status.code(), Some(2));
 
-    assert!(cluster.command(&["token", "revoke", &metrics_token, "--token", &token(SECRET)]).status.success());
+    assert!(
+        cluster.command(&["cluster", "token", "revoke", &metrics_token, "--token", &token(SECRET)]).status.success()
+    );
     for server in servers {
         let request = || cluster.http.get(format!("{server}/metrics")).bearer_auth(&metrics_token);
         eventually("the token is rejected", || async { (saw(status(request()).await) == 403).then_some(()) }).await;
@@ -160,7 +162,7 @@ async fn prometheus_scrapes_with_the_example_and_has_data_for_every_panel() {
     let (cluster, token) = start().await;
     let folder = cluster.dir.path();
     fs::write(folder.join("token"), token + "\n").unwrap();
-    fs::write(folder.join("ca.pem"), output_of(&cluster, &["ca"])).unwrap();
+    fs::write(folder.join("ca.pem"), output_of(&cluster, &["cluster", "ca"])).unwrap();
     fs::copy(shipped("rules.yml"), folder.join("rules.yml")).unwrap();
     let example = fs::read_to_string(shipped("prometheus.yml")).unwrap().replace("15s", "1s");
     let servers = cluster.coordinators.iter().chain(&cluster.nodes);

@@ -45,28 +45,31 @@ async fn each_zone_can_be_lost_after_a_maintenance_a_drain_a_repair_and_a_folder
     let mut cluster = Cluster::start_at(&specs[..1], &specs[1..], None).await;
     let attic = ["node-1", "node-2"];
     for node in attic {
-        run_ok(&cluster, &["maintenance", node, "--for", "1h"]);
+        run_ok(&cluster, &["nodes", "maintenance", node, "--for", "1h"]);
     }
     run_ok(&cluster, &["put", &write_folder(&cluster, "first"), "--space", "lab", "--population", "2", "--wait"]);
     let status = status_text(&cluster);
     assert!(status.contains("24 materials without a second zone") && status.contains("is in maintenance"), "{status}");
     for node in attic {
-        run_ok(&cluster, &["maintenance", node, "--end"]);
+        run_ok(&cluster, &["nodes", "maintenance", node, "--end"]);
     }
     wait_until_quiet(&cluster).await;
 
-    run_ok(&cluster, &["drain", "node-3", "--wait"]);
-    run_ok(&cluster, &["remove", "node-3"]);
+    run_ok(&cluster, &["nodes", "drain", "node-3", "--wait"]);
+    run_ok(&cluster, &["nodes", "rm", "node-3"]);
     eventually("the node exits", || std::future::ready(cluster.nodes[2].ended())).await;
     cluster.nodes[3].kill();
-    run_ok(&cluster, &["remove", "node-4", "--wait"]);
+    run_ok(&cluster, &["nodes", "rm", "node-4", "--wait"]);
     run_ok(&cluster, &["put", &write_folder(&cluster, "second"), "--space", "lab", "--population", "2"]);
     wait_until_quiet(&cluster).await;
 
     let (all, url) = (materials(&cluster).await, cluster.coordinators[0].url.clone());
     assert_eq!(all.len() as u64, 2 * FILES);
     assert!(status_text(&cluster).contains("the loss of any one zone or any one machine"));
-    assert!(run_ok(&cluster, &["placement", all[0].id.as_str()]).contains("shares its zone with the replica on node-"));
+    assert!(
+        run_ok(&cluster, &["materials", "placement", all[0].id.as_str()])
+            .contains("shares its zone with the replica on node-")
+    );
     let metrics = String::from_utf8(cluster.get(&format!("{url}/metrics")).await).unwrap();
     assert!(
         metrics.contains("microtome_survives_loss{of=\"zone\"} 1")
@@ -105,23 +108,26 @@ async fn the_population_is_raised_by_put_or_by_its_command_and_never_lowered_una
 
     let file = format!("{folder}/0");
     let put_one = |options: &[&str]| {
-        cluster.command_json(&[&["put", &file, "--space", "lab", "--key", "scans/0"], options].concat())
+        cluster.command_json(&[&["put", &file, "--space", "lab", "--path", "scans/0"], options].concat())
     };
     put_one(&["--once", "--population", "3"]);
     assert_eq!((count(2).await, count(3).await), (FILES - 1, 1));
 
-    let preview = cluster.command_json(&["population", "3", "--all", "--dry-run"]);
+    let preview = cluster.command_json(&["materials", "population", "3", "--all", "--dry-run"]);
     assert_eq!(preview["added"]["bytes"], (FILES - 1) * 20_000);
-    assert!(run_failing(&cluster, &["population", "4", "--all"]).contains("no node or no room for 24 replicas"));
-    assert!(run_failing(&cluster, &["population", "3", "--space", "lob"]).contains("lob"));
+    assert!(
+        run_failing(&cluster, &["materials", "population", "4", "--all"])
+            .contains("no node or no room for 24 replicas")
+    );
+    assert!(run_failing(&cluster, &["materials", "population", "3", "--space", "lob"]).contains("lob"));
     assert_eq!(count(3).await, 1);
-    run_ok(&cluster, &["population", "3", "--space", "lab"]);
-    assert!(run_ok(&cluster, &["population", "1", "--all"]).contains("--lower"));
+    run_ok(&cluster, &["materials", "population", "3", "--space", "lab"]);
+    assert!(run_ok(&cluster, &["materials", "population", "1", "--all"]).contains("--lower"));
     wait_until_quiet(&cluster).await;
     assert_eq!(count(3).await, FILES);
 
     let overwriting = put_one(&[]);
     assert_eq!(overwriting["population"], 3);
-    run_ok(&cluster, &["population", "1", overwriting["id"].as_str().unwrap(), "--lower"]);
+    run_ok(&cluster, &["materials", "population", "1", overwriting["id"].as_str().unwrap(), "--lower"]);
     assert_eq!(count(1).await, 1);
 }

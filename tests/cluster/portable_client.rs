@@ -63,7 +63,7 @@ async fn a_client_logs_in_uploads_watches_runs_and_downloads() {
     let keys = ["A.txt", "a.txt", r"..\escaped", "C:drive", "nul.txt", "dot.", "dot"];
     for key in keys {
         fs::write(folder.join("content"), key).unwrap();
-        run(&format!("put content --space odd --key {key}"));
+        run(&format!("put content --space odd --path {key}"));
     }
     assert_eq!(run("spaces export odd out")[0]["copied"], keys.len());
     let files = fs::read_dir(folder.join("out")).unwrap().map(|entry| entry.unwrap().path());

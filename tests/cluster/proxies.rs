@@ -52,8 +52,10 @@ async fn behind_a_proxy(public: &[&str]) -> Cluster {
 async fn restore_coordinator(cluster: &mut Cluster) {
     let folder = cluster.coordinators[0].data_dir.clone();
     let target = ["--config", "cluster.toml", "--id", "1", "--data-dir", folder.to_str().unwrap()];
-    for arguments in [&["backup", "state.backup"][..], &[&["restore", "state.backup"][..], &target].concat()] {
-        if arguments[0] == "restore" {
+    for arguments in
+        [&["cluster", "backup", "state.backup"][..], &[&["cluster", "restore", "state.backup"][..], &target].concat()]
+    {
+        if arguments[1] == "restore" {
             cluster.coordinators[0].kill();
             fs::remove_dir_all(&folder).unwrap();
         }

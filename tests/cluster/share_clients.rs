@@ -45,8 +45,8 @@ fn write_slides(cluster: &Cluster) -> &Path {
 }
 
 fn share(cluster: &Cluster, files: &[&str]) -> String {
-    assert!(cluster.command(&[&["put", "--space", "lab", "--key", "März 2026/"], files].concat()).status.success());
-    cluster.command_json(&["share", "lab"])["url"].as_str().unwrap().to_owned()
+    assert!(cluster.command(&[&["put", "--space", "lab", "--path", "März 2026/"], files].concat()).status.success());
+    cluster.command_json(&["shares", "add", "lab"])["url"].as_str().unwrap().to_owned()
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -72,7 +72,7 @@ async fn dicomweb_and_zarr_clients_get_the_pixels_of_the_files() {
     let run = |arguments: &[&str]| run_script(&cluster, include_str!("share_image_clients.py"), arguments);
     run(&["write_images"]);
     let link = share(&cluster, &["slide.svs", "a.mrxs", "strips.tif", "stack.ome.tif", "--population", "1"]);
-    let de_identified = cluster.command_json(&["share", "lab", "--hide", "identifiers"]);
+    let de_identified = cluster.command_json(&["shares", "add", "lab", "--hide", "identifiers"]);
     run(&["read", &link, de_identified["url"].as_str().unwrap()]);
 }
 

@@ -92,7 +92,7 @@ async fn a_slide_is_stored_as_one_archive_and_read_in_place() {
         let id = stored["id"].as_str().unwrap();
         let region = format!("{server}/regions/{id}?level=0&x=0&y=0&w={SIDE}&h={SIDE}&format=raw");
         assert_eq!(cluster.get(&region).await, pixels(), "{path}");
-        let local = cluster.command(&["slide", "region", path, "0", "0", "0", "32", "32", "--format=raw", "-o-"]);
+        let local = cluster.command(&["slides", "region", path, "0", "0", "0", "32", "32", "--format=raw", "-o-"]);
         assert_eq!(local.stdout, pixels(), "{local:?}");
 
         assert!(cluster.command(&["get", id]).status.success());
@@ -191,7 +191,10 @@ async fn watch_waits_for_all_files_of_a_slide() {
 async fn downloads_and_exports_give_the_files(cluster: &Cluster) {
     let folder = cluster.dir.path();
     let put = || {
-        cluster.command_json(&["put", "a.mrxs", "--space", "lab", "--key", "scans/"])["id"].as_str().unwrap().to_owned()
+        cluster.command_json(&["put", "a.mrxs", "--space", "lab", "--path", "scans/"])["id"]
+            .as_str()
+            .unwrap()
+            .to_owned()
     };
     let files = format!("{}/v1/materials/{}/files", cluster.coordinators[0].url, put());
     let index = fs::read(folder.join("a/Index.dat")).unwrap();
@@ -204,11 +207,11 @@ async fn downloads_and_exports_give_the_files(cluster: &Cluster) {
     assert_eq!(cluster.get_problem(&format!("{files}/a/Other.dat")).await.0, 404);
     assert_eq!(cluster.get(&format!("{files}.zip")).await, cluster.get(files.trim_end_matches('s')).await);
 
-    let export = || cluster.command_json(&["export", "lab", "out", "--delete", "--force"]);
+    let export = || cluster.command_json(&["spaces", "export", "lab", "out", "--delete", "--force"]);
     let exported = folder.join("out/scans/a-mrxs");
     assert_eq!((&export()["copied"], &export()["unchanged"]), (&json!(1), &json!(1)));
     let region = cluster.command(&[
-        "slide",
+        "slides",
         "region",
         "out/scans/a-mrxs/a.mrxs",
         "0",
@@ -231,7 +234,7 @@ async fn downloads_and_exports_give_the_files(cluster: &Cluster) {
 
 fn the_slide_command_selects_and_returns_stored_values(cluster: &Cluster) {
     let region = |flags: &[&str]| {
-        cluster.command(&[&["slide", "region", "a.mrxs", "0", "0", "0", "32", "32", "-o-"], flags].concat())
+        cluster.command(&[&["slides", "region", "a.mrxs", "0", "0", "0", "32", "32", "-o-"], flags].concat())
     };
     let values: Vec<u8> = pixels().into_iter().flat_map(|value| [value, 0]).collect();
     assert_eq!(region(&["--format=raw", "--bits=16", "--z=0"]).stdout, values);

@@ -33,7 +33,7 @@ fn secret() -> String {
 
 /// Writes the output of `microtome cluster ca` to a file.
 fn authority(cluster: &Cluster) -> PathBuf {
-    let printed = cluster.command(&["ca", "--config", "cluster.toml"]);
+    let printed = cluster.command(&["cluster", "ca", "--config", "cluster.toml"]);
     assert!(printed.status.success(), "{}", String::from_utf8_lossy(&printed.stderr));
     let path = cluster.dir.path().join("ca.pem");
     fs::write(&path, printed.stdout).unwrap();
@@ -186,7 +186,9 @@ async fn the_command_line_verifies_server_certificates() {
     let put = run(&["put", "noise.bin", "--json"], &ca);
     assert!(put.status.success(), "{}", String::from_utf8_lossy(&put.stderr));
     let put: Value = serde_json::from_slice(&put.stdout).unwrap();
-    for args in [&["get", put["id"].as_str().unwrap(), "-o", "back.bin"][..], &["ls"], &["nodes"], &["cluster"]] {
+    for args in
+        [&["get", put["id"].as_str().unwrap(), "-o", "back.bin"][..], &["ls"], &["nodes", "ls"], &["cluster", "show"]]
+    {
         let output = run(args, &ca);
         assert!(output.status.success(), "{args:?}: {}", String::from_utf8_lossy(&output.stderr));
     }
@@ -224,7 +226,7 @@ async fn an_operator_certificate_is_used_and_reloaded_without_a_restart() {
     let auth = format!("{}[tls]\ncertificate_file = {certificate:?}\nkey_file = {key:?}\nca_file = {ca:?}\n", secret());
     let specs = loopback(5);
     let cluster = Cluster::start_with(&specs[..3], &specs[3..], &auth, Some(token(SECRET))).await;
-    let printed = cluster.command(&["ca", "--config", "cluster.toml"]).stdout;
+    let printed = cluster.command(&["cluster", "ca", "--config", "cluster.toml"]).stdout;
     assert_eq!(String::from_utf8(printed).unwrap().trim(), fs::read_to_string(&ca).unwrap().trim());
     let put = async |seed: u64, ca: &Path| {
         let token = token(SECRET);

@@ -456,7 +456,7 @@ async fn a_cluster_uses_its_signing_key_and_the_command_line_issues_tokens() {
     let specs = loopback(4);
     let cluster = Cluster::start_with(&specs[..3], &specs[3..], &auth, Some(administrator.clone())).await;
     let issue = |arguments: &[&str]| {
-        let output = cluster.command(&[&["token", "--config", "cluster.toml"], arguments].concat());
+        let output = cluster.command(&[&["cluster", "token", "--config", "cluster.toml"], arguments].concat());
         assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
         String::from_utf8(output.stdout).unwrap().trim().to_owned()
     };
@@ -468,7 +468,7 @@ async fn a_cluster_uses_its_signing_key_and_the_command_line_issues_tokens() {
     let viewer = bearer(&issue(&["--role", "viewer", "--material", "m-1", "--expires-in", "90s"]));
     assert_eq!((viewer.role, viewer.material), (Role::Viewer, Some("m-1".parse().unwrap())));
     assert!((60..=90).contains(&(viewer.validity.until_s - now_s())));
-    let uploader = bearer(&issue(&["--space", "lab", "--name", "bob", "--for", "1h"]));
+    let uploader = bearer(&issue(&["--space", "lab", "--name", "bob", "--expires-in", "1h"]));
     assert_eq!(
         (uploader.role, uploader.space.as_deref(), uploader.name.as_str()),
         (Role::Uploader, Some("lab"), "bob")
@@ -476,7 +476,7 @@ async fn a_cluster_uses_its_signing_key_and_the_command_line_issues_tokens() {
     let keys: Value = serde_json::from_str(&issue(&["--public-key"])).unwrap();
     assert_eq!(keys, signer.jwks().unwrap());
     for wrong in [&["--role", "uploader"][..], &["--role", "viewer"], &["--role", "administrator", "--space", "x"]] {
-        let output = cluster.command(&[&["token", "--config", "cluster.toml"], wrong].concat());
+        let output = cluster.command(&[&["cluster", "token", "--config", "cluster.toml"], wrong].concat());
         assert_eq!(output.status.code(), Some(2), "{wrong:?}");
     }
     let url = format!("{}/v1/cluster", cluster.coordinators[1].url);
@@ -488,8 +488,8 @@ async fn a_cluster_uses_its_signing_key_and_the_command_line_issues_tokens() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_cluster_without_authentication_warns_about_it() {
     let cluster = Cluster::start(1, 1).await;
-    assert_eq!(cluster.command_json(&["cluster"])["auth"], "off");
-    let output = String::from_utf8(cluster.command(&["cluster"]).stdout).unwrap();
+    assert_eq!(cluster.command_json(&["cluster", "show"])["auth"], "off");
+    let output = String::from_utf8(cluster.command(&["cluster", "show"]).stdout).unwrap();
     assert!(output.contains("NOT CHECKED"), "{output}");
     for server in [&cluster.coordinators[0], &cluster.nodes[0]] {
         assert!(server.log().contains("no secret is set"), "{}", server.log());

@@ -27,10 +27,10 @@ async fn basic_commands_work() {
 
     let list = cluster.command_json(&["ls"]);
     assert!(list.to_string().contains(&id), "{list}");
-    let details = cluster.command_json(&["show", &id]);
+    let details = cluster.command_json(&["materials", "show", &id]);
     assert_eq!(details["name"], "drawn.svs");
     eventually("both replicas are shown", || async {
-        let human = String::from_utf8(cluster.command(&["show", &id]).stdout).unwrap();
+        let human = String::from_utf8(cluster.command(&["materials", "show", &id]).stdout).unwrap();
         (human.contains("drawn.svs") && human.contains("copies      2 of 2")).then_some(())
     })
     .await;
@@ -42,12 +42,12 @@ async fn basic_commands_work() {
     assert!(run.status.success(), "{}", String::from_utf8_lossy(&run.stderr));
     let text = String::from_utf8(run.stdout).unwrap();
     assert!(text.contains("fraction"), "{text}");
-    assert!(cluster.command_json(&["runs"]).to_string().contains("tissue"));
-    assert!(cluster.command_json(&["nodes"]).to_string().contains("node-2"));
-    assert!(cluster.command_json(&["cluster"]).to_string().contains("test"));
+    assert!(cluster.command_json(&["runs", "ls"]).to_string().contains("tissue"));
+    assert!(cluster.command_json(&["nodes", "ls"]).to_string().contains("node-2"));
+    assert!(cluster.command_json(&["cluster", "show"]).to_string().contains("test"));
 
-    assert!(cluster.command(&["backup", "cluster.backup"]).status.success());
-    let restored = cluster.command_json(&["restore", "cluster.backup", "--data-dir", "restored"]);
+    assert!(cluster.command(&["cluster", "backup", "cluster.backup"]).status.success());
+    let restored = cluster.command_json(&["cluster", "restore", "cluster.backup", "--data-dir", "restored"]);
     assert_eq!(restored["coordinator"], 1);
 
     assert!(cluster.command(&["rm", &id]).status.success());
@@ -108,11 +108,13 @@ async fn failures_have_distinct_exit_statuses_and_json_output() {
         (status, last["code"].as_str().unwrap().to_owned())
     };
     let named = |status: i32, code: &str| (status, code.to_owned());
-    assert_eq!(error(&["show", "m-0123456789"]), named(3, "not_found"));
-    assert_eq!(error(&["remove", "99"]), named(3, "not_found"));
-    assert_eq!(error(&["coordinators", "remove", "99"]), named(3, "not_found"));
-    assert_eq!(error(&["coordinators", "remove", "1"]), named(4, "conflict"));
-    assert_eq!(error(&["show"]), named(2, "wrong_usage"));
+    assert_eq!(error(&["materials", "show", "m-0123456789"]), named(3, "not_found"));
+    assert_eq!(error(&["nodes", "rm", "99"]), named(3, "not_found"));
+    assert_eq!(error(&["coordinators", "rm", "99"]), named(3, "not_found"));
+    assert_eq!(error(&["coordinators", "rm", "1"]), named(4, "conflict"));
+    assert_eq!(error(&["materials", "show"]), named(2, "wrong_usage"));
+    let (status, _, err) = run(&["backup", "--json"]);
+    assert!(status == 2 && err.contains("'microtome cluster backup'"), "{err}");
     assert_eq!(error(&["put", "folder"]), named(2, "wrong_usage"));
     assert_eq!(error(&["ls", "--server", "127.0.0.1:1"]), named(5, "unreachable"));
 
@@ -130,7 +132,7 @@ async fn failures_have_distinct_exit_statuses_and_json_output() {
     // The contents of an unreachable node are unknown.
     cluster.nodes[0].kill();
     eventually("the node is named", || async {
-        let output = cluster.command(&["recover", "--dry-run"]);
+        let output = cluster.command(&["cluster", "recover", "--dry-run"]);
         let err = String::from_utf8(output.stderr).unwrap();
         (output.status.code() == Some(6) && err.contains("not examined: node-1 (n-")).then_some(())
     })
@@ -143,11 +145,11 @@ fn the_slide_reader_needs_no_cluster() {
     let (slide, bytes) = slides::generate(dir.path(), 1500, 1000);
     let run = |arguments: &[&str]| {
         let mut command = std::process::Command::new(env!("CARGO_BIN_EXE_microtome"));
-        let output = command.arg("slide").args(arguments).current_dir(dir.path()).output().unwrap();
+        let output = command.arg("slides").args(arguments).current_dir(dir.path()).output().unwrap();
         assert!(output.status.success(), "{arguments:?}: {}", String::from_utf8_lossy(&output.stderr));
         output
     };
-    let info: Value = serde_json::from_slice(&run(&["info", "drawn.svs", "--json"]).stdout).unwrap();
+    let info: Value = serde_json::from_slice(&run(&["show", "drawn.svs", "--json"]).stdout).unwrap();
     assert_eq!((&info["width"], &info["vendor"]), (&1500.into(), &"aperio".into()));
     run(&["tile", "drawn.svs", "0", "1", "1", "-o", "tile.jpg"]);
     let mut native = Vec::new();

@@ -114,7 +114,7 @@ async fn damage_is_reported_until_it_can_be_repaired() {
     })
     .await;
     assert_eq!(replica.url, cluster.nodes[0].url);
-    let output = cluster.command(&["show", id.as_str()]);
+    let output = cluster.command(&["materials", "show", id.as_str()]);
     assert!(String::from_utf8_lossy(&output.stdout).contains("damaged"), "{output:?}");
     let rest = part("bytes=0-899999").await.unwrap();
     assert!(rest.bytes().await.unwrap() == bytes[..900_000]);

@@ -95,9 +95,11 @@ fn check_cluster(python: &Path, secret: Option<&str>, options: &FuzzOptions) -> 
     let node = Server::start(folder.path(), "node", &arguments)?;
     let token = match secret {
         Some(_) => {
-            let output =
-                succeed(microtome(folder.path()).args(["token", "--json", "--config", &config]), "creating a token")?;
-            Some(field(&output, "token").ok_or_else(|| format!("'token' printed no token: {output}"))?)
+            let output = succeed(
+                microtome(folder.path()).args(["cluster", "token", "--json", "--config", &config]),
+                "creating a token",
+            )?;
+            Some(field(&output, "token").ok_or_else(|| format!("'cluster token' printed no token: {output}"))?)
         }
         None => None,
     };

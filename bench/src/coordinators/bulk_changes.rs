@@ -16,7 +16,7 @@ const NODES: u32 = 10;
 const ETCD_CONNECTIONS: u16 = 64;
 const ETCD_DURATION: Duration = Duration::from_secs(3);
 const COMMANDS: [(&str, &[&str]); 2] = [
-    ("set an attribute", &["materials", "set", "--space", SPACE, "--metadata", "Cohort=A"]),
+    ("set an attribute", &["materials", "set", "--space", SPACE, "--attribute", "Cohort=A"]),
     ("delete", &["rm", "--space", SPACE, "--filter", "Cohort = A"]),
 ];
 

@@ -106,7 +106,7 @@ impl RunCluster {
         fs::write(package.join("form.json"), r#"{"type": "object"}"#)?;
         let servers: Vec<_> = self.coordinators.iter().map(|server| server.url.as_str()).collect();
         let mut install = tokio::process::Command::new(&self.program);
-        install.args(["pipeline", "install"]).arg(&package);
+        install.args(["pipelines", "install"]).arg(&package);
         install.env("MICROTOME_SERVER", servers.join(",")).env("HOME", &self.folder);
         let output = install.kill_on_drop(true).output().await?;
         let stderr = String::from_utf8_lossy(&output.stderr);

@@ -1,4 +1,4 @@
-//! `login`, `register`, `logout`, `whoami` and `passwd`: the user's own account.
+//! `login`, and `account register`, `logout`, `show` and `passwd`: the user's own account.
 
 use crate::{
     commands::{Context, arguments::password_input, teams::extract_token},
@@ -85,7 +85,7 @@ pub(crate) async fn log_in(context: &Context, login: LoginArgs) -> anyhow::Resul
         && other.name != user.name
     {
         note(&format!(
-            "warning: {} is still logged in at this cluster's other addresses. End that with 'microtome logout --server {}'",
+            "warning: {} is still logged in at this cluster's other addresses. End that with 'microtome account logout --server {}'",
             other.name,
             other.servers.join(",")
         ));
@@ -181,8 +181,8 @@ pub(crate) async fn log_out(context: &Context) -> anyhow::Result<()> {
     context.terminal.done("logged out")
 }
 
-/// `whoami`.
-pub(crate) async fn whoami(context: &Context) -> anyhow::Result<()> {
+/// `account show`.
+pub(crate) async fn show(context: &Context) -> anyhow::Result<()> {
     let me = context.client.me().await?;
     if context.terminal.json {
         return context.terminal.document(&me);

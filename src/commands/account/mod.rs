@@ -22,7 +22,7 @@ pub(crate) enum AccountCommand {
 
 pub(super) async fn run(context: &Context, command: AccountCommand) -> anyhow::Result<()> {
     match command {
-        AccountCommand::Show => login::whoami(context).await,
+        AccountCommand::Show => login::show(context).await,
         AccountCommand::Register(options) => login::register(context, options).await,
         AccountCommand::Passwd(options) => login::passwd(context, options).await,
         AccountCommand::Grants(options) => grants::run(context, options).await,

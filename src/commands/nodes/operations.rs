@@ -1,4 +1,4 @@
-//! `cordon`, `uncordon`, `drain` and `remove`: operations on storage nodes.
+//! `cordon`, `uncordon`, `drain` and `rm`: operations on storage nodes.
 
 use super::operation_summary::{self, time};
 use crate::{

@@ -1,4 +1,4 @@
-//! `pipeline install`: checks a pipeline with the cluster, uploads its package and its layer, and waits for it.
+//! `pipelines install`: checks a pipeline with the cluster, uploads its package and its layer, and waits for it.
 
 use super::{embed::EmbedArgs, model_check::check_model};
 use crate::{

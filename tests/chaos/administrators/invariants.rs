@@ -87,8 +87,9 @@ impl History {
     }
 
     fn is_recoverable(&self, file: &File) -> bool {
-        let lists =
-            |options: &[&str]| self.output(&[&["recover", "--dry-run"], options].concat()).contains(file.id.as_str());
+        let lists = |options: &[&str]| {
+            self.output(&[&["cluster", "recover", "--dry-run"], options].concat()).contains(file.id.as_str())
+        };
         lists(&[]) || lists(&["--archive", "cold"])
     }
 }

@@ -7,7 +7,7 @@ use std::{fs, future::ready};
 impl History {
     /// Whenever the command succeeds, the standby has every file as its users left it.
     pub(super) async fn mirror(&self) {
-        let arguments = ["replicate", "--all", "--to", &self.standby.coordinators[0].url];
+        let arguments = ["cluster", "replicate", "--all", "--to", &self.standby.coordinators[0].url];
         if self.awaits_review {
             self.succeeds(&arguments);
             return;
@@ -44,10 +44,10 @@ impl History {
         file.is_held = true;
         file.name = format!("{} at the standby", file.id);
         let file = &self.files[nth];
-        self.insist(&["hold", file.id.as_str(), "--legal", "Claim 18", "--server", &standby]).await;
-        self.insist(&["rename", file.id.as_str(), &file.name, "--server", &standby]).await;
+        self.insist(&["materials", "hold", file.id.as_str(), "--legal", "Claim 18", "--server", &standby]).await;
+        self.insist(&["materials", "rename", file.id.as_str(), &file.name, "--server", &standby]).await;
         let first = &self.cluster.coordinators[0].url;
-        self.insist(&["replicate", "--all", "--hand-over", "--server", &standby, "--to", first]).await;
+        self.insist(&["cluster", "replicate", "--all", "--hand-over", "--server", &standby, "--to", first]).await;
         eventually("the change has reached the disks", || ready(self.is_described(file).then_some(()))).await;
     }
 
@@ -64,7 +64,7 @@ impl History {
             node.start();
         }
         site.wait_for_nodes(site.nodes.len()).await;
-        let arguments = ["replicate", "--all", "--to", &self.standby.coordinators[0].url];
+        let arguments = ["cluster", "replicate", "--all", "--to", &self.standby.coordinators[0].url];
         let is_at_standby =
             |id: &str| self.standby.nodes.iter().any(|node| node.data_dir.join("materials").join(id).exists());
         eventually("both sites have the files again", || {

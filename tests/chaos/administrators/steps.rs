@@ -92,7 +92,7 @@ impl History {
             Step::Watch => self.upload(true).await,
             Step::Hold => {
                 let nth = self.choose(|_, file| !file.is_held).await;
-                self.insist(&["hold", self.files[nth].id.as_str(), "--legal", "Claim 17"]).await;
+                self.insist(&["materials", "hold", self.files[nth].id.as_str(), "--legal", "Claim 17"]).await;
                 self.files[nth].is_held = true;
                 self.rename_and_set_expiry(nth).await;
             }
@@ -103,7 +103,7 @@ impl History {
             }
             Step::Archive => {
                 let nth = self.choose(|_, file| file.key.is_none() || file.is_on_second_site).await;
-                self.insist(&["archive", self.files[nth].id.as_str()]).await;
+                self.insist(&["materials", "archive", self.files[nth].id.as_str()]).await;
             }
             Step::Delete => {
                 let nth = self.choose(|_, file| !file.is_held).await;
@@ -121,7 +121,7 @@ impl History {
                 let node = &self.cluster.nodes[server];
                 // A node with unknown files is never drained.
                 let wait: &[&str] = if self.awaits_review { &[] } else { &["--wait"] };
-                if self.succeeds(&[&["drain", &node.name], wait].concat()) && !self.awaits_review {
+                if self.succeeds(&[&["nodes", "drain", &node.name], wait].concat()) && !self.awaits_review {
                     assert!(
                         self.files
                             .iter()
@@ -129,9 +129,9 @@ impl History {
                             .all(|folder| !folder.starts_with(&node.data_dir))
                     );
                 }
-                self.insist(&["uncordon", &node.name]).await;
+                self.insist(&["nodes", "uncordon", &node.name]).await;
             }
-            Step::Backup => self.insist(&["backup", "cluster.backup"]).await,
+            Step::Backup => self.insist(&["cluster", "backup", "cluster.backup"]).await,
             Step::Restore => self.restore().await,
             Step::Recover => self.recover().await,
             Step::KillNode => {
@@ -180,7 +180,7 @@ impl History {
         fs::write(folder.join("scan.bin"), &bytes).unwrap();
         match &key {
             Some(key) => {
-                self.insist(&["put", "desk/scan.bin", "--space", "lab", "--key", key, "--expires-in", "30d"]).await;
+                self.insist(&["put", "desk/scan.bin", "--space", "lab", "--path", key, "--expires-in", "30d"]).await;
             }
             None => self.insist(&["watch", "scanner", "--once", "--settled", "1s"]).await,
         }
@@ -210,7 +210,7 @@ impl History {
     }
 
     async fn replicate(&mut self) {
-        let arguments = ["replicate", "lab", "--delete", "--to", &self.second_site.coordinators[0].url];
+        let arguments = ["cluster", "replicate", "lab", "--delete", "--to", &self.second_site.coordinators[0].url];
         if self.awaits_review {
             self.succeeds(&arguments);
             return;
@@ -229,8 +229,8 @@ impl History {
         coordinators.iter_mut().for_each(Server::start);
         // Until the next write, the leader's figures may describe the folder as it was.
         self.cluster.wait_for_nodes(SERVERS).await;
-        self.insist(&["cordon", "node-1"]).await;
-        self.insist(&["uncordon", "node-1"]).await;
+        self.insist(&["nodes", "cordon", "node-1"]).await;
+        self.insist(&["nodes", "uncordon", "node-1"]).await;
         eventually("all coordinators follow", || async {
             let coordinators = self.cluster.client.cluster().await.seen()?.coordinators;
             coordinators.iter().all(|one| one.live && one.lag == Some(0)).then_some(())
@@ -248,6 +248,7 @@ impl History {
             fs::remove_dir_all(&coordinator.data_dir).unwrap();
         }
         self.insist(&[
+            "cluster",
             "restore",
             "cluster.backup",
             "--config",
@@ -268,7 +269,8 @@ impl History {
     }
 
     pub(super) async fn recover(&mut self) {
-        let commands: [&[&str]; 3] = [&["recover"], &["recover", "--archive", "cold"], &["review", "--end"]];
+        let commands: [&[&str]; 3] =
+            [&["cluster", "recover"], &["cluster", "recover", "--archive", "cold"], &["cluster", "review", "--end"]];
         eventually("the review ends", || ready(commands.iter().all(|command| self.succeeds(command)).then_some(())))
             .await;
         for id in &self.deleted {

@@ -10,7 +10,7 @@ pub(super) fn as_admin(cluster: &Cluster, arguments: &[&str]) -> String {
 }
 
 pub(super) fn audit(cluster: &Cluster, filter: &[&str]) -> Vec<Value> {
-    let lines = as_admin(cluster, &[&["audit", "--export", "jsonl"], filter].concat());
+    let lines = as_admin(cluster, &[&["cluster", "audit", "--export", "jsonl"], filter].concat());
     lines.lines().map(|line| serde_json::from_str(line).unwrap()).collect()
 }
 
@@ -53,7 +53,8 @@ async fn a_viewing_is_one_audit_entry_and_a_held_slide_cannot_be_deleted() {
     assert_eq!((&viewing["by_name"], &viewing["address"]), (&json!("ada"), &json!("127.0.0.1")));
     assert_eq!(audit(&cluster, &["--user", "eve", "--material", id.as_str()]), [] as [Value; 0]);
     assert_eq!(audit(&cluster, &["--before", "2020-01-01"]), [] as [Value; 0]);
-    let csv = as_admin(&cluster, &["audit", "--export", "csv", "--user", "ada", "--action", "view_material"]);
+    let csv =
+        as_admin(&cluster, &["cluster", "audit", "--export", "csv", "--user", "ada", "--action", "view_material"]);
     assert!(csv.lines().count() == 2 && csv.contains(",\"'=1+1, \"\"Ä\"\".svs\","), "{csv}");
     assert!(cluster.client.material(&id).await.unwrap().used_at.is_some());
     let url = |path: &str| format!("{}{path}", cluster.coordinators[0].url);
@@ -61,10 +62,11 @@ async fn a_viewing_is_one_audit_entry_and_a_held_slide_cannot_be_deleted() {
         assert_eq!(get(&cluster, &url(path), &ada).await, rejection(403, "forbidden"));
     }
 
-    as_admin(&cluster, &["hold", "--case", case, "--legal", "Claim 17", "--until", "10y"]);
+    as_admin(&cluster, &["materials", "hold", "--case", case, "--legal", "Claim 17", "--until", "10y"]);
     let hold = cluster.http.patch(url(&format!("/v1/materials/{id}/hold"))).json(&json!({ "legal_hold": null }));
     assert_eq!(status_and_code(cluster.send(&hold.bearer_auth(&ada)).await).await, rejection(403, "forbidden"));
-    for release in [&["release", "--case", case][..], &["release", "--case", case, "--date"]] {
+    for release in [&["materials", "release", "--case", case][..], &["materials", "release", "--case", case, "--date"]]
+    {
         for request in [
             cluster.http.delete(url(&format!("/v1/materials/{id}"))),
             cluster.http.post(url(&format!("/v1/materials/{id}/trash"))),

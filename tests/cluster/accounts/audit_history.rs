@@ -12,7 +12,7 @@ async fn wait_for_entry(cluster: &Cluster, filter: &[&str]) -> Value {
 
 /// Returns the output of a verification that must fail.
 fn faults(cluster: &Cluster, arguments: &[&str]) -> String {
-    let mut command = cluster.program(&[&["audit", "verify"], arguments].concat());
+    let mut command = cluster.program(&[&["cluster", "audit", "verify"], arguments].concat());
     let output = command.env("MICROTOME_TOKEN", token(SECRET)).output().unwrap();
     assert_eq!(output.status.code(), Some(1), "{output:?}");
     String::from_utf8(output.stdout).unwrap()
@@ -116,14 +116,14 @@ async fn old_entries_move_to_held_files_where_they_are_still_found_and_verified(
     }
     assert_eq!(paged, (1..=paged[0]).rev().collect::<Vec<_>>());
 
-    let verified = as_admin(&cluster, &["audit", "verify"]);
+    let verified = as_admin(&cluster, &["cluster", "audit", "verify"]);
     let hash = verified.split_whitespace().last().unwrap();
     assert!(faults(&cluster, &["--contains", &"0".repeat(64)]).contains("no entry has the hash"));
     let path = cluster.dir.path().join("export").display().to_string();
     for format in ["csv", "jsonl"] {
-        let export = as_admin(&cluster, &["audit", "--export", format]);
+        let export = as_admin(&cluster, &["cluster", "audit", "--export", format]);
         fs::write(&path, &export).unwrap();
-        as_admin(&cluster, &["audit", "verify", &path, "--contains", hash]);
+        as_admin(&cluster, &["cluster", "audit", "verify", &path, "--contains", hash]);
         fs::write(&path, export.replacen("\"ada\"", "\"eve\"", 1)).unwrap();
         assert!(faults(&cluster, &[&path]).contains("was changed"));
     }
@@ -135,10 +135,10 @@ async fn old_entries_move_to_held_files_where_they_are_still_found_and_verified(
     assert_eq!(get(&cluster, &format!("{url}/file"), &ada).await.0, 403);
     let file = cluster.send(&cluster.http.get(format!("{url}/file")).bearer_auth(&admin)).await;
     fs::write(&path, file.bytes().await.unwrap()).unwrap();
-    assert!(as_admin(&cluster, &["audit", "verify", &path]).contains("a part of the log"));
+    assert!(as_admin(&cluster, &["cluster", "audit", "verify", &path]).contains("a part of the log"));
     let deletion = cluster.send(&cluster.http.delete(url).bearer_auth(&admin)).await;
     assert_eq!(status_and_code(deletion).await, rejection(409, "on_hold"));
-    as_admin(&cluster, &["release", oldest]);
+    as_admin(&cluster, &["materials", "release", oldest]);
     as_admin(&cluster, &["rm", oldest]);
     assert!(faults(&cluster, &[]).contains("the entries before 11 are missing"));
 }

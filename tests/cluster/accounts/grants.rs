@@ -36,33 +36,33 @@ async fn grants_are_listed_and_end_with_their_parents() {
     let id = put(&cluster, "a", b"text", &["--space", "lab"]);
     let ((link_id, link), guest) =
         (share(&cluster, &["lab", "--token", &ada]), on_node(&cluster, &ada, &id, "guest-links").await);
-    run(&cluster, &["s3-key", "lab", "--token", &ada]);
+    run(&cluster, &["shares", "add-key", "lab", "--token", &ada]);
     let listed = |by: &str, field: &str| -> Vec<String> {
-        let grants = run(&cluster, &["grants", "--token", by]);
+        let grants = run(&cluster, &["account", "grants", "--token", by]);
         grants.as_array().unwrap().iter().map(|grant| grant[field].as_str().unwrap().to_owned()).collect()
     };
     assert_eq!(listed(&ada, "kind"), ["s3_key", "guest_link", "share_link", "session"]);
     assert_eq!(listed(&bob, "parent"), ["bob"]);
     let ids = listed(&ada, "id");
     for foreign in [&link_id, &ids[3]] {
-        cluster.command(&["grants", "--end", foreign, "--token", &bob]);
+        cluster.command(&["account", "grants", "--end", foreign, "--token", &bob]);
     }
     assert_eq!(listed(&admin, "parent"), ["ada", "ada", "ada", "bob", "ada"]);
 
-    run(&cluster, &["grants", "--end", &ids[3], "--token", &ada]);
+    run(&cluster, &["account", "grants", "--end", &ids[3], "--token", &ada]);
     assert_eq!(
         get(&cluster, &format!("{}/v1/me", cluster.coordinators[0].url), &ada).await,
         rejection(403, "token_revoked")
     );
     assert_eq!(status(&link).await, 200, "a link outlasts the login");
-    run(&cluster, &["grants", "--end", &ids[1]]);
+    run(&cluster, &["account", "grants", "--end", &ids[1]]);
     until_refused(&guest).await;
 
     // What a service token makes ends with it.
     let service =
         call_api(&cluster, &admin, "POST /v1/users/u-4/tokens", json!({ "label": "x", "expires_in_s": 3_600 })).await;
     let scanner = service["access_token"].as_str().unwrap();
-    let made = run(&cluster, &["share", "lab", "--for", "90d", "--token", scanner]);
+    let made = run(&cluster, &["shares", "add", "lab", "--for", "90d", "--token", scanner]);
     let end = |time: &Value| serde_json::from_value::<Timestamp>(time.clone()).unwrap();
     assert!(end(&made["expires_at"]).millis_since(end(&made["created_at"])) <= 3_600_000, "{made}");
     let schedule = json!({ "name": "yearly", "cron": "0 0 1 7 *", "batch": { "pipeline": "tissue", "space": "lab" } });
@@ -74,7 +74,7 @@ async fn grants_are_listed_and_end_with_their_parents() {
         (on_node(&cluster, scanner, &id, "tokens").await, on_node(&cluster, &bob, &id, "tokens").await);
     let upload =
         call_api(&cluster, &bob, "POST /v1/materials", json!({ "name": "b", "size": 1, "space": "lab" })).await;
-    run(&cluster, &["grants", "--end", service["session"]["id"].as_str().unwrap()]);
+    run(&cluster, &["account", "grants", "--end", service["session"]["id"].as_str().unwrap()]);
     call_api(&cluster, &admin, "PATCH /v1/spaces/lab", json!({ "members": { "user:u-3": null }, "hide": "label" }))
         .await;
     for url in [made["url"].as_str().unwrap(), &of_scanner, &of_bob] {
@@ -123,7 +123,7 @@ async fn answered(cluster: &Cluster, route: &str) -> u64 {
 async fn a_link_asks_the_leader_once_a_second_and_notices_a_new_file() {
     const REQUESTS: u64 = 50;
     let cluster = start_with_auth(3, 1).await;
-    let in_lab = ["--space", "lab", "--key", "a"];
+    let in_lab = ["--space", "lab", "--path", "a"];
     put(&cluster, "a", b"first", &in_lab);
     let (_, link) = share(&cluster, &["lab"]);
     let start = Instant::now();
@@ -160,8 +160,8 @@ async fn trash_and_rm_say_how_many_results_go() {
     assert!(results > 1);
     for (command, text, left) in [
         (&["rm", "--dry-run"][..], format!("and {results} of its results"), results + 1),
-        (&["trash"], format!("{results} results of"), 0),
-        (&["untrash"], "restored".to_owned(), results + 1),
+        (&["materials", "trash"], format!("{results} results of"), 0),
+        (&["materials", "untrash"], "restored".to_owned(), results + 1),
         (&["rm"], format!("{results} results of"), 0),
     ] {
         assert!(says(command).contains(&text), "{command:?}");

@@ -22,7 +22,7 @@ const NAME: &str = "S26-1202 Doe.svs";
 /// Stores a slide in the space `lab`, and returns its id and bytes.
 fn put_slide(cluster: &Cluster) -> (String, Vec<u8>) {
     let bytes = slides::generate(cluster.dir.path(), 700, 500).1;
-    (put(cluster, NAME, &bytes, &["--space", "lab", "--key", "Doe/", "--population", "1"]), bytes)
+    (put(cluster, NAME, &bytes, &["--space", "lab", "--path", "Doe/", "--population", "1"]), bytes)
 }
 
 async fn json_at(url: &str) -> Value {
@@ -41,7 +41,7 @@ async fn no_protocol_of_a_de_identified_link_reveals_an_original_value() {
     let cluster = start_with_auth(1, 2).await;
     let (id, original) = put_slide(&cluster);
     put(&cluster, "Doe report.pdf", b"%PDF", &["--space", "lab"]);
-    let listed = cluster.command_json(&["slide", "identifiers", NAME]);
+    let listed = cluster.command_json(&["slides", "identifiers", NAME]);
     let listed = listed["identifiers"].as_array().unwrap();
     assert!(listed.iter().any(|found| found["name"] == "label image"), "{listed:?}");
     let values = listed.iter().map(|found| found["value"].as_str().unwrap()).filter(|value| value.len() >= 8);
@@ -100,9 +100,9 @@ async fn a_policy_does_not_give_out_a_picture_whatever_its_name() {
     let label = plain.replace("/files/", &format!("/slides/Doe/{NAME}/-/associated/label"));
     let photo = fetch(&label, &[]).await.bytes().await.unwrap();
     for name in ["photo.jpg", "photo.svs"] {
-        put(&cluster, name, &photo, &["--space", "lab", "--key", name]);
+        put(&cluster, name, &photo, &["--space", "lab", "--path", name]);
     }
-    assert!(cluster.command_json(&["slide", "identifiers", "photo.svs"])["withheld"].is_string());
+    assert!(cluster.command_json(&["slides", "identifiers", "photo.svs"])["withheld"].is_string());
     for (policy, count, expected) in [("label", 1, 404), ("identifiers", 1, 404), ("nothing", 3, 200)] {
         let (_, url) = share(&cluster, &["lab", "--hide", policy]);
         assert_eq!(links(&url).await.len(), count);
@@ -118,7 +118,7 @@ async fn a_slide_of_several_files_is_given_out_only_as_tiles() {
     let cluster = start_with_auth(1, 1).await;
     write_mirax(cluster.dir.path());
     let id = run(&cluster, &["put", "a.mrxs"])["id"].as_str().unwrap().to_owned();
-    assert!(cluster.command_json(&["slide", "identifiers", "a.mrxs"])["tiles_only"].is_string());
+    assert!(cluster.command_json(&["slides", "identifiers", "a.mrxs"])["tiles_only"].is_string());
     let (_, url) = share(&cluster, &[&id, "--hide", "label"]);
     assert_eq!(links(&url).await, ["a.mrxs.zip"]);
     let refused = fetch(&format!("{url}a.mrxs.zip"), &[]).await;
@@ -140,7 +140,7 @@ async fn those_from_whom_a_space_hides_something_read_only_through_links() {
 
     run(&cluster, &["spaces", "set", "lab", "--hide", "label"]);
     eventually("the policy in an older link", || async { (saw(status(&label).await) == 404).then_some(()) }).await;
-    assert_eq!(run(&cluster, &["shares"])[0]["hide"], "label");
+    assert_eq!(run(&cluster, &["shares", "ls"])[0]["hide"], "label");
     let (coordinator, node) = (&cluster.coordinators[0].url, &cluster.nodes[0].url);
     for url in [
         format!("{coordinator}/v1/materials/{id}"),
@@ -155,7 +155,7 @@ async fn those_from_whom_a_space_hides_something_read_only_through_links() {
     }
     let (_, own) = share(&cluster, &["lab", "--token", &reader]);
     assert_eq!(links(&own).await, ["Doe/"]);
-    assert_eq!(run(&cluster, &["shares", "--token", &reader]).as_array().unwrap().len(), 1);
+    assert_eq!(run(&cluster, &["shares", "ls", "--token", &reader]).as_array().unwrap().len(), 1);
 
     run(&cluster, &["spaces", "set", "lab", "--hide-from", "user:u-2=identifiers", "--hide-from", "user:u-3=label"]);
     assert!(links(&own).await[0].starts_with("slide-"));

@@ -152,10 +152,14 @@ async fn people_are_invited_to_a_team_by_mail_and_by_a_link() {
         if output.status.success() { Ok(out.trim().to_owned()) } else { Err(err.trim().to_owned()) }
     };
     let file = password.to_str().unwrap();
-    run(&["register", "carl", "--with", &token, "--password-file", file]).unwrap();
-    let who = run(&["whoami"]).unwrap();
+    run(&["account", "register", "carl", "--with", &token, "--password-file", file]).unwrap();
+    let who = run(&["account", "show"]).unwrap();
     assert!(who.contains("carl") && who.contains("pathology"), "{who}");
-    assert!(run(&["register", "dora", "--with", &token, "--password-file", file]).unwrap_err().contains("invitation"));
+    assert!(
+        run(&["account", "register", "dora", "--with", &token, "--password-file", file])
+            .unwrap_err()
+            .contains("invitation")
+    );
 
     // By link, for an existing user, who cannot see other users' invitations.
     let invited = call_api(&cluster, &ada, "POST /v1/invitations", json!({ "team": team["id"] })).await;
@@ -265,13 +269,13 @@ async fn unused_accounts_are_listed_and_removed_with_their_files() {
         let (out, err) = (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
         if output.status.success() { Ok(out.trim().to_owned()) } else { Err(err.trim().to_owned()) }
     };
-    let users: Value = serde_json::from_str(&run(&["users", "list", "--json"]).unwrap()).unwrap();
+    let users: Value = serde_json::from_str(&run(&["users", "ls", "--json"]).unwrap()).unwrap();
     let listed = users.as_array().unwrap().iter().find(|user| user["name"] == "ada").unwrap();
     assert!(listed["last_login_at"].is_string(), "{listed}");
-    assert!(run(&["users", "list"]).unwrap().contains("LAST LOGIN"));
-    assert!(!run(&["users", "list", "--unused-for", "90d"]).unwrap().contains("ada"));
+    assert!(run(&["users", "ls"]).unwrap().contains("LAST LOGIN"));
+    assert!(!run(&["users", "ls", "--unused-for", "90d"]).unwrap().contains("ada"));
     eventually("a second without activity", || async {
-        saw(run(&["users", "list", "--unused-for", "1s"])).unwrap().contains("ada").then_some(())
+        saw(run(&["users", "ls", "--unused-for", "1s"])).unwrap().contains("ada").then_some(())
     })
     .await;
     // The team would have no administrator.
@@ -282,7 +286,7 @@ async fn unused_accounts_are_listed_and_removed_with_their_files() {
     run(&["users", "rm", "ada", "--with-materials"]).unwrap();
     cluster.wait_until_gone(&own).await;
     eventually("the account is gone", || async {
-        (!saw(run(&["users", "list"])).unwrap().contains("ada")).then_some(())
+        (!saw(run(&["users", "ls"])).unwrap().contains("ada")).then_some(())
     })
     .await;
     call_api(&cluster, &token(SECRET), &format!("GET /v1/materials/{of_team}"), Value::Null).await;

@@ -33,11 +33,14 @@ async fn boto3_reads_and_writes_through_every_server() {
     }
     let cluster = start_with_auth(3, 3).await;
     run(&cluster, &["spaces", "set", "Lab 1"]);
-    let mut key = run(&cluster, &["s3-key", "Lab 1", "--write"]);
+    let mut key = run(&cluster, &["shares", "add-key", "Lab 1", "--write"]);
     assert_eq!(key["bucket"], "lab-1");
     run_boto3(&cluster, "objects", &json!([key]));
     let ca = cluster.dir.path().join("ca.pem");
-    let printed = Command::new(env!("CARGO_BIN_EXE_microtome")).arg("ca").env("MICROTOME_AUTH_SECRET", SECRET).output();
+    let printed = Command::new(env!("CARGO_BIN_EXE_microtome"))
+        .args(["cluster", "ca"])
+        .env("MICROTOME_AUTH_SECRET", SECRET)
+        .output();
     fs::write(&ca, printed.unwrap().stdout).unwrap();
     key["ca"] = json!(ca);
     run_boto3(&cluster, "chunked_over_https", &json!([key]));
@@ -55,9 +58,14 @@ async fn responses_are_valid_xml_and_bad_xml_is_the_fault_of_the_client() {
         return;
     }
     let cluster = start_with_auth(1, 1).await;
-    put(&cluster, "a", b"a", &["--space", "lab", "--key", "a", "--metadata", "a(b)=c", "--metadata", "note=a\x1b\nb"]);
+    put(
+        &cluster,
+        "a",
+        b"a",
+        &["--space", "lab", "--path", "a", "--attribute", "a(b)=c", "--attribute", "note=a\x1b\nb"],
+    );
     run(&cluster, &["spaces", "set", "odd\u{ffff}"]);
-    run_boto3(&cluster, "xml", &json!([run(&cluster, &["s3-key", "--write"])]));
+    run_boto3(&cluster, "xml", &json!([run(&cluster, &["shares", "add-key", "--write"])]));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -67,13 +75,13 @@ async fn a_key_pair_has_the_rights_and_the_policy_of_its_creator() {
     }
     let cluster = start_with_auth(1, 2).await;
     let slide = slides::generate(cluster.dir.path(), 500, 300).1;
-    put(&cluster, "Doe.svs", &slide, &["--space", "lab", "--key", "Doe.svs", "--population", "1"]);
+    put(&cluster, "Doe.svs", &slide, &["--space", "lab", "--path", "Doe.svs", "--population", "1"]);
     put(&cluster, "loose.txt", b"loose", &["--space", "lab"]);
-    put(&cluster, "secret", b"secret", &["--space", "other", "--key", "secret"]);
+    put(&cluster, "secret", b"secret", &["--space", "other", "--path", "secret"]);
     let (ada, bob) = (new_user(&cluster, "ada").await, new_user(&cluster, "bob").await);
     run(&cluster, &["spaces", "set", "lab", "--member", "user:u-2=reader", "--member", "user:u-3=writer"]);
-    assert!(!cluster.command(&["s3-key", "other", "--token", &ada]).status.success());
-    let key = |arguments: &[&str]| run(&cluster, &[&["s3-key"], arguments].concat());
+    assert!(!cluster.command(&["shares", "add-key", "other", "--token", &ada]).status.success());
+    let key = |arguments: &[&str]| run(&cluster, &[&["shares", "add-key"], arguments].concat());
     let keys = json!([
         key(&["--write"]),
         key(&["lab"]),
@@ -82,7 +90,7 @@ async fn a_key_pair_has_the_rights_and_the_policy_of_its_creator() {
         key(&["lab", "--hide", "identifiers"]),
     ]);
     run_boto3(&cluster, "rights", &keys);
-    run(&cluster, &["unshare", keys[1]["id"].as_str().unwrap()]);
+    run(&cluster, &["shares", "rm", keys[1]["id"].as_str().unwrap()]);
     run(&cluster, &["users", "set", "bob", "--disabled", "true"]);
     run_boto3(&cluster, "revoked", &json!([keys[1], keys[3]]));
     let as_link = format!("{}/t/{}./files/", cluster.coordinators[0].url, keys[0]["id"].as_str().unwrap());
@@ -96,7 +104,8 @@ async fn concurrent_small_uploads_share_requests_between_servers() {
     }
     let cluster = start_with_auth(1, 1).await;
     run(&cluster, &["spaces", "set", "lab"]);
-    let keys = json!([run(&cluster, &["s3-key", "lab", "--write"]), run(&cluster, &["s3-key", "lab"])]);
+    let keys =
+        json!([run(&cluster, &["shares", "add-key", "lab", "--write"]), run(&cluster, &["shares", "add-key", "lab"])]);
     let has_served = async |server: &Server, route: &str| {
         let metrics = cluster.http.get(format!("{}/metrics", server.url)).bearer_auth(token(SECRET)).send().await;
         metrics.unwrap().text().await.unwrap().contains(&format!(r#"route="/internal/v1/{route}",status="200""#))
@@ -118,7 +127,7 @@ async fn rclone_synchronises_a_folder() {
     }
     let cluster = start_with_auth(1, 2).await;
     run(&cluster, &["spaces", "set", "lab"]);
-    let (key, folder) = (run(&cluster, &["s3-key", "lab", "--write"]), cluster.dir.path());
+    let (key, folder) = (run(&cluster, &["shares", "add-key", "lab", "--write"]), cluster.dir.path());
     let rclone = |arguments: &[&str]| {
         let mut command = Command::new("rclone");
         command.args(arguments).args([

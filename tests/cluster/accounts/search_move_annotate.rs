@@ -167,9 +167,13 @@ async fn a_slide_is_moved_with_its_results_and_restored_from_the_trash() {
     .await;
     assert_eq!(run["result"]["nuclei"], 0, "the corner is bare glass");
 
-    assert!(String::from_utf8(lab.command(&["mv", &id, "--by-name"]).stderr).unwrap().contains("no case matches"));
-    lab.command_json(&["rename", &id, "S26-1202 B1 HE.svs"]);
-    assert_eq!(lab.command_json(&["mv", &id, "--by-name"])["case"], "case-1");
+    assert!(
+        String::from_utf8(lab.command(&["materials", "mv", &id, "--by-name"]).stderr)
+            .unwrap()
+            .contains("no case matches")
+    );
+    lab.command_json(&["materials", "rename", &id, "S26-1202 B1 HE.svs"]);
+    assert_eq!(lab.command_json(&["materials", "mv", &id, "--by-name"])["case"], "case-1");
     assert_eq!(lab.find(bob, "materials?kind=slide").await, "S26-1202 B1 HE.svs");
     assert_eq!(lab.get(bob, "search/materials?kind=output&case=case-1").await["total"], 5);
     assert_eq!(lab.get(bob, "runs").await["items"][0]["id"], "r-1");
@@ -178,12 +182,12 @@ async fn a_slide_is_moved_with_its_results_and_restored_from_the_trash() {
     assert_eq!(lab.status(bob, "PUT", &format!("{path}/case"), json!({ "case": "case-2" })).await, 403);
     assert_eq!(lab.status(bob, "POST", &format!("{path}/trash"), Value::Null).await, 403);
 
-    lab.command_json(&["trash", &id]);
+    lab.command_json(&["materials", "trash", &id]);
     assert_eq!(lab.status(bob, "GET", &format!("{path}/file"), Value::Null).await, 404);
     assert_eq!(lab.find(ada, "materials?kind=slide").await + &lab.find(bob, "materials?trashed=true").await, "");
     assert!(!lab.get(ada, "cases/case-1/materials").await.to_string().contains(&id));
     assert_eq!(lab.command_json(&["find", "--trashed", "--kind", "slide"])["items"][0]["material"]["id"], id);
-    lab.command_json(&["untrash", &id]);
+    lab.command_json(&["materials", "untrash", &id]);
     assert_eq!(cluster.get(&format!("{}/v1/{path}/file?token={bob}", cluster.coordinators[0].url)).await, *slide);
 }
 
@@ -220,8 +224,8 @@ async fn annotations_follow_the_case_and_survive_an_import_and_export_unchanged(
     features[0]["properties"]["name"] = "edited elsewhere".into();
     let file = cluster.dir.path().join("cells.geojson");
     fs::write(&file, format!("\u{feff}{:#}", json!(features))).unwrap();
-    let import = ["annotations", "import", &id, file.to_str().unwrap(), "--replace"];
+    let import = ["slides", "import-annotations", &id, file.to_str().unwrap(), "--replace"];
     assert!(String::from_utf8(lab.command(&import[..4]).stderr).unwrap().contains("1 of 2100 annotations differ"));
     assert_eq!(lab.command_json(&import)["imported"], 2_100);
-    assert_eq!(lab.command_json(&["annotations", "export", &id])["features"], json!(features));
+    assert_eq!(lab.command_json(&["slides", "export-annotations", &id])["features"], json!(features));
 }

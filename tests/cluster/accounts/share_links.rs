@@ -20,7 +20,7 @@ pub(super) fn put(cluster: &Cluster, name: &str, bytes: &[u8], arguments: &[&str
 }
 
 pub(super) fn share(cluster: &Cluster, arguments: &[&str]) -> (String, String) {
-    let created = run(cluster, &[&["share"], arguments].concat());
+    let created = run(cluster, &[&["shares", "add"], arguments].concat());
     let text = |field: &str| created[field].as_str().unwrap().to_owned();
     (text("id"), text("url"))
 }
@@ -44,13 +44,13 @@ pub(super) async fn links(url: &str) -> Vec<String> {
 async fn every_server_gives_the_files_of_a_space_with_exact_ranges() {
     let cluster = start_with_auth(3, 2).await;
     let (bytes, in_lab) = (noise(100_000, 1), ["--space", "lab", "--population", "1"]);
-    put(&cluster, "a", &bytes, &[&in_lab[..], &["--key", "2026/<b> ä?.html"]].concat());
+    put(&cluster, "a", &bytes, &[&in_lab[..], &["--path", "2026/<b> ä?.html"]].concat());
     let keyless = put(&cluster, "loose.svs", b"loose", &in_lab);
-    let trashed = put(&cluster, "old", b"old", &[&in_lab[..], &["--key", "old"]].concat());
-    run(&cluster, &["trash", &trashed]);
+    let trashed = put(&cluster, "old", b"old", &[&in_lab[..], &["--path", "old"]].concat());
+    run(&cluster, &["materials", "trash", &trashed]);
     let foreign = put(&cluster, "other.svs", b"other", &["--space", "other"]);
     let (id, url) = share(&cluster, &["lab", "--for", "30d", "--label", "QuPath"]);
-    assert_eq!(run(&cluster, &["shares"])[0].get("used_at"), None);
+    assert_eq!(run(&cluster, &["shares", "ls"])[0].get("used_at"), None);
 
     let path = &url[url.find("/t/").unwrap()..];
     for server in cluster.coordinators.iter().chain(&cluster.nodes) {
@@ -83,7 +83,7 @@ async fn every_server_gives_the_files_of_a_space_with_exact_ranges() {
         assert_eq!(status(&link.replace("/files/", "0/files/")).await, 403);
     }
 
-    let listed = &run(&cluster, &["shares"])[0];
+    let listed = &run(&cluster, &["shares", "ls"])[0];
     assert!(listed["used_at"].is_string() && listed["label"] == "QuPath" && listed.get("path").is_none(), "{listed}");
     eventually("the download in the audit log", || async {
         let log = saw(call_api(&cluster, &token(SECRET), "GET /v1/audit", Value::Null).await);
@@ -111,7 +111,7 @@ async fn a_link_works_only_while_its_creator_may_share() {
     let bobs = put(&cluster, "HE.svs", b"second", &["--case", "case-1", "--token", &bob]);
     put(&cluster, "a", b"a", &["--space", "lab"]);
     for target in ["case-1", &adas, "lab", "case-9"] {
-        let refused = cluster.command(&["share", target, "--token", &bob]);
+        let refused = cluster.command(&["shares", "add", target, "--token", &bob]);
         assert!(String::from_utf8_lossy(&refused.stderr).contains("you may not share"), "{refused:?}");
     }
 
@@ -121,9 +121,9 @@ async fn a_link_works_only_while_its_creator_may_share() {
     assert_eq!(fetch(&format!("{case}HE.svs"), &[]).await.text().await.unwrap(), "first");
     assert_eq!(fetch(&format!("{material}HE.svs"), &[]).await.text().await.unwrap(), "second");
     for (user, count) in [(&ada, 2), (&bob, 1)] {
-        assert_eq!(run(&cluster, &["shares", "--token", user]).as_array().unwrap().len(), count);
+        assert_eq!(run(&cluster, &["shares", "ls", "--token", user]).as_array().unwrap().len(), count);
     }
-    cluster.command(&["unshare", &case_share, "--token", &bob]);
+    cluster.command(&["shares", "rm", &case_share, "--token", &bob]);
     assert_eq!(status(&case).await, 200);
 
     call_api(&cluster, &ada, "DELETE /v1/teams/t-1/members/bob", Value::Null).await;
@@ -159,7 +159,7 @@ async fn revoking_a_link_ends_a_running_download() {
     let material = put(&cluster, "large", &vec![0; 64 << 20], &[]);
     let (id, url) = share(&cluster, &[&material]);
     let mut download = fetch(&format!("{url}large"), &[]).await;
-    run(&cluster, &["unshare", &id]);
+    run(&cluster, &["shares", "rm", &id]);
     assert_eq!(status(&format!("{url}large")).await, 403);
     // At this rate, the whole file would take 64 s.
     while let Ok(chunk) = download.chunk().await {

@@ -39,9 +39,9 @@ async fn writers_install_pipelines_within_the_limits_of_their_space() {
             &format!("inputs = {{ min = 0 }}\n{rest}"),
         );
     };
-    let install = "pipeline install own --space lab";
+    let install = "pipelines install own --space lab";
     write("tes_images = ['shell']");
-    expect(&writer, "pipeline install own", "only administrators");
+    expect(&writer, "pipelines install own", "only administrators");
     expect(&writer, install, "may not have pipelines");
     expect(&writer, "spaces set lab --pipelines default", "manager");
     expect(&admin, "spaces set lab --pipelines memory_mb=1000", "memory_mb=1000");
@@ -56,9 +56,9 @@ async fn writers_install_pipelines_within_the_limits_of_their_space() {
     expect(&writer, install, "lab/own@1.0.0");
     expect(&reader, "run lab/own --follow", "ran");
     expect(&reader, "run own", "there is no pipeline");
-    expect(&reader, "pipeline rm lab/own", "only administrators");
-    assert!(!expect(&stranger, "pipeline ls", "tissue").contains("own"));
-    for line in ["run lab/own", "run p-1", "pipeline show p-1", "pipeline rm p-1"] {
+    expect(&reader, "pipelines rm lab/own", "only administrators");
+    assert!(!expect(&stranger, "pipelines ls", "tissue").contains("own"));
+    for line in ["run lab/own", "run p-1", "pipelines show p-1", "pipelines rm p-1"] {
         expect(&stranger, line, "there is no pipeline");
     }
 
@@ -68,7 +68,7 @@ async fn writers_install_pipelines_within_the_limits_of_their_space() {
         cluster.send(&cluster.http.post(format!("{server}{path}")).bearer_auth(token).json(&body)).await.status()
     };
     fs::write(folder.join("file"), "secret").unwrap();
-    expect(&admin, "put file --space databases --key genome/file --population 1", "m-");
+    expect(&admin, "put file --space databases --path genome/file --population 1", "m-");
     let foreign = put(&cluster, &admin, json!({ "name": "other.zip", "size": 2, "space": "lab" }), b"PK").await;
     assert_eq!(post(&writer, "/v1/pipelines", json!({ "package": foreign, "space": "lab" })).await, 403);
     let task = |list: &str, url: &str| json!({ "executors": [{ "image": "lab/shell", "command": ["true"] }], list: [{ "url": url, "path": "/a/b" }] });
@@ -76,7 +76,7 @@ async fn writers_install_pipelines_within_the_limits_of_their_space() {
     assert_eq!(post(&writer, tasks, task("inputs", "s3://databases/genome/file")).await, 403);
     assert_eq!(post(&reader, tasks, task("outputs", "s3://lab/x")).await, 403);
     assert_eq!(post(&stranger, tasks, task("outputs", "s3://lab/x")).await, 400);
-    expect(&writer, "put file --space lab --key file --population 1", "m-");
+    expect(&writer, "put file --space lab --path file --population 1", "m-");
     let created = call_api(&cluster, &writer, &format!("POST {tasks}"), task("inputs", "s3://lab/file")).await;
     let url = format!("{server}{tasks}/{}?view=FULL", created["id"].as_str().unwrap());
     assert_eq!(
@@ -89,11 +89,11 @@ async fn writers_install_pipelines_within_the_limits_of_their_space() {
     write("network = ['localhost:1']");
     expect(&writer, &format!("{install} --bump"), "lab/own@1.0.1");
     expect(&writer, "run lab/own --follow", "[programs.grants.\"lab/own\"]");
-    expect(&writer, "pipeline rm lab/own", "");
+    expect(&writer, "pipelines rm lab/own", "");
     write_pipeline(&folder.join("reads"), "reads", "", "inputs = { min = 0 }\ndatabases = ['genome']");
-    expect(&writer, "pipeline install reads --space lab", "lab/reads@1.0.0");
+    expect(&writer, "pipelines install reads --space lab", "lab/reads@1.0.0");
     expect(&writer, "run lab/reads", "may not read the space 'databases'");
-    expect(&writer, "pipeline show lab/own", "lab/own@1.0.0");
+    expect(&writer, "pipelines show lab/own", "lab/own@1.0.0");
     expect(&admin, "spaces set lab --pipelines none", "lab");
     expect(&reader, "run lab/own", "may not have pipelines");
 }

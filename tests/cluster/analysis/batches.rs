@@ -96,7 +96,7 @@ async fn the_event_stream_reports_materials_runs_and_batches() {
     let slide = cluster.put("told.svs", &bytes, 1).await;
     let output = cluster.command(&["run", "tissue", slide.id.as_str(), "--each", "--follow"]);
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-    let runs = cluster.command_json(&["runs"]);
+    let runs = cluster.command_json(&["runs", "ls"]);
     let id = runs[0]["id"].as_str().unwrap().parse().unwrap();
     wait_for_end(&cluster, &id).await;
     let mut text = String::new();

@@ -15,10 +15,10 @@ use test_requirements::quick_or_long;
 
 /// Creates a pipeline from a template and installs it. Returns what the installation has printed.
 fn install_template(cluster: &Cluster, template: &str, first_lines_of_manifest: &str) -> String {
-    assert!(cluster.command(&["pipeline", "new", template, "--template", template]).status.success());
+    assert!(cluster.command(&["pipelines", "new", template, "--template", template]).status.success());
     let manifest = cluster.dir.path().join(template).join("pipeline.toml");
     fs::write(&manifest, format!("{first_lines_of_manifest}\n{}", fs::read_to_string(&manifest).unwrap())).unwrap();
-    let text = printed(cluster, &["pipeline", "install", template]);
+    let text = printed(cluster, &["pipelines", "install", template]);
     assert!(text.starts_with(&format!("{template}@0.1.0")), "{text}");
     text
 }
@@ -54,7 +54,7 @@ async fn a_study_can_be_repeated_from_its_record() {
     }
     assert!(cluster.command(&["put", "slides", "--space", "study", "--population", "1"]).status.success());
     let model = resnet18().to_string_lossy().into_owned();
-    cluster.command_json(&["put", &model, "--space", "databases", "--key", "resnet/model.onnx", "--population", "1"]);
+    cluster.command_json(&["put", &model, "--space", "databases", "--path", "resnet/model.onnx", "--population", "1"]);
     assert!(install_template(&cluster, "onnx", "databases = ['resnet']").contains("installing requirements.txt"));
     let text = printed(&cluster, &["run", "onnx", "--space", "study", "--param", "tissue=0.1", "--follow"]);
     assert!(text.contains(&format!("2 of {total} failed")), "{text}");
@@ -85,7 +85,7 @@ async fn a_study_can_be_repeated_from_its_record() {
     let program = folder.join("onnx/main.py");
     fs::write(&program, fs::read_to_string(&program).unwrap().replace("\"tiles\": len(classes)", "\"edited\": True"))
         .unwrap();
-    let text = printed(&cluster, &["pipeline", "install", "onnx", "--bump"]);
+    let text = printed(&cluster, &["pipelines", "install", "onnx", "--bump"]);
     assert!(text.starts_with("onnx@0.1.1") && !text.contains("requirements.txt"), "{text}");
     let record = &cluster.command_json(&["runs", "show", rows[0]["run"].as_str().unwrap()]);
     let (provenance, input) = (&record["provenance"], record["provenance"]["inputs"][0]["material"].as_str().unwrap());
@@ -132,7 +132,7 @@ async fn conda_packages_are_activated() {
     let script = r#"echo "{\"catalog\": \"$XML_CATALOG_FILES\"}" > /outputs/result.json"#;
     write_pipeline(&folder, "xml", script, "environment = 'environment.yml'\n[inputs]\nmin = 0");
     fs::write(folder.join("environment.yml"), "channels: [conda-forge]\ndependencies: [libxml2=2.13]").unwrap();
-    cluster.command_json(&["pipeline", "install", "xml"]);
+    cluster.command_json(&["pipelines", "install", "xml"]);
     let run = cluster.command_json(&["run", "xml", "--follow"]);
     assert!(run["result"]["catalog"].as_str().unwrap().starts_with("file:///environment/etc/xml/catalog"), "{run}");
 }

@@ -33,7 +33,7 @@ async fn a_folder_with_more_files_than_a_run_has_inputs_is_analysed_as_one_tree(
     };
     // With one replica of each file, the run's node has to download some of them.
     succeed("put runs/M1 --space lab --population 1");
-    succeed("put tree/main.sh --space lab --key M10/outside");
+    succeed("put tree/main.sh --space lab --path M10/outside");
     succeed("watch runs --as-folders --space lab --run tree --settled 1s --once");
 
     let run = cluster.client.runs(&PageQuery::default()).await.unwrap().items.remove(0);
@@ -45,7 +45,7 @@ async fn a_folder_with_more_files_than_a_run_has_inputs_is_analysed_as_one_tree(
         CreateBatch { space: Some("lab".to_owned()), prefix: "M1/".to_owned(), ..CreateBatch::of("tree", Vec::new()) };
     let unchanged = cluster.client.create_batch(&batch).await.unwrap();
     assert_eq!((unchanged.runs.total, unchanged.runs.earlier), (1, 1), "nothing to do is a success");
-    succeed("put runs/M1/Data/C0.1/s_1.bcl --space lab --key M1/Data/C0.1/s_0.bcl");
+    succeed("put runs/M1/Data/C0.1/s_1.bcl --space lab --path M1/Data/C0.1/s_0.bcl");
     let changed = cluster.client.create_batch(&batch).await.unwrap();
     assert_eq!((changed.runs.total, changed.runs.earlier), (1, 0));
 

@@ -79,14 +79,14 @@ fn install_container(cluster: &Cluster, name: &str, script: &str, rest_of_manife
     let manifest = fs::read_to_string(folder.join("pipeline.toml")).unwrap();
     fs::write(folder.join("pipeline.toml"), manifest.replace("\"process\"", "\"container\"")).unwrap();
     write_image(&folder);
-    cluster.command_json(&["pipeline", "install", name]);
+    cluster.command_json(&["pipelines", "install", name]);
 }
 
 /// Installs a shell script as a pipeline with the command line and returns its reference.
 fn install(cluster: &Cluster, name: &str, script: &str, rest_of_manifest: &str) -> String {
     let folder = cluster.dir.path().join(name);
     write_pipeline(&folder, name, script, rest_of_manifest);
-    let output = cluster.command(&["pipeline", "install", name]);
+    let output = cluster.command(&["pipelines", "install", name]);
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     String::from_utf8(output.stdout).unwrap().trim().to_owned()
 }

@@ -19,8 +19,8 @@ async fn a_package_shows_its_upload_progress_and_runs_with_a_database() {
     let manifest = "licence = 'MIT'\ncontacts = ['lab@lab.example']\ndatabases = ['hg19']\n[inputs]\nmin = 0";
     write_pipeline(&folder.join("genes"), "genes", "cat /databases/hg19/chr1.fa", manifest);
     fs::write(folder.join("chr1.fa"), "GATTACA").unwrap();
-    assert!(cluster.command(&["put", "chr1.fa", "--space", "databases", "--key", "hg19/"]).status.success());
-    assert!(cluster.command(&["pipeline", "pack", "genes", "-o", "genes.zip"]).status.success());
+    assert!(cluster.command(&["put", "chr1.fa", "--space", "databases", "--path", "hg19/"]).status.success());
+    assert!(cluster.command(&["pipelines", "pack", "genes", "-o", "genes.zip"]).status.success());
 
     let bytes = fs::read(folder.join("genes.zip")).unwrap();
     let request =

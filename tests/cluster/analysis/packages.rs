@@ -12,7 +12,7 @@ async fn output(cluster: &Cluster, run: &Run, name: &str) -> Vec<u8> {
     cluster.get(&format!("{}/v1/materials/{}/file", cluster.coordinators[0].url, output.material)).await
 }
 
-/// The `pipeline new` template gives the same result split across three nodes as on one. Parameters are validated
+/// The `pipelines new` template gives the same result split across three nodes as on one. Parameters are validated
 /// before the run starts, and versions coexist.
 #[tokio::test(flavor = "multi_thread")]
 async fn the_pipeline_template_works_unchanged() {
@@ -28,8 +28,8 @@ async fn the_pipeline_template_works_unchanged() {
         let text = [String::from_utf8(output.stdout).unwrap(), String::from_utf8(output.stderr).unwrap()];
         (output.status.code(), text.concat())
     };
-    assert_eq!(run(&["pipeline", "new", "measure"]).0, Some(0));
-    let (code, text) = run(&["pipeline", "install", "measure"]);
+    assert_eq!(run(&["pipelines", "new", "measure"]).0, Some(0));
+    let (code, text) = run(&["pipelines", "install", "measure"]);
     assert_eq!(code, Some(0), "{text}");
     assert!(text.contains("measure@0.1.0"), "{text}");
     let (code, text) = run(&["run", "measure", slide.id.as_str(), "--follow"]);
@@ -51,10 +51,10 @@ async fn the_pipeline_template_works_unchanged() {
     let manifest = cluster.dir.path().join("measure/pipeline.toml");
     let newer = fs::read_to_string(&manifest).unwrap().replace("version = \"0.1.0\"", "version = \"0.10.0\"");
     fs::write(&manifest, newer).unwrap();
-    assert_eq!(run(&["pipeline", "install", "measure"]).0, Some(0));
+    assert_eq!(run(&["pipelines", "install", "measure"]).0, Some(0));
     let newest = cluster.client.pipeline("measure").await.unwrap();
     assert_eq!(newest.version, "0.10.0");
-    assert_eq!(run(&["pipeline", "rm", "measure@0.10.0"]).0, Some(0));
+    assert_eq!(run(&["pipelines", "rm", "measure@0.10.0"]).0, Some(0));
     assert_eq!(cluster.client.pipeline("measure").await.unwrap().version, "0.1.0");
 }
 
@@ -96,12 +96,12 @@ async fn harmful_packages_are_refused() {
         ("kind.tar.zst", "magic"),
         ("noise.zip", "zip"),
     ] {
-        let output = cluster.command(&["pipeline", "install", package]);
+        let output = cluster.command(&["pipelines", "install", package]);
         let text = String::from_utf8_lossy(&output.stderr).into_owned();
         assert!(!output.status.success(), "{package}: {text}");
         assert!(text.contains(expected), "{package}: {text}");
     }
-    let left: Vec<Value> = serde_json::from_value(cluster.command_json(&["pipeline", "ls"])).unwrap();
+    let left: Vec<Value> = serde_json::from_value(cluster.command_json(&["pipelines", "ls"])).unwrap();
     assert!(
         left.iter().all(|pipeline| pipeline["builtin"] == json!(true) || pipeline["version"] != "1.0.0"),
         "{left:?}"
@@ -129,7 +129,7 @@ async fn a_pipeline_with_active_runs_cannot_be_removed() {
     assert!(cluster.client.create_run(&request).await.is_err());
     // A version comes back only with the same contents.
     write_pipeline(&cluster.dir.path().join("slow"), "slow", "echo quick", "");
-    let refused = cluster.command(&["pipeline", "install", "slow"]);
+    let refused = cluster.command(&["pipelines", "install", "slow"]);
     assert!(String::from_utf8_lossy(&refused.stderr).contains("change 'version'"), "{refused:?}");
     assert_eq!(install(&cluster, "slow", "sleep 600", ""), name);
 }
@@ -202,7 +202,7 @@ async fn a_package_made_for_pirus_runs() {
     let cluster = Cluster::start(1, 1).await;
     let built = Command::new("sh").args(["-c", BUILD_PIRUS_PACKAGE]).current_dir(cluster.dir.path()).output().unwrap();
     assert!(built.status.success(), "{}", String::from_utf8_lossy(&built.stderr));
-    let installed = cluster.command_json(&["pipeline", "install", "demo.tar.xz"]);
+    let installed = cluster.command_json(&["pipelines", "install", "demo.tar.xz"]);
     let manifest = &installed["manifest"];
     assert_eq!((&manifest["api"], &manifest["icon"]), (&json!("1.0.0"), &json!("icon.svg")));
     assert_eq!(manifest["documents"], json!(["README.md", "docs/page.html"]));
@@ -261,7 +261,7 @@ async fn a_program_gets_the_files_of_a_slide_archive() {
     }
     let cluster = Cluster::start(1, 1).await;
     crate::cluster::slides_of_several_files::write_mirax(cluster.dir.path());
-    let slide = cluster.command_json(&["put", "a.mrxs", "--space", "lab", "--key", "scans/"]);
+    let slide = cluster.command_json(&["put", "a.mrxs", "--space", "lab", "--path", "scans/"]);
     let zip = cluster
         .get(&format!("{}/v1/materials/{}/file", cluster.coordinators[0].url, slide["id"].as_str().unwrap()))
         .await;

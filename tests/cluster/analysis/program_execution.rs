@@ -168,7 +168,7 @@ async fn a_run_may_have_no_input(cluster: &Cluster) {
 /// Input metadata is passed in `run.json`.
 async fn metadata_reach_the_program(cluster: &Cluster) {
     fs::write(cluster.dir.path().join("notes.txt"), "some notes").unwrap();
-    let stored = cluster.command_json(&["put", "notes.txt", "--metadata", "batch=1903", "--metadata", "stain=H&E"]);
+    let stored = cluster.command_json(&["put", "notes.txt", "--attribute", "batch=1903", "--attribute", "stain=H&E"]);
     let name = install(cluster, "tells", "cat /inputs/run.json", "");
     let input = stored["id"].as_str().unwrap().parse().unwrap();
     let run = wait_for_end(cluster, &submit(cluster, &CreateRun::of(&name, vec![input])).await.id).await;
@@ -227,7 +227,7 @@ async fn programs_have_the_hosts_and_secrets_that_were_granted() {
     let hosts = &run.logs.stderr;
     assert!(hosts.contains(&format!("network: localhost:{granted}\nnetwork: localhost:{other} is refused")), "{hosts}");
     let visible =
-        serde_json::to_string(&run).unwrap() + &cluster.command_json(&["pipeline", "show", "fetch"]).to_string();
+        serde_json::to_string(&run).unwrap() + &cluster.command_json(&["pipelines", "show", "fetch"]).to_string();
     assert!(!visible.contains("hunter22") && !visible.contains("api-key"), "{visible}");
     for server in cluster.coordinators.iter().chain(&cluster.nodes) {
         assert!(!server.log().contains("hunter22"), "{}", server.name);

@@ -24,10 +24,10 @@ async fn a_batch_is_retried_tabulated_downloaded_and_keeps_its_provenance() {
     let hash = |bytes: &[u8]| blake3::hash(bytes).to_hex().to_string();
     write_pipeline(&folder.join("copy"), "copy", SCRIPT, "databases = [\"rules\"]");
     fs::write(folder.join("copy/form.json"), r#"{"properties": {"a": {"default": 1}, "b": {"default": 2}}}"#).unwrap();
-    text(&["pipeline", "pack", "copy", "-o", "copy.zip"]);
-    assert_eq!(text(&["pipeline", "install", "copy.zip"]).lines().filter(|line| *line == "copy@1.0.0").count(), 1);
+    text(&["pipelines", "pack", "copy", "-o", "copy.zip"]);
+    assert_eq!(text(&["pipelines", "install", "copy.zip"]).lines().filter(|line| *line == "copy@1.0.0").count(), 1);
     fs::write(folder.join("long"), "no").unwrap();
-    cluster.command_json(&["put", "long", "--space", "databases", "--key", "rules/long"]);
+    cluster.command_json(&["put", "long", "--space", "databases", "--path", "rules/long"]);
     let short = cluster.put("a.txt", b"short", 1).await.id;
     let long = cluster.put("b.txt", b"very long", 1).await.id;
 
@@ -54,7 +54,7 @@ async fn a_batch_is_retried_tabulated_downloaded_and_keeps_its_provenance() {
     assert!(table.contains(r#""'=1+1""#) && table.contains(",-1"), "{table}");
 
     fs::write(folder.join("long"), "yes").unwrap();
-    cluster.command_json(&["put", "long", "--space", "databases", "--key", "rules/long"]);
+    cluster.command_json(&["put", "long", "--space", "databases", "--path", "rules/long"]);
     assert_eq!(cluster.command_json(&["batches", "retry", "batch-2", "--follow"])["runs"]["done"], 2);
     assert!(text(&["batches", "retry", "batch-3"]).contains("no failed or cancelled run"));
     let files = cluster.command_json(&["batches", "get", "batch-3", "results"]);
@@ -73,8 +73,8 @@ async fn a_batch_is_retried_tabulated_downloaded_and_keeps_its_provenance() {
     assert_eq!(entity(&action["object"][3])["value"], "5");
     assert_eq!(entity(&action["result"][0])["@id"], "a.copy.txt");
 
-    text(&["run", "copy", short.as_str(), "--to", "copies", "--key", "copy", "--follow"]);
-    text(&["export", "copies", "exported"]);
+    text(&["run", "copy", short.as_str(), "--to", "copies", "--path", "copy", "--follow"]);
+    text(&["spaces", "export", "copies", "exported"]);
     assert_eq!(json_file("exported/copy.info")["provenance"]["inputs"][0]["blake3"], hash(b"short"));
 
     cluster.client.remove_pipeline("copy").await.unwrap();
@@ -110,7 +110,7 @@ async fn a_batch_over_pairs_gives_each_run_its_two_files_in_order() {
         ("d_R1.fq", "d1"),
     ] {
         fs::write(cluster.dir.path().join(key), text).unwrap();
-        cluster.command_json(&["put", key, "--space", "reads", "--key", "run/", "--population", "1"]);
+        cluster.command_json(&["put", key, "--space", "reads", "--path", "run/", "--population", "1"]);
     }
     let text = printed(
         &cluster,

@@ -138,8 +138,9 @@ async fn a_database_of_many_files_is_sent_once_and_attracts_later_runs() {
         fs::write(genome.join(format!("index/{number}")), number.to_string()).unwrap();
         lines.push_str(&format!("{}  genome/index/{number}\n", blake3(number.to_string().as_bytes())));
     }
-    let schedule =
-        |command: &str| ["node-2", "node-3"].map(|node| assert!(cluster.command(&[command, node]).status.success()));
+    let schedule = |command: &str| {
+        ["node-2", "node-3"].map(|node| assert!(cluster.command(&["nodes", command, node]).status.success()))
+    };
     schedule("cordon");
     let put = cluster.command(&["put", "genome", "--space", "databases", "--population", "1"]);
     assert!(put.status.success(), "{put:?}");

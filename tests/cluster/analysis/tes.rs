@@ -17,7 +17,7 @@ async fn tasks_read_and_write_files_of_spaces() {
     install_container(&cluster, "image", "", "tes_images = ['quay.io/lab/shell:1']");
     for (name, key) in [("a", "in/a b.txt"), ("b", "in/more/b.txt")] {
         fs::write(cluster.dir.path().join(name), name).unwrap();
-        cluster.command_json(&["put", name, "--space", "lab", "--key", key, "--population", "1"]);
+        cluster.command_json(&["put", name, "--space", "lab", "--path", key, "--population", "1"]);
     }
     let mut client = Command::new(python::venv(&["py-tes==1.1.4"]).unwrap());
     let output = client.args(["-c", include_str!("tes_client.py"), &cluster.coordinators[0].url]).output().unwrap();
@@ -64,12 +64,12 @@ async fn snakemake_runs_a_workflow_over_a_space() {
         .current_dir(folder.join("snakemake"))
         .output();
     assert!(download.unwrap().status.success());
-    json(&["pipeline", "install", "snakemake"]);
+    json(&["pipelines", "install", "snakemake"]);
     for (name, text) in [("a.txt", "1"), ("b.txt", "22")] {
         fs::write(folder.join(name), text).unwrap();
-        json(&["put", name, "--space", "lab", "--key", name, "--population", "1"]);
+        json(&["put", name, "--space", "lab", "--path", name, "--population", "1"]);
     }
-    let keys = json(&["s3-key", "lab", "--write"]);
+    let keys = json(&["shares", "add-key", "lab", "--write"]);
     fs::create_dir(folder.join("workflow")).unwrap();
     fs::write(folder.join("workflow/Snakefile"), SNAKEFILE).unwrap();
     let options = format!(
@@ -81,8 +81,8 @@ async fn snakemake_runs_a_workflow_over_a_space() {
     snakemake.env("SNAKEMAKE_STORAGE_S3_ACCESS_KEY", keys["id"].as_str().unwrap());
     let output =
         snakemake.env("SNAKEMAKE_STORAGE_S3_SECRET_KEY", keys["secret_key"].as_str().unwrap()).output().unwrap();
-    assert!(output.status.success(), "{}\n{}", String::from_utf8_lossy(&output.stderr), json(&["runs"]));
-    printed(&cluster, &["export", "lab", "exported", "--token", &token]);
+    assert!(output.status.success(), "{}\n{}", String::from_utf8_lossy(&output.stderr), json(&["runs", "ls"]));
+    printed(&cluster, &["spaces", "export", "lab", "exported", "--token", &token]);
     assert_eq!(fs::read_to_string(folder.join("exported/total.txt")).unwrap(), "1\n2\n");
 }
 
@@ -121,17 +121,17 @@ async fn cwl_tes_runs_a_workflow_over_a_space() {
     };
     let run = |script: &str| {
         let output = shell(script).output().unwrap();
-        assert!(output.status.success(), "{}\n{}", String::from_utf8_lossy(&output.stderr), json(&["runs"]));
+        assert!(output.status.success(), "{}\n{}", String::from_utf8_lossy(&output.stderr), json(&["runs", "ls"]));
     };
     run("micromamba create --yes --prefix ./python --channel conda-forge python=3.8 pip 'setuptools<58'
          python/bin/pip install cwl-tes==0.3.0; mkdir -p microtome-spaces/lab");
     write_pipeline(&folder.join("shell"), "shell", "", "tes_images = ['debian:12']");
-    json(&["pipeline", "install", "shell"]);
+    json(&["pipelines", "install", "shell"]);
     fs::write(folder.join("workflow.cwl"), CWL_WORKFLOW).unwrap();
     fs::write(folder.join("in.txt"), "b\nc\na\n").unwrap();
-    json(&["put", "in.txt", "--space", "lab", "--key", "in.txt", "--population", "1"]);
+    json(&["put", "in.txt", "--space", "lab", "--path", "in.txt", "--population", "1"]);
 
-    let (keys, server) = (json(&["s3-key", "lab", "--write"]), &specs[0].address);
+    let (keys, server) = (json(&["shares", "add-key", "lab", "--write"]), &specs[0].address);
     let mut mount = shell(&format!(
         "exec rclone mount :s3:lab microtome-spaces/lab --s3-endpoint http://{server} --s3-provider Other --s3-env-auth \
          --dir-cache-time 0 --config ''"

@@ -60,16 +60,16 @@ async fn age_opens_an_encrypted_backup_and_restore_opens_one_that_age_has_encryp
     let cluster = Cluster::start(1, 0).await;
     let path = |name| cluster.dir.path().join(name);
     let [Some(one), Some(two), Some(_)] = ["one", "two", "wrong"].map(|name| new_key(&path(name))) else { return };
-    cluster.command_json(&["backup", "ours", "--encrypt-to", &one, "--encrypt-to", &two]);
-    fs::write(path("piped"), cluster.command(&["backup", "-", "--encrypt-to", &two]).stdout).unwrap();
-    cluster.command_json(&["backup", "--check", "piped", "--key-file", "two"]);
-    assert!(error_of(&cluster, &["backup", "--check", "piped"]).contains("--key-file"));
-    assert!(error_of(&cluster, &["backup", "--check", "piped", "--key-file", "wrong"]).contains("no key"));
+    cluster.command_json(&["cluster", "backup", "ours", "--encrypt-to", &one, "--encrypt-to", &two]);
+    fs::write(path("piped"), cluster.command(&["cluster", "backup", "-", "--encrypt-to", &two]).stdout).unwrap();
+    cluster.command_json(&["cluster", "backup", "--check", "piped", "--key-file", "two"]);
+    assert!(error_of(&cluster, &["cluster", "backup", "--check", "piped"]).contains("--key-file"));
+    assert!(error_of(&cluster, &["cluster", "backup", "--check", "piped", "--key-file", "wrong"]).contains("no key"));
     wait_for_evidence(&cluster, "backup", Good, "").await;
 
     fs::write(path("plain"), age("--decrypt", &path("two"), &path("ours"))).unwrap();
     let theirs = age("--encrypt", &path("one"), &path("plain"));
-    let restore = ["restore", "theirs", "--key-file", "one", "--data-dir", "restored"];
+    let restore = ["cluster", "restore", "theirs", "--key-file", "one", "--data-dir", "restored"];
     fs::write(path("theirs"), &theirs[..theirs.len() - 1]).unwrap();
     assert!(error_of(&cluster, &restore).contains("truncated"));
     fs::write(path("theirs"), &theirs).unwrap();

@@ -105,7 +105,7 @@ async fn a_second_copy_is_added_required_repaired_and_restored_from() {
     let [first, second, away] = ["first", "second", "away"].map(|name| parent.path().join(name));
     reconfigure(&mut cluster, "# more", &format!("scrub_every = '1s'\nsecond_copy.location = {second:?}")).await;
     let later = cluster.put("b", b"later", 1).await.id;
-    assert!(error_of(&cluster, &["archive", later.as_str()]).contains("'cold' fails"));
+    assert!(error_of(&cluster, &["materials", "archive", later.as_str()]).contains("'cold' fails"));
     assert_eq!(cluster.client.material(&later).await.unwrap().population_live, 1);
     fs::create_dir(&second).unwrap();
     wait_until_freed(&cluster, &later).await;
@@ -144,17 +144,18 @@ async fn only_a_backup_that_was_read_back_is_evidence() {
     let cluster = Cluster::start(1, 0).await;
     let file = cluster.dir.path().join("piped");
     wait_for_evidence(&cluster, "backup", NotSetUp, "No backup").await;
-    fs::write(&file, cluster.command(&["backup", "-"]).stdout).unwrap();
+    fs::write(&file, cluster.command(&["cluster", "backup", "-"]).stdout).unwrap();
     wait_for_evidence(&cluster, "backup", Unknown, "--check").await;
-    cluster.command_json(&["backup", "--check", "piped"]);
+    cluster.command_json(&["cluster", "backup", "--check", "piped"]);
     wait_for_evidence(&cluster, "backup", Good, "").await;
     flip_bit(&file);
-    for (arguments, cause) in
-        [(&["backup", "--check", "piped"][..], "damaged"), (&["backup", "no/folder"], "cannot write")]
-    {
+    for (arguments, cause) in [
+        (&["cluster", "backup", "--check", "piped"][..], "damaged"),
+        (&["cluster", "backup", "no/folder"], "cannot write"),
+    ] {
         assert!(error_of(&cluster, arguments).contains(cause));
         wait_for_evidence(&cluster, "backup", Failed, cause).await;
-        cluster.command_json(&["backup", "new"]);
+        cluster.command_json(&["cluster", "backup", "new"]);
         wait_for_evidence(&cluster, "backup", Good, "").await;
     }
 }

@@ -62,7 +62,7 @@ async fn a_missing_or_damaged_archive_frees_nothing_and_serves_no_wrong_byte() {
     let bytes = noise(100_000, 1);
     let id = cluster.put("reads.bam", &bytes, 2).await.id;
     cluster.wait_until_replicated(&id).await;
-    let output = cluster.command(&["archive", id.as_str()]);
+    let output = cluster.command(&["materials", "archive", id.as_str()]);
     assert!(!output.status.success() && String::from_utf8_lossy(&output.stderr).contains("'cold' fails"));
     wait_for_failure(&cluster, &id, "does not exist").await;
     assert!(String::from_utf8(cluster.command(&["status"]).stdout).unwrap().contains("The archive 'cold' fails"));
@@ -85,7 +85,7 @@ async fn a_missing_or_damaged_archive_frees_nothing_and_serves_no_wrong_byte() {
 
     // A copy that was damaged since is not trusted.
     fs::write(&file, &wrong).unwrap();
-    cluster.command_json(&["archive", id.as_str()]);
+    cluster.command_json(&["materials", "archive", id.as_str()]);
     assert_eq!(fs::read(&file).unwrap(), bytes);
     assert_eq!(download(&cluster, &id), bytes);
 }
@@ -97,15 +97,18 @@ async fn a_new_cluster_recovers_the_files_of_an_archive() {
     let files = [("empty", Vec::new()), ("report.pdf", noise(50_000, 3))];
     for (name, bytes) in &files {
         fs::write(lost.dir.path().join(name), bytes).unwrap();
-        let put = lost.command_json(&["put", name, "--space", "lab", "--key", name]);
+        let put = lost.command_json(&["put", name, "--space", "lab", "--path", name]);
         let id = lost.wait_until_arrived(&put["id"].as_str().unwrap().parse().unwrap()).await.id;
-        lost.command_json(&["archive", id.as_str()]);
+        lost.command_json(&["materials", "archive", id.as_str()]);
     }
     drop(lost);
     let cluster = start(archive.path(), "").await;
-    assert_eq!(cluster.command_json(&["recover", "--archive", "cold", "--dry-run"]).as_array().unwrap().len(), 2);
-    cluster.command_json(&["recover", "--archive", "cold"]);
-    assert_eq!(cluster.command_json(&["recover", "--archive", "cold"]), serde_json::json!([]));
+    assert_eq!(
+        cluster.command_json(&["cluster", "recover", "--archive", "cold", "--dry-run"]).as_array().unwrap().len(),
+        2
+    );
+    cluster.command_json(&["cluster", "recover", "--archive", "cold"]);
+    assert_eq!(cluster.command_json(&["cluster", "recover", "--archive", "cold"]), serde_json::json!([]));
     for (name, bytes) in &files {
         let output = cluster.command(&["get", name, "--space", "lab", "-o", "-"]);
         assert!(output.status.success() && output.stdout == *bytes, "{}", String::from_utf8_lossy(&output.stderr));

@@ -18,7 +18,7 @@ async fn the_newest_description_wins_and_no_copy_is_deleted_during_the_review() 
     let (known, unwanted) =
         (put_archived(&cluster, "wrong", b"1").await, put_archived(&cluster, "unwanted", b"2").await);
     let archived_later = cluster.put("wrong", b"3", 1).await.id;
-    cluster.command_json(&["backup", "nightly"]);
+    cluster.command_json(&["cluster", "backup", "nightly"]);
     cluster.client.archive_material(&archived_later).await.unwrap();
     wait_until_freed(&cluster, &archived_later).await;
     let unknown = put_archived(&cluster, "wrong", b"4").await;
@@ -35,6 +35,7 @@ async fn the_newest_description_wins_and_no_copy_is_deleted_during_the_review() 
     cluster.nodes[0].kill();
     fs::rename(&folder, &away).unwrap();
     cluster.command_json(&[
+        "cluster",
         "restore",
         "nightly",
         "--config",
@@ -47,7 +48,7 @@ async fn the_newest_description_wins_and_no_copy_is_deleted_during_the_review() 
     cluster.coordinators[0].start();
     cluster.nodes[0].start();
     wait_for_evidence(&cluster, "archive", Failed, "does not exist").await;
-    assert!(error_of(&cluster, &["review", "--end"]).contains("Archives that have not been read"));
+    assert!(error_of(&cluster, &["cluster", "review", "--end"]).contains("Archives that have not been read"));
     let url = format!("{}/v1/materials/{known}", cluster.coordinators[0].url);
     assert!(!cluster.http.delete(url).send().await.unwrap().status().is_success());
     // A later change must not outvote the hold that the state has yet to learn of.
@@ -55,8 +56,8 @@ async fn the_newest_description_wins_and_no_copy_is_deleted_during_the_review() 
     fs::rename(&away, &folder).unwrap();
     wait_for_evidence(&cluster, "archive", Failed, unknown.as_str()).await;
     cluster.client.delete_material(&unwanted).await.unwrap();
-    assert_eq!(cluster.command_json(&["recover", "--archive", "cold", "--dry-run"]), json!([unknown]));
-    cluster.command_json(&["recover", "--archive", "cold"]);
+    assert_eq!(cluster.command_json(&["cluster", "recover", "--archive", "cold", "--dry-run"]), json!([unknown]));
+    cluster.command_json(&["cluster", "recover", "--archive", "cold"]);
     for (id, name) in [(&known, "newest"), (&archived_later, "right"), (&unknown, "right")] {
         assert_eq!(cluster.client.material(id).await.unwrap().name, name);
         assert_eq!(cluster.client.delete_material(id).await.unwrap_err().code(), Some(Code::OnHold));
@@ -65,7 +66,7 @@ async fn the_newest_description_wins_and_no_copy_is_deleted_during_the_review() 
     assert_eq!(download(&cluster, &archived_later), b"3");
     wait_for_evidence(&cluster, "archive", Good, "").await;
     assert!(manifest(&unwanted).contains("unwanted"));
-    cluster.command_json(&["review", "--end"]);
+    cluster.command_json(&["cluster", "review", "--end"]);
     wait_until("the copy is deleted", || manifest(&unwanted).is_empty()).await;
 }
 

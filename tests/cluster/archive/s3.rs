@@ -114,10 +114,10 @@ async fn nothing_is_freed_with_a_wrong_key_a_full_bucket_or_a_killed_server() {
 
     let specs = loopback(2);
     let other = Cluster::start_with(&specs[..1], &specs[1..], &config, None).await;
-    assert_eq!(other.command_json(&["recover", "--archive", "cold", "--dry-run"]), serde_json::json!([id]));
+    assert_eq!(other.command_json(&["cluster", "recover", "--archive", "cold", "--dry-run"]), serde_json::json!([id]));
     drop(other);
     assert!(download(&cluster, &id) == bytes);
-    cluster.command_json(&["archive", id.as_str()]);
+    cluster.command_json(&["materials", "archive", id.as_str()]);
     cluster.client.delete_material(&id).await.unwrap();
     let has_one = |line: &str| line.split_whitespace().eq(["Objects:", "1"]);
     eventually("only the id file is left", || async {

@@ -197,16 +197,17 @@ async fn commands_print_no_control_character_of_a_name_or_of_metadata() {
     let cluster = Cluster::start(1, 1).await;
     let (name, text) = ("a\u{202e}b\u{2028}.txt", "ä\x1b[2J\u{9b}\r\nforged");
     fs::write(cluster.dir.path().join(name), text).unwrap();
-    let stored = cluster.command_json(&["put", name, "--metadata", &format!("note={text}")]);
+    let stored = cluster.command_json(&["put", name, "--attribute", &format!("note={text}")]);
     let id = stored["id"].as_str().unwrap();
-    let commands: [&[&str]; 4] = [&["show", id], &["show", id, "--json"], &["ls"], &["put", text]];
+    let commands: [&[&str]; 4] =
+        [&["materials", "show", id], &["materials", "show", id, "--json"], &["ls"], &["put", text]];
     for arguments in commands {
         let output = cluster.command(arguments);
         let printed = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
         assert!(printed.contains("\\u") && !printed.contains("\nforged"), "{printed:?}");
         assert!(!printed.contains(['\x1b', '\r', '\u{9b}', '\u{202e}', '\u{2028}']), "{printed:?}");
     }
-    let shown = cluster.command_json(&["show", id]).to_string();
+    let shown = cluster.command_json(&["materials", "show", id]).to_string();
     assert!(shown.contains(&json!(text).to_string()) && shown.contains(name), "{shown}");
     assert_eq!(cluster.command(&["get", id, "--output", "-"]).stdout, text.as_bytes());
 }

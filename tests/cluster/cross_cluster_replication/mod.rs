@@ -58,7 +58,8 @@ async fn contents(cluster: &Cluster) -> Vec<String> {
 }
 
 fn command(source: &Cluster, to: &str, more: &[&str]) -> Command {
-    let mut command = Command::from(source.program(&["replicate", "lab", "--json", "--population", "1", "--to", to]));
+    let mut command =
+        Command::from(source.program(&["cluster", "replicate", "lab", "--json", "--population", "1", "--to", to]));
     command.args(more).kill_on_drop(true);
     command
 }
@@ -137,7 +138,7 @@ async fn a_space_is_copied_with_its_descriptions_and_deleted_from_only_on_reques
     expect(&source, to, &["--delete"], 0, json!({ "copied": 0, "deleted": 0 })).await;
 
     assert!(expect(&target, to, &[], 2, json!({})).await.contains("the same space"));
-    assert_eq!(source.command(&["replicate", "lba", "--to", to]).status.code(), Some(3));
+    assert_eq!(source.command(&["cluster", "replicate", "lba", "--to", to]).status.code(), Some(3));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -152,9 +153,9 @@ async fn each_side_has_its_own_token_and_certificate_authority() {
         String::from_utf8(output.stdout).unwrap().trim().to_owned()
     };
     for (cluster, file) in [(&source, "source.pem"), (&target, "target.pem")] {
-        fs::write(source.dir.path().join(file), printed(cluster, &["ca"])).unwrap();
+        fs::write(source.dir.path().join(file), printed(cluster, &["cluster", "ca"])).unwrap();
     }
-    let member = |cluster, space| printed(cluster, &["token", "--role", "member", "--space", space]);
+    let member = |cluster, space| printed(cluster, &["cluster", "token", "--role", "member", "--space", space]);
     let [from, to] = [&source, &target].map(|cluster| cluster.coordinators[0].url.replace("http:", "https:"));
     let file = put(&source, new_file("a", Some("a")), b"patient data").await;
     let (source_token, target_token) = (member(&source, "lab"), member(&target, "lab"));
@@ -253,7 +254,7 @@ async fn an_archived_file_is_restored_only_if_the_target_lacks_it() {
     expect(&source, to, &[], 0, json!({ "copied": 1 })).await;
     let archived = put(&source, new_file("archived", None), b"archived").await;
     put(&source, new_file("local", None), b"local").await;
-    assert!(source.command(&["archive", copied.id.as_str(), archived.id.as_str()]).status.success());
+    assert!(source.command(&["materials", "archive", copied.id.as_str(), archived.id.as_str()]).status.success());
     expect(&source, to, &["--status"], 0, json!({ "missing": 2, "archived": 1 })).await;
 
     let (folder, away) = (archive.path().join(archived.id.as_str()), archive.path().join("away"));

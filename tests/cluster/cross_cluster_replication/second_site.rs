@@ -64,8 +64,8 @@ async fn what_the_first_site_deletes_overwrites_or_holds_is_kept() {
     let (deleted, overwritten, held) =
         (under(&annex, "deleted").await, under(&annex, "overwritten").await, under(&annex, "held").await);
 
-    exits(&main, 0, &format!("hold {} --legal claim", under(&main, "held").await));
-    exits(&annex, 0, &format!("hold {} --until 1y", under(&annex, "held-there").await));
+    exits(&main, 0, &format!("materials hold {} --legal claim", under(&main, "held").await));
+    exits(&annex, 0, &format!("materials hold {} --until 1y", under(&annex, "held-there").await));
     for (gone, replaced) in [("deleted", "overwritten"), ("held-there", "held")] {
         main.client.delete_material(&under(&main, gone).await).await.unwrap();
         put(&main, new_file(replaced, Some(replaced)), b"new").await;
@@ -78,7 +78,7 @@ async fn what_the_first_site_deletes_overwrites_or_holds_is_kept() {
     }
     assert_eq!(read(&annex, &overwritten).await, b"overwritten");
     assert_eq!(annex.client.material(&held).await.unwrap().hold.legal_hold.unwrap(), "claim");
-    exits(&annex, 0, &format!("untrash {deleted}"));
+    exits(&annex, 0, &format!("materials untrash {deleted}"));
     assert_eq!(under(&annex, "deleted").await, deleted);
 
     expect(&main, to, &["--max-delay", "1s"], 0, json!({ "copied": 0, "held": 0 })).await;
@@ -91,7 +91,11 @@ async fn what_the_first_site_deletes_overwrites_or_holds_is_kept() {
     annex.coordinators[0].kill();
     expect(&main, to, &[], 5, json!({})).await;
     assert_eq!(evidence(&main).await, EvidenceState::Failed);
-    exits(&main, 0, &format!("sites --forget {}", main.command_json(&["sites"])[0]["id"].as_str().unwrap()));
+    exits(
+        &main,
+        0,
+        &format!("cluster sites --forget {}", main.command_json(&["cluster", "sites"])[0]["id"].as_str().unwrap()),
+    );
     assert_eq!(evidence(&main).await, EvidenceState::NotSetUp);
 }
 
@@ -101,21 +105,21 @@ async fn an_older_state_is_copied_only_after_the_review_and_on_request() {
     let (mut main, annex) = start().await;
     let to = &annex.coordinators[0].url;
     let report = put(&main, new_file("report", Some("report")), b"first").await;
-    exits(&main, 0, &format!("hold {} --until 1y", report.id));
+    exits(&main, 0, &format!("materials hold {} --until 1y", report.id));
     let slide = put(&main, new_file("slide", Some("slide")), b"slide").await;
     draw(&main, &slide.id, "a", 1).await;
-    exits(&main, 0, "backup nightly");
+    exits(&main, 0, "cluster backup nightly");
     draw(&main, &slide.id, "a", 2).await;
     put(&main, new_file("report", Some("report")), b"corrected").await;
     put(&main, new_file("new", Some("new")), b"new").await;
     expect(&main, to, &[], 0, json!({ "copied": 4, "annotated": 1 })).await;
-    exits(&main, 0, "export lab mirror");
+    exits(&main, 0, "spaces export lab mirror");
     let newer = [under(&annex, "report").await, under(&annex, "new").await];
 
     main.coordinators[0].kill();
     let folder = main.coordinators[0].data_dir.clone();
     fs::remove_dir_all(&folder).unwrap();
-    exits(&main, 0, &format!("restore nightly --config cluster.toml --id 1 --data-dir {}", folder.display()));
+    exits(&main, 0, &format!("cluster restore nightly --config cluster.toml --id 1 --data-dir {}", folder.display()));
     main.coordinators[0].start();
     main.wait_for_nodes(1).await;
     put(&main, new_file("later", Some("later")), b"later").await;
@@ -127,22 +131,22 @@ async fn an_older_state_is_copied_only_after_the_review_and_on_request() {
         assert_eq!([under(&annex, "report").await, under(&annex, "new").await], newer);
         assert_eq!(read(&annex, &under(&annex, "later").await).await, b"later");
         assert_eq!(evidence(&annex).await, EvidenceState::Failed);
-        exits(&main, 4, &format!("export lab mirror {}", flags.join(" ")));
+        exits(&main, 4, &format!("spaces export lab mirror {}", flags.join(" ")));
         assert_eq!(["report", "new", "later"].map(|name| exported(name).unwrap()), ["corrected", "new", "later"]);
     };
     nothing_is_lost(&["--delete", "--force", "--accept-restore"]).await;
-    exits(&main, 0, "review --end --force");
+    exits(&main, 0, "cluster review --end --force");
     nothing_is_lost(&["--delete", "--force"]).await;
 
     expect(&main, to, &["--delete", "--accept-restore"], 0, json!({ "withheld": 0 })).await;
     assert_eq!(read(&annex, &newer[0]).await, b"corrected", "it is in the trash");
     assert_eq!(points(&annex, &under(&annex, "slide").await).await, json!({ "a": 2 }));
-    exits(&main, 0, "export lab mirror --delete --force --accept-restore");
+    exits(&main, 0, "spaces export lab mirror --delete --force --accept-restore");
     assert_eq!(exported("new"), None);
 
     put(&main, new_file("later", Some("later")), b"as usual").await;
     expect(&main, to, &["--delete"], 0, json!({ "copied": 1 })).await;
-    exits(&main, 0, "export lab mirror");
+    exits(&main, 0, "spaces export lab mirror");
     assert_eq!((exported("later").unwrap().as_str(), evidence(&annex).await), ("as usual", EvidenceState::Good));
 }
 
@@ -168,7 +172,7 @@ async fn people_work_on_the_second_site_and_their_work_returns() {
     let (mut main, annex) = start().await;
     let (team, annex_team) = tokio::join!(new_team(&main), new_team(&annex));
     let (main_url, to) = (main.coordinators[0].url.clone(), &annex.coordinators[0].url);
-    let forwards = format!("replicate --team {team} --to {to} --to-team {annex_team} --delete");
+    let forwards = format!("cluster replicate --team {team} --to {to} --to-team {annex_team} --delete");
     let in_case = |name: &str, case| CreateMaterial { case, space: None, ..new_file(name, None) };
     let new_case = |name| body(json!({ "team": team, "name": name }));
     let (first, second) = (
@@ -180,8 +184,8 @@ async fn people_work_on_the_second_site_and_their_work_returns() {
     exits(&main, 0, &forwards);
     main.client.patch_case(&second.id, &body(json!({ "name": "B-2" }))).await.unwrap();
     main.client.set_case_status(&first.id, &body(json!({ "state": "in_progress" }))).await.unwrap();
-    exits(&main, 0, &format!("mv {} --case {}", slide.id, first.id));
-    exits(&main, 0, &format!("hold {} --legal claim", slide.id));
+    exits(&main, 0, &format!("materials mv {} --case {}", slide.id, first.id));
+    exits(&main, 0, &format!("materials hold {} --legal claim", slide.id));
     draw(&main, &slide.id, "a", 1).await;
     exits(&main, 0, &forwards);
     expect(&main, to, &[], 0, json!({ "copied": 1 })).await;
@@ -196,9 +200,9 @@ async fn people_work_on_the_second_site_and_their_work_returns() {
     assert_eq!(summary, [("B-1", CaseState::InProgress, 1), ("B-2", CaseState::Open, 0)]);
     let copy = &copied[0].2[0];
     assert_eq!((read(&annex, &copy.id).await, points(&annex, &copy.id).await), (b"slide".to_vec(), json!({ "a": 1 })));
-    exits(&annex, 4, &format!("trash {}", copy.id));
+    exits(&annex, 4, &format!("materials trash {}", copy.id));
     draw(&annex, &copy.id, "a", 2).await;
-    exits(&annex, 0, &format!("rename {} he-1.svs", copy.id));
+    exits(&annex, 0, &format!("materials rename {} he-1.svs", copy.id));
     annex.client.set_case_status(copy.terms.case.as_ref().unwrap(), &body(json!({ "state": "closed" }))).await.unwrap();
     let third = annex.client.create_case(&body(json!({ "team": annex_team, "name": "B-3" }))).await.unwrap();
     put(&annex, in_case("pas.svs", Some(third.id)), b"another").await;
@@ -208,7 +212,7 @@ async fn people_work_on_the_second_site_and_their_work_returns() {
     main.nodes[0].start();
     main.wait_for_nodes(1).await;
     expect(&main, to, &["--delete"], 4, json!({ "copied": 0, "deleted": 0 })).await;
-    exits(&annex, 0, &format!("replicate --team Pathology --to {main_url} --to-team pathology --overwrite"));
+    exits(&annex, 0, &format!("cluster replicate --team Pathology --to {main_url} --to-team pathology --overwrite"));
     expect(&annex, &main_url, &["--overwrite"], 0, json!({ "copied": 1 })).await;
     exits(&main, 0, &forwards);
     expect(&main, to, &["--delete"], 0, json!({ "copied": 0 })).await;

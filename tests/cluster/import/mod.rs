@@ -33,7 +33,7 @@ async fn goup_files_are_imported_with_names_metadata_and_spaces() {
     tusd_upload(&store, "cc", ".bin", b"second", 6, &metadata("secret.csv", "true"));
     tusd_upload(&store, "dd", ".bin", b"half", 8, &metadata("half.csv", "true"));
     fs::hard_link(store.join("aa"), base.join("public/aa")).unwrap();
-    let output = cluster.command(&["import", "goup"]);
+    let output = cluster.command(&["materials", "import", "goup"]);
     let err = String::from_utf8(output.stderr).unwrap();
     assert!(
         output.status.success() && err.contains("half.csv) is unfinished and was skipped: it has 4 of 8 bytes"),
@@ -50,10 +50,10 @@ async fn goup_files_are_imported_with_names_metadata_and_spaces() {
     assert_eq!(names, ["Effectif été.csv"]);
     assert_eq!((&list[0]["metadata"]["batch"], &list[0]["media_type"]), (&"1903".into(), &"text/csv".into()));
     assert_eq!(listed("user1").0, ["secret.csv", "secret.csv"]);
-    let again = cluster.command_json(&["import", "goup/tusd"]);
+    let again = cluster.command_json(&["materials", "import", "goup/tusd"]);
     assert_eq!((&again["stored"], &again["already_there"]), (&0.into(), &3.into()));
     // With keys the two names collide, so only one is stored.
-    let keyed = cluster.command(&["import", "goup", "--space", "archive", "--key", "old/"]);
+    let keyed = cluster.command(&["materials", "import", "goup", "--space", "archive", "--path", "old/"]);
     assert_eq!(keyed.status.code(), Some(6));
     assert_eq!(listed("archive").0.len(), 2);
 }
@@ -68,7 +68,7 @@ async fn a_local_node_imports_files_by_hard_link() {
         fs::write(folder.join(path), bytes).unwrap();
     }
     let node = &cluster.nodes[1].data_dir;
-    let arguments = ["import", "scans", "--space", "lab", "--data-dir", node.to_str().unwrap()];
+    let arguments = ["materials", "import", "scans", "--space", "lab", "--data-dir", node.to_str().unwrap()];
     let report = cluster.command_json(&arguments);
     assert_eq!((&report["stored"], &report["failed"]), (&3.into(), &0.into()), "{report}");
     let listed = cluster.command_json(&["ls", "--space", "lab"]);

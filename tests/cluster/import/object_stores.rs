@@ -57,7 +57,7 @@ fn content(key: &str) -> Vec<u8> {
 /// Runs the import twice and checks the result.
 async fn import(cluster: &Cluster, source: &str, more: &[&str], variables: &[(&str, &str)]) {
     let import = |space: &str, source: &str| -> Value {
-        let args = ["import", source, "--space", space, "--json"];
+        let args = ["materials", "import", source, "--space", space, "--json"];
         let output = cluster.program(&[&args, more].concat()).envs(variables.iter().copied()).output().unwrap();
         assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
         serde_json::from_slice(&output.stdout).unwrap()
@@ -95,7 +95,8 @@ async fn an_s3_bucket_is_imported() {
     }
     let credentials = [("AWS_ACCESS_KEY_ID", "id"), ("AWS_SECRET_ACCESS_KEY", "secret")];
     import(&cluster, "s3://bucket", &["--endpoint", &server.url], &credentials).await;
-    let missing = cluster.command(&["import", "s3://nothing", "--space", "lab", "--endpoint", &server.url]);
+    let missing =
+        cluster.command(&["materials", "import", "s3://nothing", "--space", "lab", "--endpoint", &server.url]);
     let err = String::from_utf8(missing.stderr).unwrap();
     assert!(missing.status.code() == Some(1) && err.contains("NoSuchBucket"), "{err}");
 }
@@ -137,9 +138,9 @@ async fn a_swift_container_is_imported() {
     let login = [("ST_AUTH", container.auth.as_str()), ("ST_USER", "test:tester"), ("ST_KEY", "testing")];
     import(&cluster, "swift://files", &[], &login).await;
     let source = format!("swift+{}/other.bin", container.url);
-    let rejected = cluster.command(&["import", &source, "--space", "second"]);
+    let rejected = cluster.command(&["materials", "import", &source, "--space", "second"]);
     let err = String::from_utf8(rejected.stderr).unwrap();
     assert!(rejected.status.code() == Some(1) && err.contains("check the credentials"), "{err}");
-    let mut allowed = cluster.program(&["import", &source, "--space", "second"]);
+    let mut allowed = cluster.program(&["materials", "import", &source, "--space", "second"]);
     assert!(allowed.env("OS_AUTH_TOKEN", &container.token).output().unwrap().status.success());
 }

@@ -74,7 +74,7 @@ async fn a_url_list_is_imported_despite_dropped_connections() {
     );
     fs::write(cluster.dir.path().join("list.txt"), list).unwrap();
     let import = || {
-        let output = cluster.command(&["import", "list.txt", "--space", "lab"]);
+        let output = cluster.command(&["materials", "import", "list.txt", "--space", "lab"]);
         (output.status.code(), String::from_utf8(output.stdout).unwrap(), String::from_utf8(output.stderr).unwrap())
     };
     let (status, out, err) = import();
@@ -93,9 +93,17 @@ async fn a_url_list_is_imported_despite_dropped_connections() {
     assert!(status == Some(6) && out.starts_with("1 stored") && out.contains("2 already present"), "{out}");
     assert_eq!(downloads.load(Ordering::Relaxed) - before, 6, "one request for each address");
 
-    let single = cluster.command_json(&["import", &format!("{server}/a.pdf"), "--space", "lab", "--key", "single/"]);
+    let single = cluster.command_json(&[
+        "materials",
+        "import",
+        &format!("{server}/a.pdf"),
+        "--space",
+        "lab",
+        "--path",
+        "single/",
+    ]);
     assert_eq!(single["stored"], 1);
     let file = cluster.client.file_under("lab", "single/a.pdf").await.unwrap().unwrap();
     assert_eq!(file.media_type, "application/pdf");
-    assert_eq!(cluster.command(&["import", "list.txt"]).status.code(), Some(2));
+    assert_eq!(cluster.command(&["materials", "import", "list.txt"]).status.code(), Some(2));
 }

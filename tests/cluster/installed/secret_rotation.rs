@@ -27,7 +27,7 @@ fn clients_work_after_each_restart_of_a_rotation() {
     let (file, url) = (first.put(1, 1_000), format!("https://{}", first.address()));
     first.run("cp /etc/microtome/cluster-ca.pem ca.pem; cp ca.pem old-ca.pem; microtome users add scanner --service");
     page.run(4, first);
-    first.run("microtome spaces set lab; microtome put upload --space lab --key a --wait");
+    first.run("microtome spaces set lab; microtome put upload --space lab --path a --wait");
     first.run("microtome shares add lab > link; microtome shares add-key lab > s3-key");
     let curl = "curl -fsSL --retry 20 --retry-delay 1";
     let post = |path: &str, body: Value| format!("{curl} --cacert ca.pem --json '{body}' {url}{path}");

@@ -182,7 +182,7 @@ def test_a_repeat_mends_a_file_whose_archived_copy_is_gone(room, was_read):
         room.content(material)
         eventually(lambda: "1 stored" in room.scanner("put", "old", "--space", "old"))
     else:
-        room.scanner("put", key, "--space", "old", "--key", key)
+        room.scanner("put", key, "--space", "old", "--path", key)
     eventually(lambda: room.content(material) == key.encode())
 
 

@@ -76,7 +76,9 @@ def test_a_change_takes_the_right_to_rename_and_is_audited_without_values(shared
     shared.add_space("changed", reader="writer", senior="manager")
     material = shared.scan("a.svs", "--space", "changed")
     for user, entry, succeeds in ("reader", "a=b", False), ("senior", "goup-path=x", False), ("senior", "dx=ILC", True):
-        status, printed = shared.says("materials", "set", material, "--metadata", entry, "--token", shared.tokens[user])
+        status, printed = shared.says(
+            "materials", "set", material, "--attribute", entry, "--token", shared.tokens[user]
+        )
         assert (status == 0) == succeeds, printed
     assert attributes(shared, "changed") == [{"dx": "ILC"}]
     log = shared.request("/v1/audit").text
@@ -85,7 +87,7 @@ def test_a_change_takes_the_right_to_rename_and_is_audited_without_values(shared
 
 
 def test_links_and_key_pairs_get_them_only_on_request(shared):
-    shared.scan("a.svs", "--space", "linked", "--metadata", "batch=7")
+    shared.scan("a.svs", "--space", "linked", "--attribute", "batch=7")
     attach(shared, "linked", "name,dx,Patient ID\na,ILC,00123\n")
     for flags, headers in ([], {"batch": "7"}), (["--attributes"], {"batch": "7", "dx": "ILC"}):
         link = shared.run("shares", "add", "linked", *flags).rstrip("/")

@@ -143,7 +143,7 @@ def test_answers_say_what_was_understood(office):
         "spaces", "set", "study", "--expires-in", "6mo", "--member", "user:reader=writer"
     )
     office.request("/v1/users/u-2", "PATCH", json={"display_name": "Night Shift"}).raise_for_status()
-    material = office.scan("a.svs", "--space", "study", "--key", "cohort/a.svs", "--token", office.tokens["reader"])
+    material = office.scan("a.svs", "--space", "study", "--path", "cohort/a.svs", "--token", office.tokens["reader"])
     for word in ["cohort", "shift"]:
         assert material in office.run("find", word)
     long_hold = office.run("materials", "hold", office.scan("held.svs"), "--until", "10y")

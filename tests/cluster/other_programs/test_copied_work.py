@@ -145,7 +145,7 @@ def test_a_copy_leaves_the_trash_with_its_original(pair, history):
     material = first.scan("a.svs", "--case", "S26-12")
     if history == "earlier version":
         marker = f"replicated_from={first.get('cluster')['id']}/team:{first.cases()['S26-12']['team']}/{material}"
-        second.scan("a.svs", "--case", "S26-12", "--metadata", marker)
+        second.scan("a.svs", "--case", "S26-12", "--attribute", marker)
     first.replicate(second, TEAM)
     copy = copy_of(second, "a.svs")
     second.draw("reader", copy, 1)

@@ -90,7 +90,7 @@ def test_orthanc_pulls_slides_of_one_name_as_two_patients_and_a_case_as_one(clus
     case = cluster.json("cases", "add", cluster.json("teams", "add", "Skin", "--administrator", "scanner")["id"], "A case with a long name")["id"]
     tifffile.imwrite(tmp_path / "plain.tif", TISSUE)
     for number, path in enumerate([svs, tmp_path / "plain.tif"]):
-        cluster.put(svs, "--space", "pulled", "--key", f"{number}/HE.svs")
+        cluster.put(svs, "--space", "pulled", "--path", f"{number}/HE.svs")
         cluster.put(path, "--case", case)
     links = {"space": [cluster.dicomweb("pulled")], "case": [cluster.dicomweb(case)]}
     with orthanc(tmp_path, DicomWeb={"Servers": links}) as url:
@@ -127,7 +127,7 @@ def test_a_dicom_slide_keeps_its_attributes_unless_a_policy_hides_them(cluster, 
 def test_wsidicom_opens_a_slide_that_arrived_as_dicom_twice(cluster, svs, tmp_path):
     cluster.run("get", cluster.put(svs), "--as", "dicom", "-o", tmp_path / "out")
     for key in "ab":
-        cluster.put(tmp_path / "out", "--space", "twice", "--key", key)
+        cluster.put(tmp_path / "out", "--space", "twice", "--path", key)
     link = cluster.dicomweb("twice")
     uids = {(series.StudyInstanceUID, series.SeriesInstanceUID) for series in found(requests.get(f"{link}/series").json())}
     slides = [WsiDicom.open_web(WsiDicomWebClient.create_client(link), *pair) for pair in uids]

@@ -49,7 +49,7 @@ def add_files(site):
     site.run("materials", "trash", site.scan("trashed.svs", "--case", "S26-12"))
     deleted = site.scan("deleted.svs", "--case", "S26-12")
     site.run("run", "tissue", deleted, "--each", "--follow")
-    site.run("materials", "set", "--space", "study", "--metadata", "grade=2")
+    site.run("materials", "set", "--space", "study", "--attribute", "grade=2")
     site.run("materials", "columns", "grade", "--space", "study", "--missing", "9")
     site.run("run", "tissue", "--space", "study", "--filter", "grade = 2", "--follow")
     site.run("rm", deleted)

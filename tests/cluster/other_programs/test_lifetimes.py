@@ -14,9 +14,9 @@ def room(tmp_path_factory):
 def test_an_overwritten_file_is_not_called_restored(room):
     room.write("first.txt", b"first")
     room.write("second.txt", b"second")
-    first = room.put("first.txt", "--space", "notes", "--key", "a.txt")
+    first = room.put("first.txt", "--space", "notes", "--path", "a.txt")
     assert room.request(f"/v1/materials/{first}/restore", "POST").ok
-    room.put("second.txt", "--space", "notes", "--key", "a.txt")
+    room.put("second.txt", "--space", "notes", "--path", "a.txt")
     refusal = room.request(f"/v1/materials/{first}/restore", "POST")
     assert refusal.status_code == 409
     assert "was overwritten" in refusal.text

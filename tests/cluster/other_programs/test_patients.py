@@ -64,8 +64,8 @@ class Ward(Desk):
         announced = {"accession": NUMBER, "patient_id": "00-MARKANNOUNCED", "slides": [{"barcode": "70012345"}]}
         self.by("senior", "POST teams/t-1/intake/announcements", **announced).raise_for_status()
         self.write("MARKFILE.svs", slide("MARKPROPERTY"))
-        self.slide = self.put("MARKFILE.svs", "--case", NUMBER, "--metadata", "ward=MARKMETADATA")
-        self.run("materials", "set", self.slide, "--metadata", "diagnosis=MARKATTRIBUTE")
+        self.slide = self.put("MARKFILE.svs", "--case", NUMBER, "--attribute", "ward=MARKMETADATA")
+        self.run("materials", "set", self.slide, "--attribute", "diagnosis=MARKATTRIBUTE")
         uids = {"StudyInstanceUID": generate_uid(), "SeriesInstanceUID": generate_uid()}
         save(self.folder / "series", instance(picture(128, 128), PatientID="MARKDICOM", **uids))
         self.dicom = self.put(next((self.folder / "series").iterdir()), "--case", NUMBER)
@@ -243,8 +243,8 @@ def test_after_an_erasure_markers_are_only_where_the_receipt_says(tmp_path_facto
         assert f"the case {NUMBER} with" in ward.says("cases", "find", "markannounced")[1]
         second = {"accession": "S26-13", "patient_id": "MARKANNOUNCED", "slides": []}
         other = ward.by("senior", "POST teams/t-1/intake/announcements", **second).json()["case"]
-        in_study = ward.scan("copy.svs", "--space", "study", "--metadata", "pid=MARKANNOUNCED")
-        copy = ward.put("copy.svs", "--space", "study", "--key", "again.svs")
+        in_study = ward.scan("copy.svs", "--space", "study", "--attribute", "pid=MARKANNOUNCED")
+        copy = ward.put("copy.svs", "--space", "study", "--path", "again.svs")
         ward.run("rm", copy)
         printed = ward.run("materials", "erase", "--case", other)
         assert f"same patient: {ward.case}." in printed

@@ -69,10 +69,10 @@ def lab(tmp_path_factory):
         for name, side in [("Case 1 (2).svs", 256), ("b.svs", 512)]:
             options = {"tile": (256, 256), "description": "Aperio |MPP = 0.5", "metadata": None}
             tifffile.imwrite(cluster.folder / name, picture(side, side), **options)
-            cluster.slides.append(cluster.put(name, "--space=study", f"--key={name}", "--wait"))
+            cluster.slides.append(cluster.put(name, "--space=study", f"--path={name}", "--wait"))
         (cluster.folder / "notes.txt").write_text("No slide.")
-        cluster.put("notes.txt", "--space=study", "--key=notes.txt", "--wait")
-        cluster.run("run", "tissue", "--space=study", "--to=study", "--key=masks/{key}/{output}", "--follow")
+        cluster.put("notes.txt", "--space=study", "--path=notes.txt", "--wait")
+        cluster.run("run", "tissue", "--space=study", "--to=study", "--path=masks/{key}/{output}", "--follow")
         yield cluster
 
 

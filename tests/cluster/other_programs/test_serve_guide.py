@@ -143,7 +143,7 @@ def test_from_one_person_to_a_group(reader, tmp_path):
     assert anna("spaces/teaching").status_code == 404
     change = {"id": "a", "feature": {"type": "Feature", "geometry": {"type": "Point", "coordinates": [1, 2]}}}
     anna(f"materials/{material}/annotations", changes=[change]).raise_for_status()
-    reader.run("materials", "set", material, "--metadata", "grade=2")
+    reader.run("materials", "set", material, "--attribute", "grade=2")
     reader.run("run", "tissue", material, "--follow")
     upload = reader.run("put", reader.write("upload.svs", slide(3)), "--space=slides")["id"]
     reader.run("users", "add", "scanner", "--service")

@@ -25,14 +25,14 @@ class Desk(Site):
     def found(self):
         super().found()
         self.add_space("study", senior="writer", reader="writer")
-        self.slides = [self.annotated(key, "--space", "study", "--key", key) for key in KEYS]
+        self.slides = [self.annotated(key, "--space", "study", "--path", key) for key in KEYS]
         self.slides.append(self.annotated("S26-12_A1.svs", "--case", "S26-12"))
         self.run("cases", "notes", "S26-12", "--add", "The margin is free.")
         return self
 
     def annotated(self, name, *flags):
         self.write(name, slide(name))
-        material = self.put(name, *flags, "--metadata", "pid=00123", "--token", self.tokens["senior"])
+        material = self.put(name, *flags, "--attribute", "pid=00123", "--token", self.tokens["senior"])
         self.draw("senior", material, 7)
         return material
 
@@ -124,7 +124,7 @@ def test_one_slip_loses_nothing_and_opens_nothing(tmp_path, seed):
             desk.undo_all()
             assert (desk.work(), desk.readers()) == (work, readers), slip
 
-        again = ["put", KEYS[0], "--space", "study", "--key", KEYS[0], "--once", "--metadata", "pid=00124"]
+        again = ["put", KEYS[0], "--space", "study", "--path", KEYS[0], "--once", "--attribute", "pid=00124"]
         assert "nothing was sent" in desk.says(*again)[1]
         assert desk.get(f"materials/{desk.slides[0]}")["metadata"]["pid"] == "00124"
 
@@ -166,7 +166,7 @@ def test_erasing_reaches_the_trash_and_no_neighbour(tmp_path):
     with Desk(tmp_path) as desk:
         desk.found()
         for name, key in [("first", "P1/a.svs"), ("second", "P1/a.svs"), ("other", "P10/a.svs")]:
-            desk.scan(name, "--space", "study", "--key", key)
+            desk.scan(name, "--space", "study", "--path", key)
         erase = ["rm", "--space", "study", "--for-good", "--prefix"]
         assert "but also P10/a.svs" in desk.says(*erase, "P1")[1]
         desk.run(*erase[:-2], "--prefix", "P1/")

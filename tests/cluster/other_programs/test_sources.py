@@ -248,7 +248,7 @@ def test_an_upload_to_its_key_is_stored_and_destroys_nothing(lab, source, seed):
     [material] = source.attach(a=1)
     source.verified()
     lab.write("upload.svs", slide(seed))
-    upload = lab.put("upload.svs", "--space", source.space, "--key", "a.svs")
+    upload = lab.put("upload.svs", "--space", source.space, "--path", "a.svs")
     eventually(lambda: lab.material(upload)["population_live"] == 2)
     assert set(source.keys().values()) == {material, upload} and "expires_at" not in lab.material(material)
 
@@ -278,7 +278,7 @@ def test_deleting_frees_nothing_and_lasts(lab, source):
 def test_the_outputs_of_namesakes_do_not_replace_each_other(lab, source):
     slides = source.attach(**{"x/a": 1, "y/a": 2})
     source.verified()
-    to = ["--to", source.space, "--key={name}/{output}"]
+    to = ["--to", source.space, "--path={name}/{output}"]
     assert "overwrite each other" in lab.says("run", "ihc", slides[0], "--class=a", "--each-annotation", *to)[1]
     assert "would replace each other" in lab.says("run", "tissue", "--each", *slides, *to)[1]
 

@@ -131,7 +131,7 @@ def test_tes_reports_each_executor_and_returns_all_fields(cluster, tmp_path):
 def test_a_pirus_package_gets_its_parameters_and_a_combined_result_the_name_of_its_key(cluster, tmp_path):
     install(cluster, tmp_path, "old", 'command = ["cp", "/inputs/config.json", "/outputs"]\napi = "1.0.0"\n[inputs]\nmin = 1\nmax = 2')
     cluster.run("put", tmp_path, "--space", "orders")
-    cluster.run("run", "old", "--space", "orders", "--together", "--param", "depth=20", "--to", "results", "--key", "all.json", "--follow")
+    cluster.run("run", "old", "--space", "orders", "--together", "--param", "depth=20", "--to", "results", "--path", "all.json", "--follow")
     response = cluster.request("/v1/spaces/results/files/all.json")
     assert response.json()["job"] == {"depth": 20} and response.json()["pirus"]["job_name"]
     assert '"all.json"' in response.headers["Content-Disposition"]

@@ -121,7 +121,7 @@ def test_what_both_sites_changed_is_merged_or_listed(pair):
     for number, site in enumerate(pair, 1):
         site.run("cases", "add", "lab", "S26-3")
         files[f"{number}.svs"] = site.scan(f"{number}.svs", "--case", "S26-3")
-        files[f"k{number}.svs"] = site.scan(f"k{number}.svs", "--space", "study", "--key", "taken")
+        files[f"k{number}.svs"] = site.scan(f"k{number}.svs", "--space", "study", "--path", "taken")
         site.run("cases", "notes", "S26-12", "--add", f"from {number}")
         site.run("materials", "rename", shared, f"name {number}")
         site.request("/v1/users/u-4", "PATCH", json={"password": PASSWORD * (number + 1)}).raise_for_status()

@@ -181,7 +181,7 @@ def test_commands_share_the_selection(site):
         assert "'consent'" in printed
     site.run("schedules", "add", "arrival", "tissue", "--space", "same", "--filter", "consent = yes")
     eventually(lambda: [row.get("tissue.state") for row in table(site, "same")] == ["done", "missing"])
-    site.run("materials", "set", "--space", "same", "--filter", "consent = no", "--metadata", "consent=yes")
+    site.run("materials", "set", "--space", "same", "--filter", "consent = no", "--attribute", "consent=yes")
     eventually(lambda: [row.get("tissue.state") for row in table(site, "same")] == ["done", "done"])
     site.run("materials", "trash", "--space", "same", "--filter", "name = b.svs")
     assert [row["path"] for row in table(site, "same")] == ["same/a.svs"]

@@ -98,7 +98,7 @@ async fn partner_uploads_are_searchable_and_processed_automatically() {
     };
     let slide = listed[0]["id"].as_str().unwrap();
     for _ in 0..2 {
-        run(&["run", "tissue", slide, "--to", "tables", "--key", "all/{output}", "--follow"]);
+        run(&["run", "tissue", slide, "--to", "tables", "--path", "all/{output}", "--follow"]);
     }
     let tables = cluster.client.files("tables", &Default::default()).await.unwrap().items;
     assert!(!tables.is_empty() && tables.iter().all(|file| file.key.starts_with("all/")), "{tables:?}");

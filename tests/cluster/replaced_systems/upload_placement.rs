@@ -90,7 +90,7 @@ async fn a_drain_moves_uploads_that_have_not_started() {
     let upload = cluster.client.create_material(&params).await.unwrap();
     let first = upload.upload_url.clone().unwrap();
     let token = token(super::SECRET);
-    let drained = cluster.command(&["drain", "node-1", "--wait", "--token", &token]);
+    let drained = cluster.command(&["nodes", "drain", "node-1", "--wait", "--token", &token]);
     assert!(drained.status.success(), "{}", String::from_utf8_lossy(&drained.stderr));
     let moved = cluster.client.material(&upload.id).await.unwrap();
     assert!(moved.upload_url.unwrap().starts_with(&cluster.nodes[1].url));
@@ -126,7 +126,7 @@ async fn a_drain_names_the_uploads_that_it_waits_for() {
     assert_eq!(sent.status(), 204);
     let log = File::create(cluster.dir.path().join("drain.log")).unwrap();
     let mut waiting = cluster
-        .program(&["drain", "node-1", "--wait", "--token", &token])
+        .program(&["nodes", "drain", "node-1", "--wait", "--token", &token])
         .env("TEST_SHORT_TIMERS", "commands")
         .stdout(Stdio::null())
         .stderr(log)

@@ -25,12 +25,12 @@ async fn deleting_most_exported_files_requires_force() {
     for key in ["a", "b", "c"] {
         put(&cluster, key, key.as_bytes()).await;
     }
-    assert_eq!(cluster.command_json(&["export", "lab", "tree"])["copied"], 3);
+    assert_eq!(cluster.command_json(&["spaces", "export", "lab", "tree"])["copied"], 3);
     let tree = cluster.dir.path().join("tree");
     fs::write(tree.join("mine.txt"), "by hand").unwrap();
     let count = || fs::read_dir(&tree).unwrap().count();
     let export = |args: &[&str]| {
-        let output = cluster.command(&[&["export"], args].concat());
+        let output = cluster.command(&[&["spaces", "export"], args].concat());
         (output.status.code(), String::from_utf8(output.stderr).unwrap())
     };
 
@@ -83,11 +83,12 @@ async fn all_spaces_are_exported_in_the_layout_of_tusd() {
     }
     for (name, space) in [("shared.csv", "public"), ("secret.csv", "user1")] {
         fs::write(cluster.dir.path().join(name), name).unwrap();
-        let args = ["put", name, "--space", space, "--metadata", "batch=1903"];
+        let args = ["put", name, "--space", space, "--attribute", "batch=1903"];
         assert!(cluster.command(&args).status.success());
     }
     let export = |more: &[&str]| {
-        let args = ["export", "--all", "goup", "--layout", "tusd", "--owner", "root", "--folder-mode", "0750"];
+        let args =
+            ["spaces", "export", "--all", "goup", "--layout", "tusd", "--owner", "root", "--folder-mode", "0750"];
         cluster.command_json(&[&args, more].concat())
     };
     assert_eq!(export(&["--group", "nogroup"])["user1"]["copied"], 1);
@@ -105,16 +106,16 @@ async fn all_spaces_are_exported_in_the_layout_of_tusd() {
     assert_ne!((folder.gid(), fs::metadata(&own).unwrap().gid()), (0, 0));
     assert_eq!(fs::metadata(tree.join("tusd")).unwrap().mode() & 0o7777, 0o750);
     // Importing the export finds nothing new.
-    let imported = cluster.command_json(&["import", "goup"]);
+    let imported = cluster.command_json(&["materials", "import", "goup"]);
     assert_eq!((&imported["stored"], &imported["already_there"]), (&0.into(), &2.into()));
 
     cluster.client.delete_material(&secret.parse().unwrap()).await.unwrap();
     eventually("the space is gone", || async { cluster.client.delete_space("user1").await.ok() }).await;
     assert_eq!(export(&["--delete", "--force"])["user1"]["removed"], 1);
     assert!(!own.exists() && !common.exists() && !common.with_extension("info").exists());
-    let unknown = cluster.command(&["export", "--all", "goup", "--owner", "no such user"]);
+    let unknown = cluster.command(&["spaces", "export", "--all", "goup", "--owner", "no such user"]);
     assert_eq!(unknown.status.code(), Some(2), "{unknown:?}");
-    assert_eq!(cluster.command(&["export", "lab"]).status.code(), Some(2));
+    assert_eq!(cluster.command(&["spaces", "export", "lab"]).status.code(), Some(2));
 }
 
 /// Covers new spaces and a coordinator restart.
@@ -124,7 +125,7 @@ async fn export_follow_writes_files_as_they_arrive() {
     put(&cluster, "first", b"1").await;
     put(&cluster, "other", b"2").await;
     let tree = cluster.dir.path().join("tree");
-    let args = ["export", "--follow", "tree", "--delete"];
+    let args = ["spaces", "export", "--follow", "tree", "--delete"];
     let mut follow = cluster.program(&args).stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap();
     let appears = async |path: &str, bytes: &[u8]| {
         eventually(&format!("{path} is written"), || async {
@@ -158,10 +159,13 @@ async fn export_follow_writes_files_as_they_arrive() {
         assert_eq!(created.status(), 201, "{:?}", created.text().await);
     }
     let late = cluster.client.file_under("lab", "late").await.unwrap().unwrap().material;
-    for (command, is_exported) in [(&["trash"][..], false), (&["untrash"], true), (&["mv", "--case", "case-1"], false)]
-    {
+    for (command, is_exported) in [
+        (&["materials", "trash"][..], false),
+        (&["materials", "untrash"], true),
+        (&["materials", "mv", "--case", "case-1"], false),
+    ] {
         cluster.command_json(&[command, &[late.as_str()]].concat());
-        eventually(command[0], || async { (saw(tree.join("lab/late").exists()) == is_exported).then_some(()) }).await;
+        eventually(command[1], || async { (saw(tree.join("lab/late").exists()) == is_exported).then_some(()) }).await;
     }
     assert!(tree.join("lab/other").exists());
     signal(follow.id(), "INT");
@@ -192,7 +196,7 @@ async fn an_export_uses_hard_links_and_is_incremental() {
     let data_dir = cluster.nodes[0].data_dir.to_str().unwrap().to_owned();
     let owned = ["--owner", "12345", "--group", "54321", "--mode", "0440"];
     let export = |more: &[&str]| {
-        let args = ["export", "lab", "tree", "--data-dir", &data_dir];
+        let args = ["spaces", "export", "lab", "tree", "--data-dir", &data_dir];
         cluster.command_json(&[&args[..], &owned, more].concat())
     };
     assert_eq!(export(&[]), json!({ "linked": 4, "copied": 0, "unchanged": 0, "removed": 0, "gone": 0 }));
@@ -236,17 +240,17 @@ async fn an_export_uses_hard_links_and_is_incremental() {
     fs::create_dir(&outside).unwrap();
     fs::create_dir(cluster.dir.path().join("other")).unwrap();
     symlink(&outside, cluster.dir.path().join("other/P")).unwrap();
-    let rejected = cluster.command(&["export", "lab", "other"]);
+    let rejected = cluster.command(&["spaces", "export", "lab", "other"]);
     assert!(
         !rejected.status.success() && String::from_utf8_lossy(&rejected.stderr).contains("in the way"),
         "{rejected:?}"
     );
     fs::remove_file(cluster.dir.path().join("other/P")).unwrap();
-    let copied = cluster.command_json(&["export", "lab", "other"]);
+    let copied = cluster.command_json(&["spaces", "export", "lab", "other"]);
     assert_eq!(copied["copied"], 3);
     assert_eq!(fs::metadata(cluster.dir.path().join("other/P/6/a.pdf")).unwrap().mode() & 0o777, 0o440);
     assert_eq!(fs::read_dir(&outside).unwrap().count(), 0);
-    let writable = cluster.command(&["export", "lab", "tree", "--mode", "0640"]);
+    let writable = cluster.command(&["spaces", "export", "lab", "tree", "--mode", "0640"]);
     assert_eq!(writable.status.code(), Some(2));
     // Exported files outlive the space.
     let all = cluster.client.files("lab", &microtome_proto::space::FilesQuery::default()).await.unwrap().items;

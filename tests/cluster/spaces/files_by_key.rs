@@ -223,10 +223,10 @@ fn an_existing_file_is_not_sent_again(cluster: &Cluster) {
     assert_eq!(again["id"], first["id"]);
     let elsewhere = cluster.command_json(&["put", "a.txt", "--space", "other", "--once"]);
     assert_ne!(elsewhere["id"], first["id"]);
-    let keyed = cluster.command_json(&["put", "a.txt", "--space", "lab", "--key", "k/a.txt", "--once"]);
+    let keyed = cluster.command_json(&["put", "a.txt", "--space", "lab", "--path", "k/a.txt", "--once"]);
     assert_ne!(keyed["id"], first["id"]);
     assert_eq!(
-        cluster.command_json(&["put", "a.txt", "--space", "lab", "--key", "k/a.txt", "--once"])["id"],
+        cluster.command_json(&["put", "a.txt", "--space", "lab", "--path", "k/a.txt", "--once"])["id"],
         keyed["id"]
     );
 }

@@ -53,7 +53,7 @@ async fn a_space_never_has_more_than_its_quota() {
     assert_eq!(fits.status(), StatusCode::CREATED);
     assert_eq!(cluster.client.space("lab").await.unwrap().bytes, 95_000);
     assert_eq!(cluster.command(&["spaces", "rm", "lab"]).status.code(), Some(4), "the space is not empty");
-    let listed = cluster.command_json(&["spaces", "list"]);
+    let listed = cluster.command_json(&["spaces", "ls"]);
     assert_eq!((&listed[0]["name"], &listed[0]["bytes"]), (&"lab".into(), &95_000.into()));
     let open = cluster.command_json(&["spaces", "set", "lab", "--quota", "none", "--expires-in", "7d"]);
     assert_eq!((open.get("quota_bytes"), &open["expires_in_s"]), (None, &604_800.into()));

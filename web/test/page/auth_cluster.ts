@@ -29,7 +29,7 @@ export class AuthCluster {
 
   /** The coordinator gets these settings as variables. */
   constructor(private readonly settings: Record<string, string> = {}) {
-    this.token = this.run("token");
+    this.token = this.run("cluster", "token");
   }
 
   /** Gives the servers an archive in a folder, and returns that folder. Call it before `start`. */
@@ -81,10 +81,10 @@ export class AuthCluster {
     await this.kill(this.server);
     const config = join(this.folder, "restore.toml");
     writeFileSync(config, `[[coordinators]]\nid = 1\nurl = "${this.server}"\n`);
-    this.run("restore", backup, "--data-dir", join(this.folder, "restored"), "--id", "1", "--config", config);
+    this.run("cluster", "restore", backup, "--data-dir", join(this.folder, "restored"), "--id", "1", "--config", config);
     await this.serve("restored", this.server, ["coordinator"]);
     // Earlier tokens are suspended until the review ends.
-    this.token = this.run("token");
+    this.token = this.run("cluster", "token");
   }
 
   /** Calls the API as an administrator. */

@@ -193,7 +193,7 @@ test("a CSV file is uploaded to a space, opens as a table, and is deleted", asyn
 });
 
 test("people are notified of the files in a folder", async () => {
-  await cluster.put("notes.txt", "12345", "--space", "lab/skin", "--key", "monday/notes.txt");
+  await cluster.put("notes.txt", "12345", "--space", "lab/skin", "--path", "monday/notes.txt");
   await ada.goto(`${cluster.server}/spaces/lab%2Fskin/monday/`);
   await ada.locator(".slide-link").waitFor();
   await press(ada, "More");

@@ -27,16 +27,16 @@ export function withoutSandbox(): string | undefined {
   return "the sandbox needs bwrap, which is not installed";
 }
 
-/** Packs the template from 'pipeline new' and returns the package's path. */
+/** Packs the template from 'pipelines new' and returns the package's path. */
 export function newPackage(folder: string, name: string): string {
-  run("pipeline", "new", name, "--folder", join(folder, name));
+  run("pipelines", "new", name, "--folder", join(folder, name));
   writeFileSync(join(folder, name, "icon.svg"), ICON);
   return packed(folder, name);
 }
 
 /** Packs a pipeline that runs until it is cancelled. */
 export function tickerPackage(folder: string, name: string): string {
-  run("pipeline", "new", name, "--folder", join(folder, name));
+  run("pipelines", "new", name, "--folder", join(folder, name));
   const manifest = join(folder, name, "pipeline.toml");
   // Disable splitting, so that there is one log.
   writeFileSync(manifest, readFileSync(manifest, "utf8").replace(/^(split|merge) = .*\n/gm, ""));
@@ -46,7 +46,7 @@ export function tickerPackage(folder: string, name: string): string {
 
 function packed(folder: string, name: string): string {
   const file = join(folder, `${name}.zip`);
-  run("pipeline", "pack", join(folder, name), "--output", file);
+  run("pipelines", "pack", join(folder, name), "--output", file);
   return file;
 }
 

@@ -57,9 +57,9 @@ before(async () => {
     SLIDE,
     "--space",
     "course",
-    "--key",
+    "--path",
     "week 1/a.tif",
-    "--metadata",
+    "--attribute",
     "Group=treated",
   );
   admin = await visit(browser, `${cluster.server}/manage/users`, "admin");

@@ -33,9 +33,9 @@ with gzip.open("/outputs/outlines.geojson.gz", "wt", 1) as file:
 
 export function shapesPackage(folder: string): string {
   const source = join(folder, "cells");
-  execFileSync(binary(), ["pipeline", "new", "cells", "--folder", source], { stdio: "pipe" });
+  execFileSync(binary(), ["pipelines", "new", "cells", "--folder", source], { stdio: "pipe" });
   writeFileSync(join(source, "pipeline.toml"), MANIFEST);
   writeFileSync(join(source, "main.py"), PROGRAM);
-  execFileSync(binary(), ["pipeline", "pack", source, "--output", `${source}.zip`], { stdio: "pipe" });
+  execFileSync(binary(), ["pipelines", "pack", source, "--output", `${source}.zip`], { stdio: "pipe" });
   return `${source}.zip`;
 }

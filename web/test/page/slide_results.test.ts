@@ -126,8 +126,8 @@ function expectRegions(...names: string[]): Promise<void> {
 
 test("the list has a row for each analysed region, and says whose outline has changed", async () => {
   await page.unrouteAll();
-  const first = await cluster.put("M1.tif", SLIDE, "--space", "foci", "--key", "M1.tif");
-  const second = await cluster.put("M2.tif", SLIDE, "--space", "foci", "--key", "M2.tif");
+  const first = await cluster.put("M1.tif", SLIDE, "--space", "foci", "--path", "M1.tif");
+  const second = await cluster.put("M2.tif", SLIDE, "--space", "foci", "--path", "M2.tif");
   await cluster.call("POST", "/v1/attributes", { materials: [first], values: { region: "cortex" } });
   await outline(first, "Focus 2", 900);
   await outline(first, "Focus 10", 500);

@@ -43,7 +43,7 @@ test("an administrator attaches a folder within a root", async () => {
 });
 
 test("a missing file is offline, and a changed one leads to its earlier version", async () => {
-  cluster.command("materials", "set", "--space", "study", "--filter", "name = a.tif", "--metadata", "grade=2");
+  cluster.command("materials", "set", "--space", "study", "--filter", "name = a.tif", "--attribute", "grade=2");
   writeFileSync(join(share, "a.tif"), makeTiff({ isTissue: isInL, mpp: 0.25 }));
   rmSync(join(share, "b.tif"));
   await press(settings, "Scan now");

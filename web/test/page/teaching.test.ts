@@ -61,7 +61,7 @@ async function addSpace(name: string, roles: Record<string, string>, settings: o
 /** The name at the end makes it a file of its own. */
 function put(space: string, key: string, content: Uint8Array = PLAIN): Promise<string> {
   const bytes = Buffer.concat([content, Buffer.from(space + key)]);
-  return cluster.put(key.split("/").at(-1) ?? "", bytes, "--space", space, "--key", key);
+  return cluster.put(key.split("/").at(-1) ?? "", bytes, "--space", space, "--path", key);
 }
 
 function shownNames(page: Page): Promise<string[]> {

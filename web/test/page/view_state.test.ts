@@ -223,7 +223,7 @@ test("in WebKit, the gallery and the viewer show tissue", async (context) => {
     appendFileSync(process.env.SKIPPED_TESTS_FILE ?? "/dev/stderr", "webkit2gtk-driver and xvfb\ta slide in WebKit\n");
     return context.skip();
   }
-  await desk.cluster.put("liver.svs", SLIDE, "--space", "course", "--key", "liver.svs");
+  await desk.cluster.put("liver.svs", SLIDE, "--space", "course", "--path", "liver.svs");
   const tab = await launchWebKit(context);
   const expectTissue = (selector: string) => until(async () => saw(await tab.evaluate(colouredShare, selector)) > 0.02);
   await tab.open(`${desk.cluster.server}/spaces/course/?token=${desk.cluster.token}`);

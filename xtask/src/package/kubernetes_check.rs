@@ -98,5 +98,6 @@ fn configuration(work: &Path) -> Outcome {
     check.envs(["MICROTOME_AUTH_SECRET_FILE", "MICROTOME_AUTH_FIRST_PASSWORD_FILE"].map(|name| (name, "secret")));
     // As in the image.
     check.env("MICROTOME_COORDINATOR_LISTEN", "0.0.0.0:7400");
-    succeed(check.arg("check").arg(packaging("kubernetes/cluster.toml")), "the pods' configuration").map(drop)
+    succeed(check.args(["cluster", "check"]).arg(packaging("kubernetes/cluster.toml")), "the pods' configuration")
+        .map(drop)
 }

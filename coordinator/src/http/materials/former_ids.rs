@@ -87,7 +87,7 @@ fn present_uri(app: &App, method: &Method, uri: &Uri) -> Option<Result<Uri, Prob
         return None;
     } else if !method.is_safe() && (deletes || rest.starts_with("/annotations")) {
         let detail = format!(
-            "{former} was completed by a later upload: open the slide again, or use the id from 'microtome show {former}'"
+            "{former} was completed by a later upload: open the slide again, or use the id from 'microtome materials show {former}'"
         );
         return Some(Err(Problem::new(Code::Conflict, detail)));
     }

@@ -41,7 +41,7 @@ impl Driver {
         let manifest = "tes_images = ['copy']\n[inputs]\nmax = 3\n[[outputs]]\nname = 'copy'\nfile = 'copy.txt'";
         let folder = self.cluster.dir.path().join("copy");
         write_pipeline(&folder, "copy", &script, manifest);
-        let mut command = self.cluster.program(&["pipeline", "install", "copy"]);
+        let mut command = self.cluster.program(&["pipelines", "install", "copy"]);
         command.env("MICROTOME_TOKEN", self.operator.token().unwrap());
         let output = tokio::process::Command::from(command).output().await.unwrap();
         assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
