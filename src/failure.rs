@@ -60,7 +60,11 @@ pub(crate) fn report(error: &anyhow::Error) -> ExitCode {
 pub(crate) fn report_usage(error: &clap::Error) -> ExitCode {
     let text = error.render().to_string();
     let first = text.split("\n\n").next().unwrap_or_default();
-    let words: Vec<_> = first.trim_start_matches("error: ").split_whitespace().collect();
+    let mut message = first.trim_start_matches("error: ").to_owned();
+    for tip in text.lines().filter_map(|line| line.strip_prefix("  tip: ")) {
+        message = format!("{message}; {tip}");
+    }
+    let words: Vec<_> = message.split_whitespace().collect();
     print(FailureKind::WrongUsage, &words.join(" "), None);
     ExitCode::from(FailureKind::WrongUsage as u8)
 }

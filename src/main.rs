@@ -32,7 +32,7 @@ fn main() -> ExitCode {
         let printed = writeln!(std::io::stdout(), "{}", commands::help::overview());
         return printed.map_or_else(|error| failed(&terminal::output_failed(error)), |()| ExitCode::SUCCESS);
     }
-    let program = match commands::Cli::try_parse_from(commands::compat::expand_alias(std::env::args_os().collect())) {
+    let program = match commands::Cli::try_parse().map_err(commands::suggestions::add_to) {
         Ok(program) => program,
         Err(error) if error.use_stderr() && std::env::args_os().any(|argument| argument == "--json") => {
             return failure::report_usage(&error);

@@ -44,7 +44,6 @@ struct BenchCli {
 #[derive(Debug, Subcommand)]
 enum Command {
     /// Tile and region routes, compared with other image servers
-    #[command(alias = "roads")]
     Serving(serving::ServingArgs),
     /// Time to first tile and cost of an open slide, compared with openslide-python
     Opening(slide_opening::Opening),

@@ -93,9 +93,7 @@ fn every_command_in_the_manual_is_valid() {
                 let has_placeholder = words
                     .iter()
                     .any(|word| word.contains(['$', '…']) || word.bytes().all(|byte| byte.is_ascii_uppercase()));
-                let Err(error) =
-                    cli.try_get_matches_from_mut(super::compat::expand_alias(words.iter().map(Into::into).collect()))
-                else {
+                let Err(error) = cli.try_get_matches_from_mut(&words) else {
                     continue;
                 };
                 // A sentence may name only a part of a command.

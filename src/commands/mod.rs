@@ -6,7 +6,6 @@ mod arguments;
 mod batches;
 mod cases;
 mod cluster;
-pub(crate) mod compat;
 mod completions_and_man;
 mod coordinators;
 mod deletions;
@@ -31,6 +30,7 @@ mod single_server;
 mod slides;
 mod spaces;
 mod status;
+pub(crate) mod suggestions;
 mod table;
 mod teams;
 mod users;
@@ -174,6 +174,14 @@ enum Command {
     /// Set up, audit, back up, restore and keep a standby
     #[command(subcommand)]
     Cluster(cluster::ClusterCommand),
+    /// The same as 'nodes serve', for units and containers
+    #[cfg(servers)]
+    #[command(hide = true)]
+    Node(Box<serve::NodeArgs>),
+    /// The same as 'coordinators serve', for units and containers
+    #[cfg(servers)]
+    #[command(hide = true)]
+    Coordinator(Box<serve::CoordinatorArgs>),
     /// Print a shell completion script
     #[command(hide = true)]
     Completions(completions_and_man::CompletionsArgs),
@@ -196,6 +204,8 @@ impl Command {
             #[cfg(servers)]
             Self::Demo(_)
             | Self::Serve(_)
+            | Self::Node(_)
+            | Self::Coordinator(_)
             | Self::Coordinators(coordinators::CoordinatorsCommand::Serve(_))
             | Self::Nodes(nodes::NodesCommand::Serve(_))
             | Self::Pipelines(pipelines::PipelinesCommand::New(_) | pipelines::PipelinesCommand::Pack(_)) => false,
@@ -293,6 +303,10 @@ pub(crate) async fn run(program: Cli) -> anyhow::Result<()> {
         Command::Demo(options) => Box::pin(demo::run(context.terminal, options)).await,
         #[cfg(servers)]
         Command::Serve(options) => Box::pin(single_server::run(context.terminal, options)).await,
+        #[cfg(servers)]
+        Command::Node(options) => Box::pin(serve::node(context.terminal, *options)).await,
+        #[cfg(servers)]
+        Command::Coordinator(options) => Box::pin(serve::coordinator(context.terminal, *options)).await,
         Command::Login(options) => login::log_in(context, options).await,
         Command::Put(options) => Box::pin(put::run(context, options)).await,
         Command::Get(options) => Box::pin(daily_verbs::get(context, options)).await,

@@ -45,7 +45,7 @@ pub(crate) struct StorageArgs {
     #[arg(long, value_name = "KEY=VALUE")]
     label: Option<String>,
     /// An attribute, such as batch=2412, which all readers of the files see; can be repeated
-    #[arg(long = "attribute", alias = "metadata", value_name = "NAME=VALUE", value_parser = parse_pair)]
+    #[arg(long = "attribute", value_name = "NAME=VALUE", value_parser = parse_pair)]
     metadata: Vec<(String, String)>,
 }
 

@@ -62,7 +62,7 @@ pub(crate) struct TokenArgs {
     #[arg(long, value_name = "ID", conflicts_with = "space")]
     material: Option<MaterialId>,
     /// Token lifetime, such as 90s, 30min, 12h, 7d or 6mo
-    #[arg(long, alias = "for", value_name = "TIME", default_value = "12h", value_parser = parse_duration)]
+    #[arg(long, value_name = "TIME", default_value = "12h", value_parser = parse_duration)]
     expires_in: Duration,
     /// Name of the token's holder, shown in server logs [default: the role]
     #[arg(long, value_name = "NAME")]

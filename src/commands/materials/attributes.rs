@@ -21,7 +21,7 @@ pub(crate) struct SetArgs {
     #[command(flatten)]
     files: ChosenFiles,
     /// An attribute and its new value, such as 'Patient ID=00123'; can be repeated
-    #[arg(long = "attribute", alias = "metadata", group = "changes", value_name = "NAME=VALUE", value_parser = parse_pair)]
+    #[arg(long = "attribute", group = "changes", value_name = "NAME=VALUE", value_parser = parse_pair)]
     metadata: Vec<(String, String)>,
     /// An attribute to remove; can be repeated
     #[arg(long, group = "changes", value_name = "NAME")]

@@ -42,7 +42,7 @@ pub(crate) struct ImportArgs {
     #[arg(long, value_name = "NAME")]
     space: Option<String>,
     /// Prefix for the paths of the imported files, ending in a slash
-    #[arg(long = "path", alias = "key", value_name = "PREFIX/")]
+    #[arg(long = "path", value_name = "PREFIX/")]
     key: Option<String>,
     /// S3 endpoint; defaults to Amazon S3
     #[arg(long, value_name = "URL", env = "AWS_ENDPOINT_URL")]

@@ -48,7 +48,7 @@ pub(crate) struct PutArgs {
     space: Option<String>,
     /// Path of the file in the space, or a prefix for all paths if it ends in a slash; an existing file is replaced
     /// once the upload is complete
-    #[arg(long = "path", alias = "key", value_name = "PATH")]
+    #[arg(long = "path", value_name = "PATH")]
     key: Option<String>,
     /// If your token names a space, make the files visible only there, not in 'public'
     #[arg(long)]

@@ -47,7 +47,7 @@ pub(crate) struct WatchArgs {
     #[arg(long, value_name = "NAME", requires = "as_folders")]
     marker: Option<String>,
     /// Prefix for the paths, ending in a slash
-    #[arg(long = "path", alias = "key", value_name = "PREFIX/", requires = "as_folders")]
+    #[arg(long = "path", value_name = "PREFIX/", requires = "as_folders")]
     key: Option<String>,
     /// Store each file by itself, even if several are one slide
     #[arg(long)]
