@@ -14,6 +14,7 @@ const PACKAGES: &[&str] = &[
     "blake3==1.0.12",
     "numpy==2.4.6",
     "pillow==13.0.0",
+    "python-socks==3.2.1",
     "simplejpeg==1.9.0",
     "openslide-python==1.4.7",
     "openslide-bin==4.0.1.2",

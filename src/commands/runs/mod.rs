@@ -103,7 +103,7 @@ pub(super) struct CommonRunArgs {
     to: Option<String>,
     /// Path for the output files, which replace the same input's earlier ones; placeholders: {name}, {key} (the input's
     /// path), {output}, {date} and {run}
-    #[arg(long = "path", alias = "key", value_name = "PATTERN", requires = "to")]
+    #[arg(long = "path", value_name = "PATTERN", requires = "to")]
     key: Option<String>,
 }
 

@@ -89,7 +89,7 @@ fn admit(app: &App, subject: &Subject, file: &mut Doomed, way: &Way) -> Result<(
     app.require(subject, Action::Delete, resource)?;
     app.require_deletable(id, record.as_ref(), way)?;
     if app.read_state(|view| successor(view, id))?.is_some() {
-        let detail = format!("{id} is an earlier id of a file: use the id from 'microtome show {id}'");
+        let detail = format!("{id} is an earlier id of a file: use the id from 'microtome materials show {id}'");
         return Err(Problem::new(Code::Conflict, detail));
     }
     let record = record.ok_or_else(|| Problem::new(Code::NotFound, format!("there is no material {id}")))?;
