@@ -32,7 +32,14 @@ pub(crate) struct Link {
 impl Link {
     pub(crate) async fn create(cluster: &Client, address: SocketAddr, id: &MaterialId) -> anyhow::Result<Self> {
         let target = ShareTarget::Material(id.clone());
-        let request = CreateShare { target, expires_in_s: 86_400, label: None, hide: Redaction::Nothing, s3: None };
+        let request = CreateShare {
+            target,
+            expires_in_s: 86_400,
+            label: None,
+            hide: Redaction::Nothing,
+            s3: None,
+            attributes: false,
+        };
         let (created, material) = (cluster.create_share(&request).await?, cluster.material(id).await?);
         let path = created.path.context("no link")?.0 + &microtome_proto::text::percent_encoded(&material.name);
         Ok(Self { address, path: path.replace("%2E", "."), size: material.size })

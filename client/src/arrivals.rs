@@ -5,14 +5,12 @@ use microtome_proto::{
     Code, LastingId, MaterialId,
     arrival::{ArrivedFile, ArrivedFiles, FollowOriginal, RenameFile, SentMaterials},
     limits::PAGE_ITEMS_MAX,
-    material::{FullMaterial, MoveMaterial},
+    material::Material,
     page::Page,
-    space::SpaceFile,
 };
 
 impl Client {
-    /// Returns all pages of `GET /v1/spaces/{space}/arrivals`. A server of an earlier version knows only the files that are in
-    /// the space, and calls them all present.
+    /// Returns all pages of `GET /v1/spaces/{space}/arrivals`.
     ///
     /// # Errors
     /// Error codes include `forbidden` and `not_found`.
@@ -22,12 +20,7 @@ impl Client {
         loop {
             let call = generated_requests::list_arrivals(space).query("prefix", Some(prefix));
             let page: ArrivedFiles =
-                match self.send_json(&call.query("limit", Some(PAGE_ITEMS_MAX)).query("cursor", cursor)).await {
-                    Err(error) if error.code() == Some(Code::MethodNotAllowed) => {
-                        return Ok(self.all_files(space, prefix).await?.into_iter().map(as_present).collect());
-                    }
-                    page => page?,
-                };
+                self.send_json(&call.query("limit", Some(PAGE_ITEMS_MAX)).query("cursor", cursor)).await?;
             all.extend(page.items);
             cursor = page.next_cursor;
             if cursor.is_none() {
@@ -42,17 +35,12 @@ impl Client {
     /// Error codes include `conflict`.
     pub async fn rename_file(&self, space: &str, request: &RenameFile) -> Result<bool, ClientError> {
         match self.send(&generated_requests::rename_file(space, request)?).await {
-            Err(error)
-                if matches!(error.code(), Some(Code::NotFound | Code::Gone | Code::Forbidden | Code::Upgrading)) =>
-            {
-                Ok(false)
-            }
+            Err(error) if matches!(error.code(), Some(Code::NotFound | Code::Gone | Code::Forbidden)) => Ok(false),
             renamed => renamed.map(|_| true),
         }
     }
 
     /// `GET /v1/copies`. With `blake3` it adds such files from the trash of `space`, or else of the cases.
-    /// A server of an earlier version knows none.
     ///
     /// # Errors
     /// `forbidden` for a token that only allows uploads.
@@ -61,28 +49,20 @@ impl Client {
         identity: &LastingId,
         blake3: Option<&str>,
         space: Option<&str>,
-    ) -> Result<Vec<FullMaterial>, ClientError> {
+    ) -> Result<Vec<Material>, ClientError> {
         let request = generated_requests::find_copies()
             .query("identity", Some(identity))
             .query("blake3", blake3)
             .query("space", space);
-        match self.send_json::<Page<FullMaterial>>(&request).await {
-            Err(error) if error.code() == Some(Code::NotFound) => Ok(Vec::new()),
-            page => Ok(page?.items),
-        }
+        Ok(self.send_json::<Page<Material>>(&request).await?.items)
     }
 
-    /// `POST /v1/materials/{id}/follow`. A server of an earlier version gets an ordinary move.
+    /// `POST /v1/materials/{id}/follow`.
     ///
     /// # Errors
     /// `conflict` if somebody has moved the copy meanwhile.
     pub async fn follow_original(&self, copy: &MaterialId, request: &FollowOriginal) -> Result<(), ClientError> {
-        match self.send(&generated_requests::follow_original(copy, request)?).await {
-            Err(error) if matches!(error.code(), Some(Code::NotFound | Code::Upgrading)) => {
-                self.move_material(copy, &MoveMaterial { case: Some(request.case.clone()) }).await.map(drop)
-            }
-            moved => moved.map(drop),
-        }
+        self.send(&generated_requests::follow_original(copy, request)?).await.map(drop)
     }
 
     /// `POST /v1/arrivals/lost`, for any number of uploads.
@@ -99,10 +79,4 @@ impl Client {
         }
         Ok(lost)
     }
-}
-
-fn as_present(file: SpaceFile) -> ArrivedFile {
-    let mut arrived = ArrivedFile::new(file.key, file.material, file.size, file.etag);
-    arrived.is_present = true;
-    arrived
 }

@@ -2,17 +2,17 @@
 
 use crate::{ByteStream, Client, ClientError, generated_requests, transport::Call};
 use microtome_proto::{
-    Code, CoordinatorId, MaterialId, NodeId,
-    alert::{Alerts, ExtendedAlert},
+    CoordinatorId, MaterialId, NodeId,
+    alert::Alerts,
     backup::BackupCheck,
     cluster::{AddCoordinator, Bandwidth, Cluster as ClusterInfo, Coordinator},
-    evidence::{AlertsWithEvidence, Evidence},
+    evidence::Evidence,
     node::{Candidate, Node},
     node_operation::{
         BeginMaintenance, MaintenanceResult, NodeOperationResult, Operation, OperationOptions, RebalanceResult,
     },
     page::{Page, PageQuery},
-    placement::{NodeOperationReport, PlacementExplanation, PlacementStatus, PopulationChange, SetPopulation},
+    placement::{PlacementExplanation, PlacementStatus, PopulationChange, SetPopulation},
 };
 
 impl Client {
@@ -42,19 +42,6 @@ impl Client {
         operation: Operation,
         options: OperationOptions,
     ) -> Result<NodeOperationResult, ClientError> {
-        Ok(self.operate_with_warnings(id, operation, options).await?.result)
-    }
-
-    /// Like [`Self::operate`], with warnings about the placement of replicas.
-    ///
-    /// # Errors
-    /// See [`Self::operate`].
-    pub async fn operate_with_warnings(
-        &self,
-        id: &NodeId,
-        operation: Operation,
-        options: OperationOptions,
-    ) -> Result<NodeOperationReport, ClientError> {
         let call = match operation {
             Operation::Cordon => generated_requests::cordon_node(id),
             Operation::Uncordon => generated_requests::uncordon_node(id),
@@ -161,15 +148,12 @@ impl Client {
         self.send_json(&generated_requests::remove_coordinator(id).options(options)).await
     }
 
-    /// `GET /v1/cluster/placement`. `None` if the coordinators are older than protocol 8.
+    /// `GET /v1/cluster/placement`.
     ///
     /// # Errors
     /// `forbidden` if the caller is not an administrator.
-    pub async fn placement(&self) -> Result<Option<PlacementStatus>, ClientError> {
-        match self.send_json(&generated_requests::show_placement()).await {
-            Err(error) if error.code() == Some(Code::NotFound) => Ok(None),
-            other => other,
-        }
+    pub async fn placement(&self) -> Result<PlacementStatus, ClientError> {
+        self.send_json(&generated_requests::show_placement()).await
     }
 
     /// `GET /v1/cluster/placement/{id}`.
@@ -197,22 +181,6 @@ impl Client {
     /// # Errors
     /// `forbidden` if the caller is not an administrator.
     pub async fn alerts(&self) -> Result<Alerts, ClientError> {
-        self.send_json(&generated_requests::list_alerts()).await
-    }
-
-    /// `GET /v1/alerts`, with everything that was checked.
-    ///
-    /// # Errors
-    /// As [`Client::alerts`].
-    pub async fn alerts_with_evidence(&self) -> Result<AlertsWithEvidence, ClientError> {
-        self.send_json(&generated_requests::list_alerts()).await
-    }
-
-    /// As [`Client::alerts_with_evidence`], with each alert's topic.
-    ///
-    /// # Errors
-    /// As [`Client::alerts`].
-    pub async fn alerts_extended(&self) -> Result<AlertsWithEvidence<ExtendedAlert>, ClientError> {
         self.send_json(&generated_requests::list_alerts()).await
     }
 

@@ -21,7 +21,7 @@ impl Client {
     /// `POST /v1/deletions`. Returns what has become of each file.
     ///
     /// # Errors
-    /// Version 0.8 answers `not_found`, and a cluster that is being upgraded from it `upgrading`.
+    /// Fails if the request is refused as a whole.
     pub async fn delete_materials(
         &self,
         ids: &[MaterialId],

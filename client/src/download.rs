@@ -108,7 +108,7 @@ impl Client {
     async fn require_file_in_source(&self, material: &Material) -> Result<(), ClientError> {
         if material.state == MaterialState::Unavailable
             && material.replicas.is_empty()
-            && let Some(file) = self.material_extended(&material.id).await?.added.source
+            && let Some(file) = self.material(&material.id).await?.source
             && file.state != SourceFileState::Present
         {
             let detail = format!("{} ({}) is offline: {}", material.name, material.id, file.state.why_offline());

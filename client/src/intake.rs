@@ -4,8 +4,8 @@ use crate::{Client, ClientError, generated_requests};
 use microtome_proto::{
     CaseId, MaterialId, TeamId,
     announcement::{AnnouncedCase, Announcement},
-    consultation::{CreateConsultation, CreatedConsultation, FullCreateConsultation},
-    intake::{FileSlide, FullPlannedFiling, IntakeRule, Mismatch, MismatchQuery, PlannedFiling},
+    consultation::{CreateConsultation, CreatedConsultation},
+    intake::{FileSlide, IntakeRule, Mismatch, MismatchQuery, PlannedFiling},
     webhook::WebhookSecret,
 };
 
@@ -46,11 +46,7 @@ impl Client {
     ///
     /// # Errors
     /// Error codes include `not_found`.
-    pub async fn apply_intake_rule(
-        &self,
-        id: &TeamId,
-        material: &MaterialId,
-    ) -> Result<FullPlannedFiling, ClientError> {
+    pub async fn apply_intake_rule(&self, id: &TeamId, material: &MaterialId) -> Result<PlannedFiling, ClientError> {
         self.send_json(&generated_requests::apply_intake_rule(id, &serde_json::json!({ "material": material }))?).await
     }
 
@@ -98,18 +94,6 @@ impl Client {
         &self,
         id: &CaseId,
         new: &CreateConsultation,
-    ) -> Result<CreatedConsultation, ClientError> {
-        self.send_json(&generated_requests::create_consultation(id, new)?.once()).await
-    }
-
-    /// Like [`Self::create_consultation`], with the later fields.
-    ///
-    /// # Errors
-    /// Error codes include `not_found`.
-    pub async fn create_full_consultation(
-        &self,
-        id: &CaseId,
-        new: &FullCreateConsultation,
     ) -> Result<CreatedConsultation, ClientError> {
         self.send_json(&generated_requests::create_consultation(id, new)?.once()).await
     }

@@ -4,14 +4,14 @@ use crate::{
     ByteStream, Client, ClientError, error::cause, generated_requests, materials::with_range, transport::Call,
 };
 use microtome_proto::{
-    Extended, MaterialId, NodeId, Problem, RunId,
+    MaterialId, NodeId, Problem, RunId,
     internal::{
         ASKED_BY, CombinedCalls, DetailedAccessReport, Heartbeat, HeartbeatResponse, Inventory, InventoryResponse,
         InventoryTicket, Located, Reader, Register, Registered, ReplicaReport, RunReport, S3Call, S3Refusal,
         SharedMaterial, SharedPath, TokenUse,
     },
     limits::full_read_timeout,
-    material::{CreateMaterial, CreateMaterialAdditions, FullMaterial, Material},
+    material::{CreateMaterial, Material},
     redaction::Redaction,
 };
 use reqwest::{
@@ -147,32 +147,13 @@ impl Client {
         request: &CreateMaterial,
         replaced: Option<&str>,
     ) -> Result<Material, ClientError> {
-        self.create_material_extended_for(sender, request, &CreateMaterialAdditions::default(), replaced)
-            .await
-            .map(|created| created.base)
-    }
-
-    /// Like [`Self::create_material_for`].
-    #[doc(hidden)]
-    pub async fn create_material_extended_for(
-        &self,
-        sender: &str,
-        request: &CreateMaterial,
-        added: &CreateMaterialAdditions,
-        replaced: Option<&str>,
-    ) -> Result<FullMaterial, ClientError> {
         let condition = replaced.map_or(("if-none-match", "*".to_owned()), |hash| ("if-match", format!("\"{hash}\"")));
-        let with_headers = |mut call: Call| {
-            for (name, value) in [condition.clone(), (ASKED_BY, sender.to_owned())] {
-                call = call.header(
-                    HeaderName::from_static(name),
-                    HeaderValue::try_from(value).unwrap_or(HeaderValue::from_static("?")),
-                );
-            }
-            call
-        };
-        let call = with_headers(generated_requests::create_material(&Extended::new(request, added))?);
-        self.create_extended(call, || generated_requests::create_material(request).map(with_headers)).await
+        let mut call = generated_requests::create_material(request)?.idempotent();
+        for (name, value) in [condition, (ASKED_BY, sender.to_owned())] {
+            let value = HeaderValue::try_from(value).unwrap_or(HeaderValue::from_static("?"));
+            call = call.header(HeaderName::from_static(name), value);
+        }
+        self.send_json(&call).await
     }
 
     /// Executes an S3 operation on the leader.

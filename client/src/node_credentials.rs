@@ -2,15 +2,9 @@
 
 use crate::{Client, ClientError, generated_requests, transport::Call};
 use microtome_proto::{
-    Extended, MaterialId, NodeId, Problem,
+    MaterialId, NodeId, Problem,
     account::Confidential,
-    internal::{
-        CombinedCalls, MarkedHeartbeat, MarkedHeartbeatResponse, S3Call, S3Refusal,
-        node_credentials::{
-            AdmissionRequest, Admitted, CredentialRequest, HeartbeatAdditions, NodeCredential, NodeNews, S3Proof,
-            TicketRequest,
-        },
-    },
+    internal::node_credentials::{AdmissionRequest, Admitted, CredentialRequest, NodeCredential, TicketRequest},
     token::Bearer,
     tus,
 };
@@ -18,7 +12,6 @@ use reqwest::{
     Method,
     header::{AUTHORIZATION, HeaderName, HeaderValue},
 };
-use serde::de::DeserializeOwned;
 
 #[doc(hidden)]
 impl Client {
@@ -35,14 +28,6 @@ impl Client {
         self.send_json(&Call::post(format!("/internal/v1/nodes/{node}/credential"), request)?).await
     }
 
-    pub async fn full_heartbeat(
-        &self,
-        node: &NodeId,
-        beat: &Extended<MarkedHeartbeat, NodeNews>,
-    ) -> Result<Extended<MarkedHeartbeatResponse, HeartbeatAdditions>, ClientError> {
-        self.send_json(&Call::post(format!("/internal/v1/nodes/{node}/heartbeat"), beat)?).await
-    }
-
     pub async fn ticket(&self, node: &NodeId, request: &TicketRequest) -> Result<Confidential, ClientError> {
         self.send_json(&Call::post(format!("/internal/v1/nodes/{node}/tickets"), request)?).await
     }
@@ -54,20 +39,6 @@ impl Client {
 
     pub async fn redirect_token(&self, material: &MaterialId, token: &str) -> Result<String, ClientError> {
         self.send_json(&Call::post(format!("/internal/v1/materials/{material}/redirect"), &token)?).await
-    }
-
-    pub async fn proven_s3<T: DeserializeOwned>(
-        &self,
-        call: &Extended<S3Call, S3Proof>,
-    ) -> Result<Result<T, S3Refusal>, ClientError> {
-        self.send_json(&Call::post("/internal/v1/s3", call)?).await
-    }
-
-    pub async fn proven_s3_combined<T: DeserializeOwned>(
-        &self,
-        calls: Vec<Extended<S3Call, S3Proof>>,
-    ) -> Result<Vec<Result<Result<T, S3Refusal>, Problem>>, ClientError> {
-        self.send_json(&Call::post("/internal/v1/s3/combined", &CombinedCalls { calls })?).await
     }
 
     /// Deletes with the rights of a caller's token.

@@ -2,7 +2,7 @@
 
 use crate::{Client, ClientError, generated_requests, transport::Call};
 use microtome_proto::{
-    Code, MaterialId, NodeId,
+    MaterialId, NodeId,
     recovery::{
         DescriptionExchange, DescriptionsRequest, MaterialDescription, Recover, RecoveryPage, VersionedDescription,
     },
@@ -26,15 +26,12 @@ impl Client {
         self.send_json(&generated_requests::recover(request)?).await
     }
 
-    /// `GET /v1/recovery/state`. Coordinators before protocol 8 count as never restored.
+    /// `GET /v1/recovery/state`.
     ///
     /// # Errors
     /// Fails if no server is reachable.
     pub async fn restore_state(&self) -> Result<RestoreState, ClientError> {
-        match self.send_json(&generated_requests::show_restore_state()).await {
-            Err(error) if error.code() == Some(Code::NotFound) => Ok(RestoreState::default()),
-            other => other,
-        }
+        self.send_json(&generated_requests::show_restore_state()).await
     }
 
     /// `GET /v1/recovery/review`.

@@ -4,7 +4,7 @@ use crate::{Client, ClientError, generated_requests};
 use microtome_proto::{
     expiry::{ApplyExpiry, ExpiryChanges},
     hold::{ChangePlaceHold, PlaceHold},
-    material::FullMaterial,
+    material::Material,
     page::{Page, PageQuery},
 };
 
@@ -15,7 +15,7 @@ impl Client {
     }
 
     /// Fetches a page of `GET /v1/holds/materials`.
-    pub async fn held_materials(&self, query: &PageQuery) -> Result<Page<FullMaterial>, ClientError> {
+    pub async fn held_materials(&self, query: &PageQuery) -> Result<Page<Material>, ClientError> {
         self.page(generated_requests::list_held_materials(), query).await
     }
 

@@ -3,7 +3,7 @@
 use crate::{ByteStream, Client, ClientError, generated_requests};
 use microtome_proto::{
     BatchId, MaterialId, RunId, ScheduleId,
-    batch::{Batch, CreateBatch, CreateSchedule, FullSchedule, PatchSchedule, Schedule},
+    batch::{Batch, CreateBatch, CreateSchedule, PatchSchedule, Schedule},
     page::{Page, PageQuery},
     pipeline::{CheckPipeline, NewPipeline, Pipeline, PipelineCheck},
     provenance::Provenance,
@@ -199,14 +199,6 @@ impl Client {
     /// # Errors
     /// Fails if no server is reachable.
     pub async fn schedules(&self) -> Result<Page<Schedule>, ClientError> {
-        self.send_json(&generated_requests::list_schedules()).await
-    }
-
-    /// Like [`Self::schedules`], with the later fields.
-    ///
-    /// # Errors
-    /// Fails if no server is reachable.
-    pub async fn schedules_extended(&self) -> Result<Page<FullSchedule>, ClientError> {
         self.send_json(&generated_requests::list_schedules()).await
     }
 

@@ -2,10 +2,9 @@
 
 use crate::{Client, ClientError, generated_requests, search::with_fields};
 use microtome_proto::{
-    Code, Extended,
     copies::{ChangesQuery, CopiedWork, ScopeChanges},
     page::Page,
-    site::{Site, SiteAdditions, SiteReport, SiteSettings},
+    site::{Site, SiteReport, SiteSettings},
 };
 
 impl Client {
@@ -31,17 +30,6 @@ impl Client {
     /// `not_found` if the replication is not registered.
     pub async fn report_site(&self, report: &SiteReport) -> Result<(), ClientError> {
         self.send(&generated_requests::report_site(report)?).await.map(drop)
-    }
-
-    /// Like [`Self::report_site`]. A server of an earlier version gets the report without `added`.
-    ///
-    /// # Errors
-    /// `not_found` if the replication is not registered.
-    pub async fn report_site_extended(&self, report: &SiteReport, added: &SiteAdditions) -> Result<(), ClientError> {
-        match self.send(&generated_requests::report_site(&Extended::new(report, added))?).await {
-            Err(error) if error.code() == Some(Code::BadRequest) => self.report_site(report).await,
-            sent => sent.map(drop),
-        }
     }
 
     #[doc(hidden)]

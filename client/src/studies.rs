@@ -2,12 +2,11 @@
 
 use crate::{Client, ClientError, generated_requests, json_lines::read_until, search::with_fields};
 use microtome_proto::{
-    Code, Extended, Problem,
     attributes::{AttributeChanges, SetAttributes},
     columns::{CorrectColumns, CorrectedColumns},
     page::PageQuery,
     search::MaterialSearch,
-    selection::{SearchAdditions, Selection, SelectionOrder, SelectionPage},
+    selection::{Selection, SelectionOrder, SelectionPage},
     sheet::{AttachOptions, AttachReport, UndoReport, UndoSheet},
     table::{TableEnd, TableLine, TableQuery, TableRow},
     worklist::{MaterialsWithProgress, VerdictQuery},
@@ -45,16 +44,9 @@ impl Client {
         search: &MaterialSearch,
         verdict: VerdictQuery,
         selection: &Selection,
-    ) -> Result<Extended<MaterialsWithProgress, SearchAdditions>, ClientError> {
+    ) -> Result<MaterialsWithProgress, ClientError> {
         let call = with_fields(with_fields(generated_requests::search_materials(), search), &verdict);
-        let found: Extended<_, SearchAdditions> = self.send_json(&with_fields(call, selection)).await?;
-        if *selection != Selection::default() && found.added.notes.is_none() {
-            return Err(ClientError::Problem(Problem::new(
-                Code::Upgrading,
-                "the cluster's version is too old to search by space, prefix or filter",
-            )));
-        }
-        Ok(found)
+        self.send_json(&with_fields(call, selection)).await
     }
 
     /// `GET /v1/table`. `keep` gets each row, and `progress` the part that is done.

@@ -235,8 +235,7 @@ impl<'a> Upload<'a> {
                             return Err(self.stopped(NODE_IS_AWAY.to_owned()));
                         }
                     }
-                    // Earlier versions lack the route.
-                    Err(ClientError::Problem(problem)) if problem.code != Code::NotFound => {
+                    Err(ClientError::Problem(problem)) => {
                         cause = format!("{cause}, and no other node can take over: {}", problem.detail);
                     }
                     Err(_) => {}

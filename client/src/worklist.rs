@@ -4,8 +4,8 @@ use crate::{Client, ClientError, generated_requests, search::with_fields};
 use microtome_proto::{
     CaseId,
     note::{CreateNote, Note},
-    search::{CaseSearch, MaterialSearch, SearchPage},
-    worklist::{MaterialsWithProgress, PatchAssignment, VerdictQuery, WorklistCase, WorklistQuery},
+    search::{CaseSearch, FoundCase, MaterialSearch, SearchPage},
+    worklist::{MaterialsWithProgress, PatchAssignment, VerdictQuery, WorklistQuery},
 };
 
 impl Client {
@@ -29,7 +29,7 @@ impl Client {
         &self,
         search: &CaseSearch,
         work: &WorklistQuery,
-    ) -> Result<SearchPage<WorklistCase>, ClientError> {
+    ) -> Result<SearchPage<FoundCase>, ClientError> {
         self.send_json(&with_fields(with_fields(generated_requests::search_cases(), search), work)).await
     }
 

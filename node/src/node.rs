@@ -13,11 +13,8 @@ use crate::{
 };
 use microtome_calls::CallLog;
 use microtome_proto::{
-    Extended, Problem,
-    internal::{
-        S3Call, S3Refusal, S3Upload,
-        node_credentials::{S3Proof, Standing, WithTicket},
-    },
+    Problem,
+    internal::{S3Call, S3Refusal, S3Upload, node_credentials::Standing},
 };
 use microtome_server::{Auth, CallCombiner, Metrics, Tls};
 use parking_lot::Mutex;
@@ -30,8 +27,7 @@ use std::{
 };
 use tokio::sync::Notify;
 
-type S3UploadCombiner =
-    CallCombiner<Extended<S3Call, S3Proof>, Result<Result<Extended<S3Upload, WithTicket>, S3Refusal>, Problem>>;
+type S3UploadCombiner = CallCombiner<S3Call, Result<Result<S3Upload, S3Refusal>, Problem>>;
 
 /// A running node.
 pub(crate) struct Node {

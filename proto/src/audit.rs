@@ -8,7 +8,7 @@ pub use chain::{AuditHead, CHAIN_OLDER_ENTRIES, ChainVerifier, OlderEntries, Ver
 pub use entry::ChainedEntry;
 pub use export::{ExportVerifier, ExportWriter};
 
-use crate::{Extended, Timestamp, account::AuditEntry, page::Page};
+use crate::{Timestamp, account::AuditEntry};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -25,30 +25,13 @@ pub struct AuditFilter {
     pub from: Option<Timestamp>,
     /// Only entries before this time.
     pub before: Option<Timestamp>,
-}
-
-/// An [`AuditFilter`] that can also ask for a case.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
-pub struct AuditSearch {
-    /// The other conditions.
-    #[serde(flatten)]
-    pub filter: AuditFilter,
     /// Id or name of a case. Selects its entries, and those of every file that is or was in it.
     pub case: Option<String>,
 }
 
-impl AuditSearch {
-    /// Selects the entries that match both.
-    pub fn new(filter: AuditFilter, case: Option<String>) -> Self {
-        Self { filter, case }
-    }
-}
-
-/// The later fields of a page of the audit log.
+/// What a page of the audit log says about the search itself.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
-#[non_exhaustive]
 pub struct AuditRemarks {
     /// A sentence for each name in the search that nothing has ever had. No entries then do not mean "nobody".
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -61,8 +44,19 @@ pub struct AuditRemarks {
     pub is_preparing: bool,
 }
 
-/// A page of `GET /v1/audit` with all its fields.
-pub type AuditPage = Extended<Page<ChainedEntry>, AuditRemarks>;
+/// One page of a list.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "Page")]
+pub struct AuditPage {
+    /// The page's entries, in the list's own order.
+    pub items: Vec<ChainedEntry>,
+    /// Cursor of the next page. Absent on the last page.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub next_cursor: Option<String>,
+    /// What is known of the names in the search.
+    #[serde(flatten)]
+    pub remarks: AuditRemarks,
+}
 
 /// The file format of an export.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]

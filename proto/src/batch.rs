@@ -63,6 +63,12 @@ pub struct CreateBatch {
     /// Destination of the output files. By default they are stored next to their inputs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub to: Option<Destination>,
+    /// Instead of `inputs`, uses the files that meet these conditions, such as `age >= 50`. `space` and `prefix` narrow them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub filter: Option<String>,
+    /// The memory of each run in MiB, in place of the package's. Files on which it has failed before are tried again.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub memory_mb: Option<u64>,
 }
 
 impl CreateBatch {
@@ -82,6 +88,8 @@ impl CreateBatch {
             together: false,
             group_size: None,
             to: None,
+            filter: None,
+            memory_mb: None,
         }
     }
 }
@@ -164,6 +172,15 @@ pub struct Batch {
     /// When the last of its runs ended.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ended_at: Option<Timestamp>,
+    /// Numbers of selected files that get no run, by reason. They are no part of `runs`.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub skipped: BTreeMap<String, u32>,
+    /// Estimated from the runs that have ended.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub seconds_left: Option<u64>,
+    /// What its selection has left out, or could not compare. Only in the response that creates it.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub notes: Vec<String>,
 }
 
 /// A schedule's policy if its previous batch is still running.
@@ -193,7 +210,7 @@ pub enum Missed {
 /// `POST /v1/schedules`. The header `Idempotency-Key` makes a retry safe.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub struct CreateSchedule<B = CreateBatch> {
+pub struct CreateSchedule {
     /// The user's name for it.
     #[schemars(length(min = 1, max = NAME_LEN_MAX), regex(pattern = NAME_PATTERN))]
     pub name: String,
@@ -210,7 +227,7 @@ pub struct CreateSchedule<B = CreateBatch> {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub after: Option<ScheduleId>,
     /// The batch to start.
-    pub batch: B,
+    pub batch: CreateBatch,
     /// The policy if the previous batch is still running.
     #[serde(default)]
     pub overlap: Overlap,
@@ -230,7 +247,7 @@ pub struct PatchSchedule {
 
 /// A schedule that starts batches.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
-pub struct Schedule<B = CreateBatch> {
+pub struct Schedule {
     /// Its identifier.
     pub id: ScheduleId,
     /// The user's name for it.
@@ -244,7 +261,7 @@ pub struct Schedule<B = CreateBatch> {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub after: Option<ScheduleId>,
     /// The batch to start.
-    pub batch: B,
+    pub batch: CreateBatch,
     /// The policy if the previous batch is still running.
     pub overlap: Overlap,
     /// The policy for occurrences missed while there was no leader.
@@ -262,6 +279,9 @@ pub struct Schedule<B = CreateBatch> {
     pub reason: Option<String>,
     /// When it was created.
     pub created_at: Timestamp,
+    /// Why it can start nothing, until somebody removes the cause.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub stopped: Option<String>,
 }
 
 fn is_empty(parameters: &serde_json::Value) -> bool {
@@ -272,65 +292,10 @@ fn is_default<T: Default + PartialEq>(value: &T) -> bool {
     *value == T::default()
 }
 
-/// A [`Schedule`] with its later fields.
-pub type FullSchedule = crate::Extended<Schedule<FullCreateBatch>, ScheduleAdditions>;
-
-/// The later fields of [`Schedule`].
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(default)]
-#[non_exhaustive]
-pub struct ScheduleAdditions {
-    /// Why it can start nothing, until somebody removes the cause.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub stopped: Option<String>,
-}
-
-/// A [`CreateBatch`] with its later fields.
-pub type FullCreateBatch = crate::Extended<CreateBatch, CreateBatchAdditions>;
-
-/// The later fields of [`CreateBatch`].
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(default)]
-#[non_exhaustive]
-pub struct CreateBatchAdditions {
-    /// Instead of `inputs`, uses the files that meet these conditions, such as `age >= 50`. `space` and `prefix` narrow them.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub filter: Option<String>,
-    /// The memory of each run in MiB, in place of the package's. Files on which it has failed before are tried again.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub memory_mb: Option<u64>,
-}
-
 /// The query of `POST /v1/batches/{id}/retry`.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct RetryQuery {
     /// The memory of each repeated run in MiB. By default, what it had before.
     pub memory_mb: Option<u64>,
-}
-
-impl CreateBatch {
-    /// Adds a filter, or none.
-    pub const fn with_filter(self, filter: Option<String>) -> FullCreateBatch {
-        crate::Extended::new(self, CreateBatchAdditions { filter, memory_mb: None })
-    }
-}
-
-/// A [`Batch`] with its later fields.
-pub type FullBatch = crate::Extended<Batch, BatchAdditions>;
-
-/// The later fields of [`Batch`].
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(default)]
-#[non_exhaustive]
-pub struct BatchAdditions {
-    /// Numbers of selected files that get no run, by reason. They are no part of `runs`.
-    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
-    pub skipped: BTreeMap<String, u32>,
-    /// Estimated from the runs that have ended.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub seconds_left: Option<u64>,
-    /// What its selection has left out, or could not compare. Only in the response that creates it.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub notes: Vec<String>,
 }

@@ -20,10 +20,6 @@ pub const DETECTOR_VERSION: u64 = 3;
 #[doc(hidden)]
 pub type PixelSizes = BTreeMap<MaterialId, f64>;
 
-/// Carries [`PixelSizes`] among the parameters of an order, whose released type cannot get another field.
-#[doc(hidden)]
-pub const PIXEL_SIZES_PARAMETER: &str = "microtome pixel sizes";
-
 /// Reads a pixel size such as `0.25` or `0,25 µm`.
 ///
 /// # Errors

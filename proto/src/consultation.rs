@@ -1,7 +1,7 @@
 //! Links that open a whole case for somebody without an account.
 
 use crate::{
-    Extended, MaterialId, ShareId, Timestamp, account::Confidential, annotation::AnnotationChange, redaction::Redaction,
+    MaterialId, ShareId, Timestamp, account::Confidential, annotation::AnnotationChange, redaction::Redaction,
 };
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -34,6 +34,12 @@ pub struct CreateConsultation {
     /// Whether the guest sees the annotations and may add their own.
     #[serde(default)]
     pub annotates: bool,
+    /// What the guest is asked: at most 4096 bytes. It is shown as it is, whatever the link hides.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub question: Option<String>,
+    /// Whether a guest from whom identifiers are hidden sees the names, comments and authors of others' annotations.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub comments: bool,
 }
 
 /// A new consultation.
@@ -66,18 +72,28 @@ pub struct ConsultationKey {
 
 /// A case as its guest sees it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[schemars(rename = "Consultation")]
-pub struct Consultation<S = ConsultedSlide> {
+pub struct Consultation {
     /// The case's number, unless that is hidden.
     pub name: String,
     /// In the order of their real names.
-    pub slides: Vec<S>,
+    pub slides: Vec<ConsultedSlide>,
     /// Whether `files/` is open.
     pub downloads: bool,
     /// Whether annotations are open.
     pub annotates: bool,
     /// When the link ends.
     pub expires_at: Timestamp,
+    /// The sender's question.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub question: Option<String>,
+    /// What was sent with this link, oldest first.
+    #[serde(default)]
+    #[schemars(skip_serializing_if = "crate::optional_in_schema")]
+    pub opinions: Vec<String>,
+    /// The number of expected slides that have not arrived.
+    #[serde(default)]
+    #[schemars(skip_serializing_if = "crate::optional_in_schema")]
+    pub missing: u64,
 }
 
 /// A slide of a consultation.
@@ -87,6 +103,20 @@ pub struct ConsultedSlide {
     pub id: MaterialId,
     /// Its path under `slides/` and `files/`.
     pub name: String,
+    /// Whether it names another case or patient.
+    #[serde(default)]
+    #[schemars(skip_serializing_if = "crate::optional_in_schema")]
+    pub mismatch: bool,
+    /// Its part and block, such as `A1`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub block: Option<String>,
+    /// Its stain, if that is a common or an announced one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub stain: Option<String>,
+    /// Whether the case has a later scan of the same glass slide.
+    #[serde(default)]
+    #[schemars(skip_serializing_if = "crate::optional_in_schema")]
+    pub rescanned: bool,
 }
 
 /// `POST /v1/consultation/annotations` and `/v1/consultation/changes`.
@@ -102,58 +132,6 @@ pub struct GuestAnnotations {
     /// For changing.
     #[serde(default)]
     pub changes: Vec<AnnotationChange>,
-}
-
-/// The later fields of [`ConsultedSlide`].
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
-pub struct ConsultedSlideAdditions {
-    /// Whether it names another case or patient.
-    #[serde(default)]
-    pub mismatch: bool,
-
-    /// Its part and block, such as `A1`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub block: Option<String>,
-    /// Its stain, if that is a common or an announced one.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub stain: Option<String>,
-    /// Whether the case has a later scan of the same glass slide.
-    #[serde(default)]
-    pub rescanned: bool,
-}
-
-/// A [`CreateConsultation`] with its later fields.
-pub type FullCreateConsultation = Extended<CreateConsultation, CreateConsultationAdditions>;
-
-/// The later fields of [`CreateConsultation`].
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
-pub struct CreateConsultationAdditions {
-    /// What the guest is asked: at most 4096 bytes. It is shown as it is, whatever the link hides.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub question: Option<String>,
-    /// Whether a guest from whom identifiers are hidden sees the names, comments and authors of others' annotations.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub comments: bool,
-}
-
-/// A [`Consultation`] with its later fields.
-pub type FullConsultation =
-    Extended<Consultation<Extended<ConsultedSlide, ConsultedSlideAdditions>>, ConsultationAdditions>;
-
-/// The later fields of [`Consultation`].
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
-#[serde(default)]
-pub struct ConsultationAdditions {
-    /// The sender's question.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub question: Option<String>,
-    /// What was sent with this link, oldest first.
-    pub opinions: Vec<String>,
-    /// The number of expected slides that have not arrived.
-    pub missing: u64,
 }
 
 /// `POST /v1/consultation/opinions`. A text that the link has just sent is not stored again.

@@ -2,7 +2,7 @@
 
 use crate::{
     CaseId, ClusterId, MaterialId, TeamId, Timestamp, annotation::AnnotationChange, announcement::Announcement,
-    material::FullMaterial, portable_case::PortableCase, run::Output, site::SiteScope,
+    material::Material, portable_case::PortableCase, run::Output, site::SiteScope,
 };
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -64,7 +64,7 @@ pub struct ListedCase {
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct ListedFile {
     /// The file. It shows a key only while it lies under that.
-    pub file: FullMaterial,
+    pub file: Material,
     /// Whether another file has its key.
     pub is_overwritten: bool,
     /// The number of the last change to its annotations, if that is known.

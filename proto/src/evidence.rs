@@ -1,9 +1,6 @@
 //! What was seen of the cluster's health, and when: `GET /v1/alerts`.
 
-use crate::{
-    Timestamp,
-    alert::{Alert, Alerts},
-};
+use crate::Timestamp;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -49,18 +46,6 @@ pub struct Evidence {
     pub summary: String,
     /// The recommended action, or empty.
     pub remedy: String,
-}
-
-/// `GET /v1/alerts`.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[schemars(rename = "Alerts")]
-pub struct AlertsWithEvidence<A = Alert> {
-    /// The problems.
-    #[serde(flatten)]
-    pub alerts: Alerts<A>,
-    /// Everything that was checked, the most urgent first. Older coordinators send none.
-    #[serde(default)]
-    pub evidence: Vec<Evidence>,
 }
 
 /// Whether there is evidence, and none of it is failed or unknown.

@@ -1,6 +1,6 @@
 //! How slides find their case, and what the check of each scan has found.
 
-use crate::{CaseId, Extended, MaterialId};
+use crate::{CaseId, MaterialId};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -31,7 +31,8 @@ pub struct NameExample {
     pub stain: Option<String>,
 }
 
-/// How arriving slides are put into a team's cases. Without examples or announcements, none is.
+/// How arriving slides are put into a team's cases. Without examples or announcements, none is. A request that lacks an
+/// optional field leaves it as it is.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct IntakeRule {
@@ -43,15 +44,6 @@ pub struct IntakeRule {
     pub spaces: Vec<String>,
     /// Webhooks and `mailto:` addresses that are told of each complete case.
     pub notify: Vec<String>,
-}
-
-/// An [`IntakeRule`] with its later fields.
-pub type FullIntakeRule = Extended<IntakeRule, IntakeRuleAdditions>;
-
-/// The later fields of [`IntakeRule`]. A request that lacks one leaves it as it is.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
-pub struct IntakeRuleAdditions {
     /// Barcodes that have the number at fixed places among other letters or digits.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub barcodes: Option<Vec<BarcodeExample>>,
@@ -77,7 +69,6 @@ pub struct BarcodeExample {
 /// What can say to which case a slide belongs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
-#[non_exhaustive]
 pub enum IntakeSource {
     /// DICOM's Accession Number.
     Accession,
@@ -95,37 +86,9 @@ pub enum IntakeSource {
     Folder,
 }
 
-/// A [`SlideIntake`] with its later fields.
-pub type FullSlideIntake = Extended<SlideIntake, IntakeExplanation>;
-/// A [`PlannedFiling`] with its later fields.
-pub type FullPlannedFiling = Extended<PlannedFiling, IntakeExplanation>;
-
-/// The later fields of [`SlideIntake`] and [`PlannedFiling`].
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
-pub struct IntakeExplanation {
-    /// Why the slide waits, or is marked.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub doubt: Option<String>,
-    /// The folder that it came in.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub folder: Option<String>,
-
-    /// Its part and block, such as `A1`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub block: Option<String>,
-    /// Its stain, if that is a common or an announced one.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub stain: Option<String>,
-    /// In a preview, whether the rule moves it: into its case, or into "Needs a case".
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub moves: bool,
-}
-
 /// Where an accession number was found.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
-#[non_exhaustive]
 pub enum NumberSource {
     /// The DICOM attributes.
     Dicom,
@@ -158,7 +121,6 @@ pub struct NumberReading {
 /// The advice on a scan.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
-#[non_exhaustive]
 pub enum Verdict {
     /// Nothing was found.
     Good,
@@ -169,7 +131,6 @@ pub enum Verdict {
 /// A kind of scan defect.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
-#[non_exhaustive]
 pub enum DefectKind {
     /// It shows only glass.
     NoTissue,
@@ -203,7 +164,7 @@ pub struct ScanDefect {
 #[derive(Serialize, Deserialize, JsonSchema)]
 #[schemars(inline)]
 struct SentDefect {
-    /// The nearest of the kinds that version 0.7 knows, because its programs fail at any other. For pen marks it is `stripes`.
+    /// The kind. For pen marks it is `stripes`, and `exact_kind` names them.
     kind: DefectKind,
     /// The kind, where `kind` cannot name it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -262,6 +223,21 @@ pub struct SlideIntake {
     /// An earlier scan of the same glass slide in its case.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rescan_of: Option<MaterialId>,
+    /// Why the slide waits, or is marked.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub doubt: Option<String>,
+    /// The folder that it came in.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub folder: Option<String>,
+    /// Its part and block, such as `A1`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub block: Option<String>,
+    /// Its stain, if that is a common or an announced one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub stain: Option<String>,
+    /// In a preview, whether the rule moves it: into its case, or into "Needs a case".
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub moves: bool,
 }
 
 /// One slide in a rule's preview.
@@ -280,6 +256,21 @@ pub struct PlannedFiling {
     pub creates_case: bool,
     /// Whether the rule leaves it where it is, for example in its case.
     pub is_filed: bool,
+    /// Why the slide waits, or is marked.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub doubt: Option<String>,
+    /// The folder that it came in.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub folder: Option<String>,
+    /// Its part and block, such as `A1`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub block: Option<String>,
+    /// Its stain, if that is a common or an announced one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub stain: Option<String>,
+    /// In a preview, whether the rule moves it: into its case, or into "Needs a case".
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub moves: bool,
 }
 
 /// `POST /v1/teams/{id}/intake/filings`.

@@ -23,7 +23,6 @@ pub mod capacity;
 pub mod case_number;
 pub mod cluster;
 pub mod columns;
-mod compat;
 pub mod consultation;
 #[doc(hidden)]
 pub mod copies;
@@ -32,7 +31,6 @@ pub mod erasure;
 pub mod event;
 pub mod evidence;
 pub mod expiry;
-mod extended;
 pub mod grant;
 pub mod hold;
 pub mod ids;
@@ -83,12 +81,14 @@ pub mod webhook;
 pub mod wording;
 pub mod worklist;
 
-#[expect(deprecated)]
-pub use compat::operation;
-pub use extended::Extended;
 pub use ids::{
     BatchId, CaseId, ClusterId, CoordinatorId, DeletionId, Generation, InvitationId, LastingId, MaterialId, NodeId,
     PipelineId, RunId, ScheduleId, SessionId, ShareId, TeamId, UserId,
 };
 pub use problem::{Code, Problem};
 pub use time::Timestamp;
+
+/// For `#[schemars(skip_serializing_if)]` on a field that is always sent, but that the API's description does not require.
+const fn optional_in_schema<T>(_: &T) -> bool {
+    false
+}

@@ -1,7 +1,5 @@
 //! Limits on external input. Names include the unit.
 
-pub use crate::compat::limits::*;
-
 /// Longest name of a material, a node or a run, in bytes of UTF-8.
 pub const NAME_LEN_MAX: usize = 255;
 /// Longest key under which a space serves a file, in bytes of UTF-8.

@@ -1,9 +1,7 @@
 //! Materials (stored files) and their replicas.
 
-pub use crate::compat::material::*;
-
 use crate::{
-    CaseId, Extended, Generation, LastingId, MaterialId, NodeId, RunId, Timestamp,
+    CaseId, Generation, LastingId, MaterialId, NodeId, RunId, Timestamp,
     archive::ArchiveStatus,
     arrival::Arrival,
     hold::Hold,
@@ -228,85 +226,53 @@ pub struct Material {
     pub upload_url: Option<String>,
     /// The slide's page in the viewer, a path on this server.
     pub view: String,
-}
-
-/// A material with all its fields.
-pub type FullMaterial = Extended<Material, MaterialAdditions>;
-
-impl FullMaterial {
-    /// Returns the material with only the metadata that came with its upload.
-    pub fn without_attached(&self) -> Material {
-        let mut material = self.base.clone();
-        for name in &self.added.attached {
-            material.terms.metadata.remove(name);
-        }
-        material
-    }
-}
-
-/// The later fields of [`Material`].
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(default)]
-#[non_exhaustive]
-pub struct MaterialAdditions {
     /// Its lasting identity.
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub identity: Option<LastingId>,
     /// Where it came from. Absent for results, and if only the sender is known.
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub arrival: Option<Arrival>,
     /// For a slide of several files, the files and folders that it was made from.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub parts: Vec<String>,
     /// The earlier upload with which it has yet to be compared.
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub continues: Option<MaterialId>,
     /// The more complete slide that has taken its place.
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub completed_by: Option<MaterialId>,
     /// The earlier ids of a slide that was completed later, oldest first.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub predecessors: Vec<MaterialId>,
     /// Whether it has left the place where it arrived.
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_moved: bool,
     /// When a person of this cluster has moved it to where it is.
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub placed_at: Option<Timestamp>,
     /// The names in `metadata` whose values were set after the upload. They count as clinical data.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub attached: Vec<String>,
     /// Set if its file lies in a source. Its population is 0 until it is given replicas.
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub source: Option<crate::source::InSource>,
     /// Its own part of `legal_hold` and `keep_until`. Set only if a case or a space holds it too.
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub own_hold: Option<Hold>,
     /// In the list of the trash, the deletion that has put it there. Its id then leads to nothing.
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub deletion: Option<crate::DeletionId>,
 }
 
-/// The later fields of [`CreateMaterial`].
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(default)]
-#[non_exhaustive]
-pub struct CreateMaterialAdditions {
-    /// For a copy from another cluster, the original's identity. It gives no access to anything.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub identity: Option<LastingId>,
-    /// Instead of `key`, the file's path at the sender. With `space` it becomes the key, but replaces no other file.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schemars(length(min = 1, max = FILE_KEY_LEN_MAX), regex(pattern = FILE_KEY_PATTERN))]
-    pub path: Option<String>,
-    /// For a slide of several files, the files and folders at the top of its archive. They can be fetched beside its key.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    #[schemars(length(max = SLIDE_PARTS_MAX), inner(length(min = 1, max = NAME_LEN_MAX), regex(pattern = FILE_KEY_PATTERN)))]
-    pub parts: Vec<String>,
-    /// The caller's earlier upload of this file to the same place. Equal bytes return into it. Bytes that contain all of it
-    /// take its place, with its identity, notes, annotations and links. Any other id is ignored.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub continues: Option<MaterialId>,
+impl Material {
+    /// Returns the material with only the metadata that came with its upload.
+    pub fn without_attached(&self) -> Self {
+        let mut material = self.clone();
+        for name in std::mem::take(&mut material.attached) {
+            material.terms.metadata.remove(&name);
+        }
+        material
+    }
 }
 
 /// `POST /v1/materials`. The header `Idempotency-Key` makes a retry safe.
@@ -374,6 +340,21 @@ pub struct CreateMaterial {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(skip)]
     pub origin: Option<Origin>,
+    /// For a copy from another cluster, the original's identity. It gives no access to anything.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub identity: Option<LastingId>,
+    /// Instead of `key`, the file's path at the sender. With `space` it becomes the key, but replaces no other file.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = FILE_KEY_LEN_MAX), regex(pattern = FILE_KEY_PATTERN))]
+    pub path: Option<String>,
+    /// For a slide of several files, the files and folders at the top of its archive. They can be fetched beside its key.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = SLIDE_PARTS_MAX), inner(length(min = 1, max = NAME_LEN_MAX), regex(pattern = FILE_KEY_PATTERN)))]
+    pub parts: Vec<String>,
+    /// The caller's earlier upload of this file to the same place. Equal bytes return into it. Bytes that contain all of it
+    /// take its place, with its identity, notes, annotations and links. Any other id is ignored.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub continues: Option<MaterialId>,
 }
 
 /// `PATCH /v1/materials/{id}`. Omitted fields are unchanged.

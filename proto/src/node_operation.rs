@@ -1,8 +1,6 @@
 //! Administrative operations and their results: `POST /v1/nodes/{id}/{cordon|uncordon|drain|remove}` and `POST
 //! /v1/cluster/rebalance`.
 
-pub use crate::compat::node_operation::*;
-
 use crate::{
     MaterialId, NodeId, Timestamp,
     node::{Lifecycle, Scheduling},
@@ -126,6 +124,9 @@ pub struct NodeOperationResult {
     /// Why the operation would be rejected. Only set in a dry run.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub refusal: Option<String>,
+    /// Losses that materials will no longer survive, and nodes that a drain will wait for.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<String>,
 }
 
 /// The data that draining or removing a node would move or lose.

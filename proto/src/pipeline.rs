@@ -11,7 +11,6 @@ mod network_endpoint;
 mod sandbox_paths;
 mod space_limits;
 
-pub use crate::compat::pipeline::*;
 pub use built_in::{BUILT_IN, IHC, built_in_parameters};
 pub use environment::{ENVIRONMENT, EnvironmentFormat, Layer, SOURCE_HASH_LEN_MAX};
 pub use installation::{CheckPipeline, InstallPipeline, NewPipeline, PipelineCheck};

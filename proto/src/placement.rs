@@ -1,9 +1,6 @@
 //! Where replicas lie: the losses that materials survive, work that waits, and changes of the population.
 
-use crate::{
-    MaterialId, NodeId,
-    node_operation::{Amount, NodeOperationResult},
-};
+use crate::{MaterialId, NodeId, node_operation::Amount};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -133,18 +130,6 @@ pub struct NodeVerdict {
     pub has_replica: bool,
     /// The reason, in words.
     pub reason: String,
-}
-
-/// Result of an operation on a node.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
-#[schemars(rename = "Operated")]
-pub struct NodeOperationReport {
-    /// The operation and its effect on the node.
-    #[serde(flatten)]
-    pub result: NodeOperationResult,
-    /// Losses that materials will no longer survive, and nodes that a drain will wait for.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub warnings: Vec<String>,
 }
 
 /// `POST /v1/cluster/population`. Exactly one of `materials`, `space` and `all` selects the materials.

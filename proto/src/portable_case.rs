@@ -4,9 +4,6 @@ use crate::{CaseId, LastingId, TeamId, Timestamp, UserId, account::CaseState, wo
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// The entry of a description's metadata that holds the file's case.
-pub const CASE_ENTRY: &str = "microtome case";
-
 /// A case without its files and notes. Later versions may only add fields that have a default.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct PortableCase {

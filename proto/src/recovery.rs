@@ -10,11 +10,12 @@ use serde::{Deserialize, Serialize};
 use std::ops::Not;
 
 mod as_upload;
+mod stored_description;
 mod versioned_description;
 
-pub use versioned_description::{
-    DescriptionExchange, DescriptionPart, LINEAGE_ENTRY, PartVersions, SIGNATURE_ENTRY, VersionedDescription,
-};
+use stored_description::StoredDescription;
+pub use stored_description::{EmbeddedEntries, LINEAGE_ENTRY};
+pub use versioned_description::{DescriptionExchange, DescriptionPart, PartVersions, VersionedDescription};
 
 /// Maximum materials listed or recovered by one request.
 pub const RECOVERY_PAGE_MAX: usize = 250;
@@ -24,6 +25,7 @@ pub const DESCRIPTIONS_MAX: usize = 256;
 
 /// Metadata stored with each replica, from which the material's record can be rebuilt.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(from = "StoredDescription", into = "StoredDescription")]
 pub struct MaterialDescription {
     /// Its name.
     pub name: String,
@@ -34,17 +36,15 @@ pub struct MaterialDescription {
     /// Desired number of replicas.
     pub population: u32,
     /// The owner, unless it is an administrator.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub owner: Option<Owner>,
     /// Space, key, case, expiry and metadata.
-    #[serde(default)]
     pub terms: StorageOptions,
     /// The run that created it.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub origin: Option<Origin>,
     /// The pipeline whose package it is.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub package_of: Option<PipelineId>,
+    /// What coordinators keep in it for themselves.
+    pub embedded: EmbeddedEntries,
 }
 
 impl MaterialDescription {
@@ -65,12 +65,12 @@ fn fingerprint(description: &impl Serialize) -> String {
 
 /// A replica whose material is missing from the cluster state.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct UnknownCopy<D = MaterialDescription> {
+pub struct UnknownCopy {
     /// The replica.
     pub held: InventoryEntry,
     /// The material's description. If `held` has no fingerprint, this has only what older versions stored: name, media
     /// type, owner and the replica's creation time.
-    pub description: D,
+    pub description: VersionedDescription,
     /// Whether it is an upload part that was never concatenated.
     #[serde(default, skip_serializing_if = "Not::not")]
     pub is_part: bool,
@@ -85,23 +85,17 @@ pub struct PageAfter {
 }
 
 /// A page of a node's unknown replicas, sorted by material id.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct UnknownCopies<D = MaterialDescription> {
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct UnknownCopies {
     /// At most [`RECOVERY_PAGE_MAX`].
-    pub copies: Vec<UnknownCopy<D>>,
+    pub copies: Vec<UnknownCopy>,
     /// Whether this is the last page.
     pub last: bool,
 }
 
-impl Default for UnknownCopies {
-    fn default() -> Self {
-        Self { copies: Vec::new(), last: false }
-    }
-}
-
 /// A material to recover or list, with all its replicas.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct FoundMaterial<D = MaterialDescription> {
+pub struct FoundMaterial {
     /// Its id.
     pub material: MaterialId,
     /// Size in bytes.
@@ -109,7 +103,7 @@ pub struct FoundMaterial<D = MaterialDescription> {
     /// Its BLAKE3.
     pub blake3: String,
     /// The stored description.
-    pub description: D,
+    pub description: VersionedDescription,
     /// Node and generation of each replica.
     pub copies: Vec<(NodeId, Generation)>,
 }
@@ -195,6 +189,7 @@ mod tests {
             terms: StorageOptions::default(),
             origin: None,
             package_of: None,
+            embedded: EmbeddedEntries::default(),
         };
         let renamed = MaterialDescription { name: "b.svs".to_owned(), ..first.clone() };
         let more = MaterialDescription { population: 3, ..first.clone() };

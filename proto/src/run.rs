@@ -1,7 +1,5 @@
 //! Runs: executions of a pipeline on the node that holds the inputs.
 
-pub use crate::compat::run::*;
-
 use crate::limits::{
     FILE_KEY_LEN_MAX, NAME_LEN_MAX, NAME_PATTERN, NOTIFY_MAX, PRIORITY_MAX, RUN_INPUTS_MAX, RUN_PARTS_MAX,
 };

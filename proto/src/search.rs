@@ -2,12 +2,15 @@
 
 use crate::{
     CaseId, TeamId, Timestamp,
-    account::{Case, CaseState},
+    account::{Case, CaseState, FoundUser},
+    intake::SlideIntake,
     limits::{NAME_LEN_MAX, PAGE_ITEMS_MAX},
     material::Material,
+    worklist::{CasePriority, CaseProgress},
 };
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 
 /// The list that a material belongs in.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -116,9 +119,9 @@ pub struct SearchPage<T> {
 
 /// A material in search results.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
-pub struct FoundMaterial<M = Material> {
+pub struct FoundMaterial {
     /// The material.
-    pub material: M,
+    pub material: Material,
     /// The name of its case.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub case_name: Option<String>,
@@ -128,9 +131,9 @@ pub struct FoundMaterial<M = Material> {
 
 /// A case in search results.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
-pub struct FoundCase<C = Case, M = Material> {
+pub struct FoundCase {
     /// The case.
-    pub case: C,
+    pub case: Case,
     /// How far the work on it is.
     pub state: CaseState,
     /// The name of its creator.
@@ -142,5 +145,31 @@ pub struct FoundCase<C = Case, M = Material> {
     /// Number of slides.
     pub slide_count: u64,
     /// Its first 12 slides by name.
-    pub slides: Vec<FoundMaterial<M>>,
+    pub slides: Vec<FoundMaterial>,
+    /// Who is to read it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub assignee: Option<FoundUser>,
+    /// How soon.
+    #[serde(default)]
+    pub priority: CasePriority,
+    /// Whether it has notes.
+    #[serde(default)]
+    pub has_notes: bool,
+    /// The number of slides with which it is complete.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub expected_slides: Option<u32>,
+    /// Whether they have arrived.
+    #[serde(default)]
+    pub complete: bool,
+    /// The verdicts and numbers of the listed slides.
+    #[serde(default)]
+    pub intake: BTreeMap<String, SlideIntake>,
+    /// How far the caller is with it.
+    #[serde(default)]
+    #[schemars(skip_serializing_if = "crate::optional_in_schema")]
+    pub progress: CaseProgress,
+    /// Whether the caller may change its description.
+    #[serde(default)]
+    #[schemars(skip_serializing_if = "crate::optional_in_schema")]
+    pub may_describe: bool,
 }

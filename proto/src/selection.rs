@@ -1,6 +1,6 @@
 //! Selections, which say which files are meant.
 
-use crate::{BatchId, CaseId, MaterialId, columns::ColumnDescription, intake::DefectKind, material::FullMaterial};
+use crate::{BatchId, CaseId, MaterialId, columns::ColumnDescription, intake::DefectKind, material::Material};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -185,7 +185,7 @@ pub struct SelectionPage {
 #[non_exhaustive]
 pub struct SelectionRow {
     /// The file.
-    pub material: FullMaterial,
+    pub material: Material,
     /// Its values by column, without empty ones.
     pub cells: BTreeMap<String, String>,
     /// With `described`: whether the caller may change it and its attributes.
@@ -198,17 +198,7 @@ pub struct SelectionRow {
 
 impl SelectionRow {
     /// Each argument is the field of its name.
-    pub const fn new(material: FullMaterial, cells: BTreeMap<String, String>) -> Self {
+    pub const fn new(material: Material, cells: BTreeMap<String, String>) -> Self {
         Self { material, cells, may_change: None, defects: Vec::new() }
     }
-}
-
-/// The later fields of a page of found materials.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(default)]
-#[non_exhaustive]
-pub struct SearchAdditions {
-    /// What the selection has left out, or could not compare. Absent without a selection.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub notes: Option<Vec<String>>,
 }

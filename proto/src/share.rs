@@ -59,15 +59,8 @@ pub struct CreateShare {
     /// Creates an S3 key pair instead of a link. The target must be a space, or all spaces.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub s3: Option<S3Access>,
-}
-
-/// The later fields of [`CreateShare`].
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(default)]
-#[non_exhaustive]
-pub struct CreateShareAdditions {
     /// Also gives out attached attributes: a key pair in headers, and a link at `FILE.attributes.json`.
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub attributes: bool,
 }
 

@@ -91,6 +91,9 @@ pub struct SiteReport {
     /// The time of the source's restore, if the target has nothing left to protect from it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub accepted_restore: Option<Timestamp>,
+    /// What was wrong in the last round, in words.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub finding: Option<String>,
 }
 
 /// What a cluster knows about a replication to or from another one.
@@ -109,17 +112,7 @@ pub struct Site {
     /// The time of the source's last restore that the target has accepted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub accepted_restore: Option<Timestamp>,
-}
-
-/// A replication with all its fields.
-pub type FullSite = crate::Extended<Site, SiteAdditions>;
-
-/// The later fields of [`Site`] and [`SiteReport`].
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(default)]
-#[non_exhaustive]
-pub struct SiteAdditions {
     /// What was wrong in the last round, in words.
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub finding: Option<String>,
 }

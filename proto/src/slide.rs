@@ -143,6 +143,15 @@ pub struct SlideDescription {
     /// Sentences about values in the file that are ignored.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<String>,
+    /// With `holes=true`, where the file lacks tiles at its tissue: x, y, width and height in pixels of level 0.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub holes: Vec<[u64; 4]>,
+    /// The pixel size in µm that a person has given. `mpp_x` and `mpp_y` then have it too.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub corrected_mpp: Option<f64>,
+    /// With `calibration=true`, what analyses start from.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub calibration: Option<SlideCalibration>,
 }
 
 /// One of several images in a file, such as a scanned region.
@@ -180,23 +189,4 @@ pub struct SlideChannel {
     pub min: u16,
     /// The value that has the full colour.
     pub max: u16,
-}
-
-/// A [`SlideDescription`] with its later fields.
-pub type FullSlideDescription = crate::Extended<SlideDescription, SlideAdditions>;
-
-/// The later fields of a [`SlideDescription`].
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
-#[serde(default)]
-#[non_exhaustive]
-pub struct SlideAdditions {
-    /// With `holes=true`, where the file lacks tiles at its tissue: x, y, width and height in pixels of level 0.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub holes: Vec<[u64; 4]>,
-    /// The pixel size in µm that a person has given. `mpp_x` and `mpp_y` then have it too.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub corrected_mpp: Option<f64>,
-    /// With `calibration=true`, what analyses start from.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub calibration: Option<SlideCalibration>,
 }

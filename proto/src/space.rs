@@ -1,9 +1,7 @@
 //! Spaces: shared collections of files with access control.
 
-pub use crate::compat::space::*;
-
 use crate::{
-    Extended, MaterialId, TeamId, Timestamp, UserId,
+    MaterialId, TeamId, Timestamp, UserId,
     ids::ID_LEN_MAX,
     limits::{
         FILE_KEY_LEN_MAX, FORMER_ADDRESS_LEN_MAX, FORMER_ADDRESS_PATTERN, FORMER_ADDRESSES_MAX, LIFE_S_MAX, NOTIFY_MAX,
@@ -124,16 +122,6 @@ pub struct Space {
     pub materials: u64,
     /// Their bytes, each counted once.
     pub bytes: u64,
-}
-
-/// A space with all its fields.
-pub type FullSpace = Extended<Space, SpaceAdditions>;
-
-/// The later fields of [`Space`].
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(default)]
-#[non_exhaustive]
-pub struct SpaceAdditions {
     /// Set if the space itself is held.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub hold: Option<crate::hold::Hold>,
@@ -143,19 +131,6 @@ pub struct SpaceAdditions {
     /// The names of its members, for those who are shown the members. A deleted user or team has none.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub member_names: BTreeMap<Member, String>,
-}
-
-/// A change of any of a space's settings.
-pub type FullPatchSpace = Extended<PatchSpace, PatchSpaceAdditions>;
-
-/// The later fields of [`PatchSpace`]. Even `PUT` keeps those that it omits.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(default)]
-#[non_exhaustive]
-pub struct PatchSpaceAdditions {
-    /// Whether its deleted and overwritten files bypass the trash.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub skips_trash: Option<bool>,
 }
 
 /// Access, quota and expiry settings of a space.
@@ -238,6 +213,9 @@ pub struct PatchSpace {
     /// Limits for the space's own pipelines. Null forbids them.
     #[serde(deserialize_with = "deserialize_present", skip_serializing_if = "Option::is_none")]
     pub pipelines: Option<Option<PipelineLimits>>,
+    /// Whether its deleted and overwritten files bypass the trash. Even `PUT` keeps this if it is omitted.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub skips_trash: Option<bool>,
 }
 
 impl PatchSpace {

@@ -3,8 +3,6 @@
 //! A server with a certificate accepts plain HTTP and TLS on the same port, so any of its URLs can be converted with
 //! [`to_https`].
 
-pub use crate::compat::tls::*;
-
 use std::{borrow::Cow, fmt, path::PathBuf, str::FromStr};
 
 const PLAIN: &str = "http://";

@@ -1,12 +1,12 @@
 //! Who reads which case, how urgently, and how far they are.
 
 use crate::{
-    Extended, MaterialId, TeamId,
-    account::{Case, Confidential, FoundUser, FullCase},
-    intake::{FullSlideIntake, SlideIntake, Verdict},
+    MaterialId, TeamId,
+    account::{Confidential, FoundUser},
+    intake::{SlideIntake, Verdict},
     limits::NAME_LEN_MAX,
-    material::{FullMaterial, Material, deserialize_present},
-    search::{FoundCase, FoundMaterial, SearchPage},
+    material::deserialize_present,
+    search::{FoundMaterial, SearchPage},
 };
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -71,33 +71,6 @@ pub struct WorklistQuery {
     pub sort: Option<CaseOrder>,
 }
 
-/// A case in search results.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
-#[schemars(rename = "FoundCase")]
-pub struct WorklistCase<C = Case, M = Material, I = SlideIntake> {
-    /// The case and its slides.
-    #[serde(flatten)]
-    pub found: FoundCase<C, M>,
-    /// Who is to read it.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub assignee: Option<FoundUser>,
-    /// How soon.
-    #[serde(default)]
-    pub priority: CasePriority,
-    /// Whether it has notes.
-    #[serde(default)]
-    pub has_notes: bool,
-    /// The number of slides with which it is complete.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub expected_slides: Option<u32>,
-    /// Whether they have arrived.
-    #[serde(default)]
-    pub complete: bool,
-    /// The verdicts and numbers of the listed slides.
-    #[serde(default = "BTreeMap::<String, I>::new")]
-    pub intake: BTreeMap<String, I>,
-}
-
 /// A further parameter of `GET /v1/search/materials`.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct VerdictQuery {
@@ -109,10 +82,10 @@ pub struct VerdictQuery {
 /// One page of found materials.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "FoundMaterialPage")]
-pub struct MaterialsWithProgress<M = Material, I = SlideIntake> {
+pub struct MaterialsWithProgress {
     /// The page.
     #[serde(flatten)]
-    pub page: SearchPage<FoundMaterial<M>>,
+    pub page: SearchPage<FoundMaterial>,
     /// Those that the caller has marked as seen.
     #[serde(default)]
     pub seen: Vec<MaterialId>,
@@ -120,8 +93,11 @@ pub struct MaterialsWithProgress<M = Material, I = SlideIntake> {
     #[serde(default)]
     pub annotated: Vec<MaterialId>,
     /// The verdicts and numbers, by id.
-    #[serde(default = "BTreeMap::<String, I>::new")]
-    pub intake: BTreeMap<String, I>,
+    #[serde(default)]
+    pub intake: BTreeMap<String, SlideIntake>,
+    /// What the selection has left out, or could not compare. Absent without a selection.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub notes: Option<Vec<String>>,
 }
 
 /// The parameters of `GET /v1/me/colleagues`.
@@ -141,20 +117,6 @@ pub struct Colleague {
     pub user: FoundUser,
     /// Those of their teams that the caller can see.
     pub teams: Vec<TeamId>,
-}
-
-/// A [`WorklistCase`] with its later fields.
-pub type FullWorklistCase = Extended<WorklistCase<FullCase, FullMaterial, FullSlideIntake>, WorklistCaseAdditions>;
-
-/// The later fields of [`WorklistCase`].
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
-#[serde(default)]
-pub struct WorklistCaseAdditions {
-    /// How far the caller is with it.
-    pub progress: CaseProgress,
-    /// Whether the caller may change its description.
-    pub may_describe: bool,
 }
 
 /// What has arrived of a case, and what is left to do before it is finished.

@@ -19,7 +19,6 @@
 mod archive;
 mod channels;
 mod codec;
-mod compat;
 mod decoded_piece_cache;
 pub mod deep_zoom;
 pub mod dicom;

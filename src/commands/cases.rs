@@ -10,7 +10,7 @@ use crate::{
     commands::{
         Context,
         arguments::lifetime::{self, Lifetime},
-        intake::{announcement, note_mismatches, warn_of_free_number},
+        intake::{note_mismatches, warn_of_free_number},
         materials::{daily_verbs, find, move_and_trash::describe_hold},
     },
     terminal::{name_of, pluralise, time},
@@ -161,6 +161,7 @@ pub(crate) async fn run(context: &Context, command: CasesCommand) -> anyhow::Res
                 description,
                 expires_in_s: lifetime::confirmed(context, expires_in)?.map(|time| time.as_secs()),
                 idle_expires_in_s: lifetime::confirmed(context, idle_expires_in)?.map(|time| time.as_secs()),
+                identity: None,
             };
             print_case(context, &client.create_case(&request).await?, Vec::new()).await
         }
@@ -278,9 +279,9 @@ async fn checked_files(context: &Context, case: &CaseId) -> anyhow::Result<Vec<M
 }
 
 async fn show(context: &Context, case: &str) -> anyhow::Result<()> {
-    let case = context.client.case_extended(&names::case(context, case).await?).await?;
+    let case = context.client.case(&names::case(context, case).await?).await?;
     checked_files(context, &case.id).await?;
-    let AnnouncedCase { missing, announced, .. } = announcement(context, &case.id).await?;
+    let AnnouncedCase { missing, announced, .. } = context.client.announcement(&case.id).await?;
     let patient = announced.and_then(|announced| announced.patient_id);
     if context.terminal.json {
         let mut document = serde_json::to_value(&case)?;
@@ -296,11 +297,11 @@ async fn show(context: &Context, case: &str) -> anyhow::Result<()> {
     let worklist = async { Ok(context.client.worklist(&search, &WorklistQuery::default()).await?.items) };
     let mut details = Vec::from_iter(patient.map(|patient| ("patient", patient)));
     if let Some(work) = names::attempt(worklist).await.first() {
-        details.push(("state", state_in_words(work.found.state)));
+        details.push(("state", state_in_words(work.state)));
         details.push(("assignee", work.assignee.as_ref().map_or("nobody", |user| &user.name).to_owned()));
         details.push(("priority", name_of(&work.priority)));
     }
-    details.extend(case.added.hold.as_ref().and_then(describe_hold).map(|hold| ("hold", hold)));
+    details.extend(case.hold.as_ref().and_then(describe_hold).map(|hold| ("hold", hold)));
     for slide in missing {
         let pieces: Vec<_> = [slide.part, slide.block, slide.stain].into_iter().flatten().collect();
         details.push(("missing", format!("{} {}", slide.barcode, pieces.join(" "))));

@@ -144,7 +144,7 @@ pub(crate) fn note_way_back(id: &DeletionId) {
 
 /// Says which files the caller's uploads have overwritten since `start`, if the trash keeps them.
 pub(crate) async fn note_overwritten(context: &Context, start: Timestamp) {
-    // The upload has succeeded, whatever an earlier version or a token for uploads is told here.
+    // The upload has succeeded, whatever a token for uploads is told here.
     let Ok(newest) = context.client.deletions(&PageQuery { limit: Some(8), cursor: None }).await else { return };
     for deletion in newest.items {
         if deletion.is_own && deletion.kind == DeletionKind::Overwritten && deletion.at >= start {

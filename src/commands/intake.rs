@@ -10,10 +10,9 @@ use crate::{
 };
 use clap::Args;
 use microtome_proto::{
-    CaseId, Code, Extended, Timestamp,
+    CaseId, Timestamp,
     account::{Case, Confidential},
-    announcement::AnnouncedCase,
-    consultation::{CreateConsultation, CreateConsultationAdditions},
+    consultation::CreateConsultation,
     intake::{Mismatch, MismatchQuery, SLIDES_MAX},
     material::Material,
     redaction::Redaction,
@@ -74,12 +73,11 @@ pub(crate) async fn consult(context: &Context, options: ConsultArgs) -> anyhow::
         passcode,
         downloads,
         annotates: annotate,
+        question,
+        comments: show_comments,
     };
-    let mut new = Extended::new(new, CreateConsultationAdditions::default());
-    new.added.question = question;
-    new.added.comments = show_comments;
-    let created = context.client.create_full_consultation(&names::case(context, &case).await?, &new).await?;
-    let wanted_end = Timestamp::now().plus_millis(new.base.expires_in_s * 1_000);
+    let created = context.client.create_consultation(&names::case(context, &case).await?, &new).await?;
+    let wanted_end = Timestamp::now().plus_millis(new.expires_in_s * 1_000);
     if created.expires_at.plus_millis(CLOCK_TOLERANCE_MS) < wanted_end {
         note(&format!(
             "this link ends early, at {}, when your token expires: for a longer time, log in",
@@ -90,14 +88,6 @@ pub(crate) async fn consult(context: &Context, options: ConsultArgs) -> anyhow::
         return context.terminal.document(&created);
     }
     context.terminal.line(&context.client.page_url_for_others(&created.path.0).await)
-}
-
-/// Returns what was announced for a case. A server of an earlier version knows nothing.
-pub(crate) async fn announcement(context: &Context, case: &CaseId) -> anyhow::Result<AnnouncedCase> {
-    match context.client.announcement(case).await {
-        Err(error) if error.code() == Some(Code::NotFound) => Ok(AnnouncedCase::new(case.clone())),
-        announced => Ok(announced?),
-    }
 }
 
 /// Call it after a case has lost its number.

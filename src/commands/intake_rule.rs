@@ -9,10 +9,7 @@ use clap::Args;
 use comfy_table::Cell;
 use microtome_proto::{
     TeamId,
-    intake::{
-        BarcodeExample, FullIntakeRule, FullPlannedFiling, IntakeRule, IntakeSource, NEEDS_A_CASE, NameExample,
-        SLIDES_MAX,
-    },
+    intake::{BarcodeExample, IntakeRule, IntakeSource, NEEDS_A_CASE, NameExample, PlannedFiling, SLIDES_MAX},
 };
 use std::collections::BTreeSet;
 
@@ -73,26 +70,29 @@ pub(crate) struct IntakeArgs {
 }
 
 impl IntakeArgs {
-    fn change(self, rule: &mut FullIntakeRule) {
+    fn change(self, rule: &mut IntakeRule) {
         if self.clear {
-            rule.base = IntakeRule::default();
-            rule.added.barcodes.iter_mut().for_each(Vec::clear);
-            rule.added.ignored_sources.iter_mut().for_each(Vec::clear);
+            rule.examples.clear();
+            rule.from_members = false;
+            rule.spaces.clear();
+            rule.notify.clear();
+            rule.barcodes.iter_mut().for_each(Vec::clear);
+            rule.ignored_sources.iter_mut().for_each(Vec::clear);
             // The server keeps a field that is left out.
-            if rule.added.from_administrators.is_some() {
-                rule.added.from_administrators = Some(false);
+            if rule.from_administrators.is_some() {
+                rule.from_administrators = Some(false);
             }
         }
         let is_first_example =
-            self.accession.is_some() && rule.examples.is_empty() && rule.added.barcodes.iter().all(Vec::is_empty);
-        rule.added.from_administrators = self.from_administrators.or(rule.added.from_administrators);
+            self.accession.is_some() && rule.examples.is_empty() && rule.barcodes.iter().all(Vec::is_empty);
+        rule.from_administrators = self.from_administrators.or(rule.from_administrators);
         rule.from_members = self.from_members.unwrap_or(rule.from_members || is_first_example);
         let accession = self.accession.unwrap_or_default();
         if let Some(text) = self.barcode {
             let mut barcode = BarcodeExample::default();
             barcode.text = text;
             barcode.accession.clone_from(&accession);
-            add_new(rule.added.barcodes.get_or_insert_default(), [barcode]);
+            add_new(rule.barcodes.get_or_insert_default(), [barcode]);
         }
         if let Some(text) = self.example {
             add_new(
@@ -101,9 +101,9 @@ impl IntakeArgs {
             );
         }
         if !self.ignore.is_empty() {
-            add_new(rule.added.ignored_sources.get_or_insert_default(), self.ignore);
+            add_new(rule.ignored_sources.get_or_insert_default(), self.ignore);
         }
-        if let Some(ignored) = &mut rule.added.ignored_sources {
+        if let Some(ignored) = &mut rule.ignored_sources {
             ignored.retain(|source| !self.read.contains(source));
         }
         add_new(&mut rule.spaces, self.space);
@@ -115,14 +115,14 @@ pub(crate) async fn run(context: &Context, options: IntakeArgs) -> anyhow::Resul
     let IntakeArgs { file, dry_run, .. } = options;
     let client = &context.client;
     let team = names::team(context, &options.team).await?;
-    let before = client.intake_rule_extended(&team).await?;
+    let before = client.intake_rule(&team).await?;
     let mut rule = before.clone();
     options.change(&mut rule);
-    let mut planned = client.preview_intake_rule_extended(&team, &rule).await?;
+    let mut planned = client.preview_intake_rule(&team, &rule).await?;
     if rule != before && !dry_run {
-        client.set_intake_rule_extended(&team, &rule).await?;
+        client.set_intake_rule(&team, &rule).await?;
     }
-    let may_have_more = planned.iter().filter(|slide| slide.added.moves).count() >= SLIDES_MAX;
+    let may_have_more = planned.iter().filter(|slide| slide.moves).count() >= SLIDES_MAX;
     let outcome = if file { file_all(context, &team, &mut planned).await } else { Ok(()) };
     if context.terminal.json {
         context.terminal.document(&serde_json::json!({ "rule": rule, "slides": planned }))?;
@@ -144,15 +144,14 @@ pub(crate) async fn run(context: &Context, options: IntakeArgs) -> anyhow::Resul
 }
 
 /// Replaces each plan with what the rule has really done.
-async fn file_all(context: &Context, team: &TeamId, planned: &mut [FullPlannedFiling]) -> anyhow::Result<()> {
-    let is_from_old_server =
-        |slide: &FullPlannedFiling| !slide.is_filed && slide.accession.is_some() && !slide.added.moves;
+async fn file_all(context: &Context, team: &TeamId, planned: &mut [PlannedFiling]) -> anyhow::Result<()> {
+    let is_from_old_server = |slide: &PlannedFiling| !slide.is_filed && slide.accession.is_some() && !slide.moves;
     anyhow::ensure!(!planned.iter().any(is_from_old_server), "nothing was filed: upgrade the coordinators first");
     let mut outcomes = context.transfers().outcome_counter();
     let mut count = 0;
     // The oldest first, as they have arrived.
-    for slide in planned.iter_mut().rev().filter(|slide| slide.added.moves) {
-        slide.added.moves = false;
+    for slide in planned.iter_mut().rev().filter(|slide| slide.moves) {
+        slide.moves = false;
         let filed = context.client.apply_intake_rule(team, &slide.material).await.map(|done| *slide = done);
         outcomes.count(&slide.name, filed.with_context(|| format!("{} was not filed", slide.name)))?;
         count += 1;
@@ -163,31 +162,28 @@ async fn file_all(context: &Context, team: &TeamId, planned: &mut [FullPlannedFi
     outcomes.finish(count, "filed")
 }
 
-fn print_rule(context: &Context, rule: &FullIntakeRule) -> anyhow::Result<()> {
+fn print_rule(context: &Context, rule: &IntakeRule) -> anyhow::Result<()> {
     let names = rule.examples.iter().map(|it| format!("{} in {}", it.accession, it.text));
-    let barcodes =
-        rule.added.barcodes.iter().flatten().map(|it| format!("{} in the barcode {}", it.accession, it.text));
+    let barcodes = rule.barcodes.iter().flatten().map(|it| format!("{} in the barcode {}", it.accession, it.text));
     let mut pairs = vec![
         ("examples", names.chain(barcodes).collect::<Vec<_>>().join(", ")),
         ("spaces", rule.spaces.join(", ")),
         ("from members", rule.from_members.to_string()),
-        ("from administrators", rule.added.from_administrators.unwrap_or_default().to_string()),
+        ("from administrators", rule.from_administrators.unwrap_or_default().to_string()),
     ];
-    pairs.extend(
-        rule.added.ignored_sources.iter().flatten().map(|source| ("ignores", format!("{source:?}").to_lowercase())),
-    );
+    pairs.extend(rule.ignored_sources.iter().flatten().map(|source| ("ignores", format!("{source:?}").to_lowercase())));
     context.terminal.pairs(&pairs)
 }
 
-fn print_slides(context: &Context, planned: &[FullPlannedFiling], when: &str) -> anyhow::Result<()> {
+fn print_slides(context: &Context, planned: &[PlannedFiling], when: &str) -> anyhow::Result<()> {
     let rows = planned.iter().map(|slide| {
-        let doubt = slide.added.doubt.as_deref().unwrap_or_default();
+        let doubt = slide.doubt.as_deref().unwrap_or_default();
         let remark = if slide.is_filed { format!("stays: {doubt}") } else { doubt.to_owned() };
         vec![Cell::new(&slide.name), Cell::new(slide.accession.as_deref().unwrap_or(NEEDS_A_CASE)), Cell::new(remark)]
     });
     context.terminal.table(&["SLIDE", "BY THE RULE", "NOTE"], rows.collect(), &[])?;
     let (filed, doubted): (Vec<_>, Vec<_>) =
-        planned.iter().filter(|slide| slide.added.moves).partition(|slide| slide.accession.is_some());
+        planned.iter().filter(|slide| slide.moves).partition(|slide| slide.accession.is_some());
     let cases: BTreeSet<_> = filed.iter().filter(|slide| slide.creates_case).map(|slide| &slide.accession).collect();
     context.terminal.line(&format!(
         "{when}: new cases {}, filed slides {}, moved to '{NEEDS_A_CASE}' {}",

@@ -8,7 +8,7 @@ use comfy_table::Cell;
 use microtome_client::transfer::failure::{NotFound, WrongUsage};
 use microtome_proto::{
     MaterialId, ScheduleId,
-    batch::{CreateBatch, CreateSchedule, FullCreateBatch, FullSchedule, Missed, Overlap, PatchSchedule},
+    batch::{CreateBatch, CreateSchedule, Missed, Overlap, PatchSchedule, Schedule},
 };
 
 #[derive(Debug, Subcommand)]
@@ -115,7 +115,7 @@ pub(crate) async fn run(context: &Context, command: SchedulesCommand) -> anyhow:
             return context.terminal.done(&format!("deleted {schedule}"));
         }
         SchedulesCommand::Add(add) => {
-            return show(context, &client.create_schedule_extended(&build_request(context, *add).await?).await?);
+            return show(context, &client.create_schedule(&build_request(context, *add).await?).await?);
         }
         SchedulesCommand::Run { schedule } => client.run_schedule(&names::schedule(context, &schedule).await?).await?,
         SchedulesCommand::Disable { schedule } => {
@@ -129,11 +129,11 @@ pub(crate) async fn run(context: &Context, command: SchedulesCommand) -> anyhow:
 }
 
 async fn show_by_id(context: &Context, id: &ScheduleId) -> anyhow::Result<()> {
-    let found = context.client.schedules_extended().await?.items.into_iter().find(|one| one.id == *id);
+    let found = context.client.schedules().await?.items.into_iter().find(|one| one.id == *id);
     show(context, &found.ok_or_else(|| NotFound(format!("there is no schedule {id}")))?)
 }
 
-async fn build_request(context: &Context, add: AddScheduleArgs) -> anyhow::Result<CreateSchedule<FullCreateBatch>> {
+async fn build_request(context: &Context, add: AddScheduleArgs) -> anyhow::Result<CreateSchedule> {
     // A pipeline may have no inputs and fetch its own data.
     let has_no_inputs = add.ids.is_empty() && add.space.is_none() && add.filter.is_none();
     if has_no_inputs {
@@ -172,8 +172,9 @@ async fn build_request(context: &Context, add: AddScheduleArgs) -> anyhow::Resul
             notify_failures_only: add.failures_only,
             together: add.together || has_no_inputs,
             to,
-        }
-        .with_filter(add.filter),
+            filter: add.filter,
+            memory_mb: None,
+        },
         overlap: add.overlap.into(),
         missed: if add.make_up { Missed::Once } else { Missed::Skip },
     })
@@ -193,7 +194,7 @@ async fn earlier_schedule(context: &Context, when: &str) -> anyhow::Result<Optio
 }
 
 /// Formats the trigger.
-fn trigger(schedule: &FullSchedule) -> String {
+fn trigger(schedule: &Schedule) -> String {
     match (&schedule.after, schedule.on_arrival) {
         (Some(other), _) => format!("after {other}"),
         (None, true) => ARRIVAL.to_owned(),
@@ -202,9 +203,9 @@ fn trigger(schedule: &FullSchedule) -> String {
     }
 }
 
-fn next(schedule: &FullSchedule) -> String {
+fn next(schedule: &Schedule) -> String {
     match schedule.next_at {
-        _ if schedule.added.stopped.is_some() => "stopped".to_owned(),
+        _ if schedule.stopped.is_some() => "stopped".to_owned(),
         Some(at) => time(at),
         None if schedule.enabled && schedule.cron.is_empty() => "when triggered".to_owned(),
         None if schedule.enabled => "never again".to_owned(),
@@ -212,7 +213,7 @@ fn next(schedule: &FullSchedule) -> String {
     }
 }
 
-fn show(context: &Context, schedule: &FullSchedule) -> anyhow::Result<()> {
+fn show(context: &Context, schedule: &Schedule) -> anyhow::Result<()> {
     if context.terminal.json {
         return context.terminal.document(schedule);
     }
@@ -224,15 +225,15 @@ fn show(context: &Context, schedule: &FullSchedule) -> anyhow::Result<()> {
         ("next", next(schedule)),
         ("while busy", name_of(&schedule.overlap)),
     ];
-    pairs.extend(schedule.batch.added.filter.clone().map(|filter| ("filter", filter)));
+    pairs.extend(schedule.batch.filter.clone().map(|filter| ("filter", filter)));
     pairs.extend(schedule.last_batch.as_ref().map(|batch| ("last batch", batch.to_string())));
     pairs.extend(schedule.reason.as_ref().map(|reason| ("last time", format!("nothing was started: {reason}"))));
-    pairs.extend(schedule.added.stopped.clone().map(|reason| ("stopped by", reason)));
+    pairs.extend(schedule.stopped.clone().map(|reason| ("stopped by", reason)));
     context.terminal.pairs(&pairs)
 }
 
 async fn list(context: &Context) -> anyhow::Result<()> {
-    let schedules = context.client.schedules_extended().await?.items;
+    let schedules = context.client.schedules().await?.items;
     if context.terminal.json {
         return context.terminal.document(&schedules);
     }
@@ -240,7 +241,7 @@ async fn list(context: &Context) -> anyhow::Result<()> {
         note("no schedules yet: create one with 'microtome schedules add \"30 2 * * *\" tissue --space NAME'");
         return Ok(());
     }
-    let row = |schedule: &FullSchedule| {
+    let row = |schedule: &Schedule| {
         vec![
             Cell::new(&schedule.id),
             Cell::new(&schedule.name),
@@ -253,7 +254,7 @@ async fn list(context: &Context) -> anyhow::Result<()> {
     let header = ["ID", "NAME", "PIPELINE", "WHEN", "NEXT", "LAST BATCH"];
     context.terminal.table(&header, schedules.iter().map(row).collect(), &[])?;
     for schedule in &schedules {
-        if let Some(reason) = &schedule.added.stopped {
+        if let Some(reason) = &schedule.stopped {
             note(&format!("the schedule '{}' ({}) has stopped: {reason}", schedule.name, schedule.id));
         }
     }

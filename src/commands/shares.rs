@@ -11,7 +11,7 @@ use microtome_proto::{
     Code, ShareId,
     material::Content,
     redaction::Redaction,
-    share::{CreateShare, CreateShareAdditions, CreatedShare, S3Access, Share, ShareTarget, bucket_name},
+    share::{CreateShare, CreatedShare, S3Access, Share, ShareTarget, bucket_name},
 };
 use std::time::Duration;
 
@@ -93,8 +93,9 @@ async fn create(
     let (case, target) = (names::optional(context, case.as_deref(), names::case).await?, target.unwrap_or_default());
     let by_id = target.parse().map(ShareTarget::Material).or_else(|_| target.parse().map(ShareTarget::Case)).ok();
     let create = async |target| {
-        let request = CreateShare { target, expires_in_s: lifetime.as_secs(), label: label.clone(), hide, s3: None };
-        context.client.create_share_extended(&request, &additions(attributes)).await
+        let request =
+            CreateShare { target, expires_in_s: lifetime.as_secs(), label: label.clone(), hide, s3: None, attributes };
+        context.client.create_share(&request).await
     };
     let space = ShareTarget::Space(target.clone());
     let created = match by_id {
@@ -141,20 +142,14 @@ async fn create(
     Ok(())
 }
 
-fn additions(attributes: bool) -> CreateShareAdditions {
-    let mut added = CreateShareAdditions::default();
-    added.attributes = attributes;
-    added
-}
-
 async fn create_s3_key(
     context: &Context,
     S3KeyArgs { space, write, lifetime, label, hide, attributes }: S3KeyArgs,
 ) -> anyhow::Result<()> {
     let target = space.map_or(ShareTarget::AllSpaces, ShareTarget::Space);
     let s3 = Some(if write { S3Access::Write } else { S3Access::Read });
-    let request = CreateShare { target, expires_in_s: lifetime.as_secs(), label, hide, s3 };
-    let created = context.client.create_share_extended(&request, &additions(attributes)).await?;
+    let request = CreateShare { target, expires_in_s: lifetime.as_secs(), label, hide, s3, attributes };
+    let created = context.client.create_share(&request).await?;
     let (CreatedShare { share, secret_key, .. }, endpoint) = (&created, context.client.page_url(""));
     note_if_shortened(share, lifetime);
     note_unverified_files(context, share).await;

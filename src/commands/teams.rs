@@ -102,7 +102,7 @@ pub(crate) async fn run(context: &Context, command: TeamsCommand) -> anyhow::Res
             print_team(context, &client.create_team(&CreateTeam { name, administrator }).await?)
         }
         TeamsCommand::Show { team } => {
-            let team = client.team_extended(&names::team(context, &team).await?).await?;
+            let team = client.team(&names::team(context, &team).await?).await?;
             if context.terminal.json { context.terminal.document(&team) } else { print_team(context, &team) }
         }
         TeamsCommand::Rename { team, name } => print_team(

@@ -4,11 +4,7 @@ use crate::{
     cluster::small_disk::SmallDisk,
     support::harness::{Cluster, Server, eventually, loopback, noise, with_short_timers},
 };
-use microtome_proto::{
-    alert::AlertState,
-    evidence::{AlertsWithEvidence, is_all_well},
-    internal::HealthReport,
-};
+use microtome_proto::{alert::AlertState, evidence::is_all_well, internal::HealthReport};
 use std::{fs, path::Path, process::Command, time::Duration};
 use test_servers::Seen as _;
 
@@ -92,18 +88,18 @@ impl Fault {
     }
 }
 
-async fn wait_for(cluster: &Cluster, what: &str, condition: impl Fn(&AlertsWithEvidence) -> bool) {
+async fn wait_for(cluster: &Cluster, what: &str, condition: impl Fn(&Alerts) -> bool) {
     eventually(what, || async {
         tokio::time::sleep(Duration::from_millis(150)).await;
-        let status = cluster.client.alerts_with_evidence().await.seen()?;
+        let status = cluster.client.alerts().await.seen()?;
         eprintln!("{what}: {:?}", status.evidence[0]);
         condition(&status).then_some(())
     })
     .await;
 }
 
-fn is_well(status: &AlertsWithEvidence) -> bool {
-    status.alerts.items.is_empty() && is_all_well(&status.evidence)
+fn is_well(status: &Alerts) -> bool {
+    status.items.is_empty() && is_all_well(&status.evidence)
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -153,9 +149,11 @@ async fn each_fault_raises_its_alert_which_ends_with_it() {
         };
         set(&mut cluster, true);
         wait_for(&cluster, &format!("the alert of {target:?} {fault:?}"), |status| {
-            let mut active = status.alerts.items.iter().filter(|alert| alert.state == AlertState::Active);
+            let mut active = status.items.iter().filter(|alert| alert.state == AlertState::Active);
             !is_all_well(&status.evidence)
-                && active.any(|alert| alert.subject.starts_with(subject) && alert.summary.contains(text))
+                && active.any(|alert| {
+                    alert.kind.key(&alert.subject).contains(&format!(",\"{subject}")) && alert.summary.contains(text)
+                })
         })
         .await;
         set(&mut cluster, false);
@@ -216,7 +214,7 @@ async fn a_node_gets_no_uploads_or_clones_while_its_disk_is_faulty() {
     }
     cluster.command_json(&["materials", "population", "2", "--all", "--force"]);
     eventually("the wait names the disk", || async {
-        let waits = cluster.client.placement().await.seen()??.waits;
+        let waits = cluster.client.placement().await.seen()?.waits;
         waits.into_iter().find(|wait| wait.text.contains("faulty disk"))
     })
     .await;

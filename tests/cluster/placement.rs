@@ -28,7 +28,7 @@ async fn materials(cluster: &Cluster) -> Vec<Material> {
 async fn wait_until_quiet(cluster: &Cluster) {
     eventually("no work is left", || async {
         let is_trimmed = materials(cluster).await.iter().all(|it| it.population_live == it.population);
-        cluster.client.placement().await.seen()?.filter(|placement| is_trimmed && placement.waits.is_empty())
+        cluster.client.placement().await.seen().filter(|placement| is_trimmed && placement.waits.is_empty())
     })
     .await;
 }
@@ -81,7 +81,7 @@ async fn each_zone_can_be_lost_after_a_maintenance_a_drain_a_repair_and_a_folder
         // Until a node is missed, downloads may be sent there.
         cluster.wait_for_nodes(3 - zone.len()).await;
         eventually("the loss is noticed", || async {
-            cluster.client.placement().await.seen()?.filter(|it| !it.losses[0].is_survived)
+            cluster.client.placement().await.seen().filter(|it| !it.losses[0].is_survived)
         })
         .await;
         for material in &all {

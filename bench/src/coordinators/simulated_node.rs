@@ -69,7 +69,12 @@ impl SimulatedNode {
     pub(super) async fn serve(self: Arc<Self>, listener: TcpListener) {
         type Node = State<Arc<SimulatedNode>>;
         let identity = async |State(node): Node| {
-            Json(NodeIdentity { instance: instance(node.nth), start: instance(node.nth), node: Some(node.id.clone()) })
+            Json(NodeIdentity {
+                instance: instance(node.nth),
+                start: instance(node.nth),
+                node: Some(node.id.clone()),
+                ..NodeIdentity::default()
+            })
         };
         let inspect = async |State(node): Node| {
             node.counts.inspections.fetch_add(1, Ordering::Relaxed);

@@ -18,8 +18,8 @@ impl SourceRestore {
     pub(crate) async fn fetch(source: &Client) -> Result<Option<Self>, ClientError> {
         match source.restore_state().await {
             Ok(state) => Ok(state.restored_at.map(|at| Self { at, awaits_review: state.awaits_review })),
-            // The server is older than this route, or the caller is anonymous and can list nothing during a review.
-            Err(error) if matches!(error.code(), Some(Code::NotFound | Code::Unauthorized)) => Ok(None),
+            // The caller is anonymous and can list nothing during a review.
+            Err(error) if error.code() == Some(Code::Unauthorized) => Ok(None),
             Err(error) => Err(error),
         }
     }

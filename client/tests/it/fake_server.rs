@@ -175,6 +175,18 @@ pub(crate) fn receiving(size: usize, upload_url: &str) -> Material {
         origin: None,
         upload_url: Some(upload_url.to_owned()),
         view: format!("/view/{}", id()),
+        identity: None,
+        arrival: None,
+        parts: Vec::new(),
+        continues: None,
+        completed_by: None,
+        predecessors: Vec::new(),
+        is_moved: false,
+        placed_at: None,
+        attached: Vec::new(),
+        source: None,
+        own_hold: None,
+        deletion: None,
     }
 }
 

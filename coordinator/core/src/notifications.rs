@@ -11,7 +11,11 @@ use super::{
         transaction::StateTransaction,
     },
 };
-use microtome_proto::{BatchId, CaseId, Code, RunId, Timestamp, alert::Alert, limits::MESSAGES_MAX};
+use microtome_proto::{
+    BatchId, CaseId, Code, RunId, Timestamp,
+    alert::{Alert, StoredAlert},
+    limits::MESSAGES_MAX,
+};
 use serde::{Deserialize, Serialize};
 
 /// The subject of a notification.
@@ -31,7 +35,12 @@ pub enum NotificationSubject {
         refused: Option<String>,
     },
     /// An alert has begun or ended.
-    Alert { cluster: String, alert: Alert, ended_at: Option<Timestamp> },
+    Alert {
+        cluster: String,
+        #[serde(serialize_with = "StoredAlert::serialize_field")]
+        alert: Alert,
+        ended_at: Option<Timestamp>,
+    },
     /// All expected slides of a case have arrived.
     CaseComplete { case: CaseId, accession: String, slides: u32 },
     /// A group of files has been uploaded.

@@ -9,7 +9,7 @@ use crate::core::{
 use microtome_core::state::reader::TableReader as _;
 use microtome_proto::{
     MaterialId, Problem,
-    recovery::{FoundMaterial, RECOVERY_PAGE_MAX, RecoveryPage, SIGNATURE_ENTRY, VersionedDescription},
+    recovery::{FoundMaterial, RECOVERY_PAGE_MAX, RecoveryPage, VersionedDescription},
     token::Settings,
 };
 
@@ -21,7 +21,7 @@ pub(super) fn keys(auth: &Settings) -> Vec<[u8; 32]> {
 
 fn signature(key: &[u8; 32], (id, blake3, description): &FoundDescription) -> blake3::Hash {
     let mut unsigned = description.clone();
-    unsigned.terms.metadata.remove(SIGNATURE_ENTRY);
+    unsigned.embedded.signature = None;
     blake3::keyed_hash(key, &serde_json::to_vec(&(id, blake3, unsigned)).unwrap_or_default())
 }
 
@@ -39,14 +39,14 @@ impl Control {
             && !found.2.is_plain()
         {
             let signature = signature(key, &found).to_string();
-            found.2.terms.metadata.insert(SIGNATURE_ENTRY.to_owned(), signature);
+            found.2.embedded.signature = Some(signature);
         }
         Ok(found.2)
     }
 
     fn is_believed(&self, found: &FoundDescription) -> bool {
         let keys = &self.description_keys;
-        let shown = found.2.terms.metadata.get(SIGNATURE_ENTRY).and_then(|text| text.parse::<blake3::Hash>().ok());
+        let shown = found.2.embedded.signature.as_ref().and_then(|text| text.parse::<blake3::Hash>().ok());
         keys.is_empty() || keys.iter().any(|key| Some(signature(key, found)) == shown)
     }
 

@@ -20,7 +20,7 @@ use microtome_proto::{
     node::{Availability, Lifecycle},
     recovery::{
         FoundMaterial, MaterialDescription, RECOVERY_PAGE_MAX, RecoveryPage, UnknownCopies, UnknownCopy,
-        UnknownMaterial, VersionedDescription,
+        UnknownMaterial,
     },
 };
 use std::{
@@ -44,7 +44,7 @@ pub(crate) enum RecoveryAction {
 /// A merged page of unknown replicas.
 struct UnknownPage {
     /// Each material, with the reason if it cannot be adopted.
-    materials: Vec<(FoundMaterial<VersionedDescription>, Option<&'static str>)>,
+    materials: Vec<(FoundMaterial, Option<&'static str>)>,
     next: Option<MaterialId>,
     unknown_copies: u64,
     silent_nodes: Vec<NodeId>,
@@ -178,7 +178,7 @@ impl Control {
         self.observe(|observed| nodes.iter().for_each(|node| observed.inventory_started(node, Some(rand::random()))));
     }
 
-    fn preview_adoption(&self, materials: Vec<FoundMaterial<VersionedDescription>>) -> Result<Vec<Adoption>, Problem> {
+    fn preview_adoption(&self, materials: Vec<FoundMaterial>) -> Result<Vec<Adoption>, Problem> {
         let command = Command::Recovery(RecoveryCommand::Adopt { materials });
         let proposal = Proposal { at: Timestamp::now(), by: None, command };
         let preview = self.group.read(|view| apply(view, &proposal).map(|(_, outcome)| outcome));
@@ -229,7 +229,7 @@ impl Control {
             for (id, copies) in found {
                 // Nodes still list replicas that were only just adopted or deleted.
                 let deleted = view.get_record::<DeletedMaterials>(&id)?;
-                let is_deleted = |(_, copy): &(NodeId, UnknownCopy<VersionedDescription>)| {
+                let is_deleted = |(_, copy): &(NodeId, UnknownCopy)| {
                     let held = &copy.held;
                     deleted.as_ref().is_some_and(|deleted| deleted.covers(&id, &held.blake3, held.generation))
                 };
@@ -243,11 +243,7 @@ impl Control {
         Ok(UnknownPage { materials, next, unknown_copies, silent_nodes, holders })
     }
 
-    async fn fetch_unknown(
-        &self,
-        url: &str,
-        after: Option<&MaterialId>,
-    ) -> Result<UnknownCopies<VersionedDescription>, String> {
+    async fn fetch_unknown(&self, url: &str, after: Option<&MaterialId>) -> Result<UnknownCopies, String> {
         let after = after.map(|after| format!("?after={after}")).unwrap_or_default();
         let url = format!("{url}/internal/v1/copies/unknown{after}");
         let request = self.group.peers().call(reqwest::Method::GET, &url).timeout(LIST_TIMEOUT);
@@ -265,14 +261,11 @@ fn adoptions(outcome: Outcome) -> Result<Vec<Adoption>, Problem> {
 }
 
 /// A material's unknown replicas, by node.
-type NodeReplicas = Vec<(NodeId, UnknownCopy<VersionedDescription>)>;
+type NodeReplicas = Vec<(NodeId, UnknownCopy)>;
 
 /// Merges the id range that all pages cover. Also returns the cursor for the next page.
-fn merge(
-    pages: &[(NodeId, UnknownCopies<VersionedDescription>)],
-) -> (BTreeMap<MaterialId, NodeReplicas>, Option<MaterialId>) {
-    let last_of =
-        |page: &UnknownCopies<VersionedDescription>| page.copies.last().map(|copy| copy.held.material.clone());
+fn merge(pages: &[(NodeId, UnknownCopies)]) -> (BTreeMap<MaterialId, NodeReplicas>, Option<MaterialId>) {
+    let last_of = |page: &UnknownCopies| page.copies.last().map(|copy| copy.held.material.clone());
     let mut end = pages.iter().filter(|(_, page)| !page.last).filter_map(|(_, page)| last_of(page)).min();
     let mut found = BTreeMap::<MaterialId, NodeReplicas>::new();
     for (node, page) in pages {
@@ -289,11 +282,7 @@ fn merge(
 
 /// Builds a material from the replicas with the same content as the newest one. Older versions could issue an id twice.
 /// The other replicas get new ids once this material is adopted.
-fn found_material(
-    id: MaterialId,
-    mut copies: NodeReplicas,
-    population: u32,
-) -> (FoundMaterial<VersionedDescription>, Option<&'static str>) {
+fn found_material(id: MaterialId, mut copies: NodeReplicas, population: u32) -> (FoundMaterial, Option<&'static str>) {
     copies.sort_by_key(|(_, copy)| (copy.held.description.is_none(), std::cmp::Reverse(copy.held.generation)));
     let (_, newest) = copies[0].clone();
     copies.retain(|(_, copy)| copy.held.blake3 == newest.held.blake3);
@@ -317,11 +306,7 @@ fn found_material(
     (found, blocker)
 }
 
-pub(super) fn to_unknown_material(
-    found: FoundMaterial<VersionedDescription>,
-    recoverable: bool,
-    notes: Vec<String>,
-) -> UnknownMaterial {
+pub(super) fn to_unknown_material(found: FoundMaterial, recoverable: bool, notes: Vec<String>) -> UnknownMaterial {
     let FoundMaterial { material, size, blake3, description, copies } = found;
     let MaterialDescription { name, created_at, owner, terms, .. } = description.description;
     UnknownMaterial {

@@ -3,12 +3,11 @@
 
 use microtome_proto::{
     cluster::{Cluster, Coordinator},
-    intake::FullSlideIntake,
-    material::FullMaterial,
+    material::Material,
     node::{Candidate, Node},
     page::Page,
-    search::{FoundMaterial, SearchPage},
-    worklist::{FullWorklistCase, MaterialsWithProgress},
+    search::{FoundCase, FoundMaterial, SearchPage},
+    worklist::MaterialsWithProgress,
 };
 use microtome_server::ClientAddresses;
 use std::borrow::Cow;
@@ -39,16 +38,10 @@ pub(super) fn rewrite<T: HasAddresses>(client: &ClientAddresses, value: &mut T) 
     }
 }
 
-impl HasAddresses for FullMaterial {
+impl HasAddresses for Material {
     fn addresses(&mut self) -> Vec<&mut String> {
-        let readers = self.added.source.iter_mut().flat_map(|source| &mut source.readers);
-        self.base
-            .replicas
-            .iter_mut()
-            .map(|replica| &mut replica.url)
-            .chain(&mut self.base.upload_url)
-            .chain(readers)
-            .collect()
+        let readers = self.source.iter_mut().flat_map(|source| &mut source.readers);
+        self.replicas.iter_mut().map(|replica| &mut replica.url).chain(&mut self.upload_url).chain(readers).collect()
     }
 }
 
@@ -104,19 +97,19 @@ impl<T: HasAddresses> HasAddresses for SearchPage<T> {
     }
 }
 
-impl HasAddresses for FoundMaterial<FullMaterial> {
+impl HasAddresses for FoundMaterial {
     fn addresses(&mut self) -> Vec<&mut String> {
         self.material.addresses()
     }
 }
 
-impl HasAddresses for FullWorklistCase {
+impl HasAddresses for FoundCase {
     fn addresses(&mut self) -> Vec<&mut String> {
-        self.found.slides.addresses()
+        self.slides.addresses()
     }
 }
 
-impl HasAddresses for MaterialsWithProgress<FullMaterial, FullSlideIntake> {
+impl HasAddresses for MaterialsWithProgress {
     fn addresses(&mut self) -> Vec<&mut String> {
         self.page.addresses()
     }

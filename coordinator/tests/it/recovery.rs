@@ -23,6 +23,7 @@ fn unknown(nth: usize) -> UnknownCopy {
         terms: StorageOptions::default(),
         origin: None,
         package_of: None,
+        embedded: Default::default(),
     };
     let held = InventoryEntry {
         material: id(nth),
@@ -31,7 +32,7 @@ fn unknown(nth: usize) -> UnknownCopy {
         blake3: "ab".repeat(32),
         description: None,
     };
-    UnknownCopy { held, description, is_part: false }
+    UnknownCopy { held, description: description.into(), is_part: false }
 }
 
 /// Regression test: a node whose replicas were all on earlier pages kept reporting them as unknown.

@@ -9,8 +9,8 @@ use microtome_proto::{
     Code, NodeId, Problem,
     account::Confidential,
     internal::{
-        Register, Registered,
-        node_credentials::{AdmissionRequest, CredentialRequest, HeartbeatAdditions, NodeCredential},
+        HeartbeatResponse, Register, Registered,
+        node_credentials::{AdmissionRequest, CredentialRequest, NodeCredential},
     },
     protocol::STOP_ALL_SERVERS,
     text,
@@ -117,10 +117,10 @@ impl Admission {
     }
 
     /// Renews the credential if that is due. Returns whether the node has to register to get its first one.
-    pub(super) async fn follow(&mut self, id: &NodeId, news: HeartbeatAdditions) -> Result<bool, ClientError> {
-        let Some(digest) = news.keys_digest else { return Ok(false) };
+    pub(super) async fn follow(&mut self, id: &NodeId, news: &HeartbeatResponse) -> Result<bool, ClientError> {
+        let Some(digest) = &news.keys_digest else { return Ok(false) };
         let Some(credential) = self.node.auth.credential() else { return Ok(true) };
-        if credential.keys_digest != digest || self.renewed_at.elapsed() > RENEW_AFTER {
+        if credential.keys_digest != *digest || self.renewed_at.elapsed() > RENEW_AFTER {
             let (keys, certificate_key) = self.new_keys()?;
             let renewed = self.node.store.client.with_deadline(CALL_TIMEOUT).renew_credential(id, &keys).await?;
             self.keep(renewed, certificate_key).await?;

@@ -22,11 +22,8 @@ use heartbeat_stats::StatsReporter;
 use microtome_calls::CallLog;
 use microtome_client::ClientError;
 use microtome_proto::{
-    Code, Extended, Generation, MaterialId, NodeId, Problem, Timestamp,
-    internal::{
-        Heartbeat, HeartbeatResponse, MarkedHeartbeat, MarkedHeartbeatResponse, Register, Registered,
-        node_credentials::Standing,
-    },
+    Code, Generation, MaterialId, NodeId, Problem, Timestamp,
+    internal::{Heartbeat, HeartbeatResponse, Register, Registered, node_credentials::Standing},
     limits::DAMAGED_MAX,
     protocol::{self, PROTOCOL},
 };
@@ -302,31 +299,27 @@ impl Agent {
             uses: self.node.read_activity.lock().report(self.node.store.blobs.reads()),
             revoked_version: self.node.auth.revoked_version(),
             applied: self.applied,
-        };
-        let marked = MarkedHeartbeat {
-            heartbeat,
             last_change: self.witness.last_change,
             compares_descriptions: self.node.recovery.compares_descriptions(),
+            news: self.reporter.news(),
         };
-        let marked = Extended::new(marked, self.reporter.news());
         let sent_at = Timestamp::of_machine();
-        let Extended {
-            base: MarkedHeartbeatResponse { response, last_change, awaits_review, bandwidth }, added, ..
-        } = self.node.store.client.with_deadline(CALL_TIMEOUT).full_heartbeat(id, &marked).await?;
-        self.witness.remember(last_change);
-        if let Some(urls) = &added.urls {
+        let response = self.node.store.client.with_deadline(CALL_TIMEOUT).heartbeat(id, &heartbeat).await?;
+        self.witness.remember(response.last_change);
+        if let Some(urls) = &response.urls {
             self.reporter.take_urls(urls);
         }
-        self.node.store.is_standby.store(added.is_standby, Ordering::Relaxed);
-        self.node.store.clone_limit.set(bandwidth.clones);
-        self.node.store.archive_limit.set(bandwidth.archives);
-        if !self.node.transfers.awaits_review.swap(awaits_review, Ordering::Relaxed) && awaits_review {
+        self.node.store.is_standby.store(response.is_standby, Ordering::Relaxed);
+        self.node.store.clone_limit.set(response.bandwidth.clones);
+        self.node.store.archive_limit.set(response.bandwidth.archives);
+        if !self.node.transfers.awaits_review.swap(response.awaits_review, Ordering::Relaxed) && response.awaits_review
+        {
             tracing::warn!("the cluster was restored: no upload expires until 'microtome cluster review --end'");
             self.registration_due = self.applied > 0;
         }
         clock::synchronise(sent_at, response.at);
-        self.node.read_activity.lock().acknowledge(&marked.heartbeat.uses, &response.reads_due);
-        let needs_credential = Box::pin(self.admission.follow(id, added)).await;
+        self.node.read_activity.lock().acknowledge(&heartbeat.uses, &response.reads_due);
+        let needs_credential = Box::pin(self.admission.follow(id, &response)).await;
         self.handle_response(response).await;
         self.registration_due |= needs_credential?;
         Ok(())

@@ -16,8 +16,7 @@ use crate::{
 };
 use microtome_proto::{
     Generation, MaterialId,
-    calibration::PIXEL_SIZES_PARAMETER,
-    internal::{MEMORY_PARAMETER, Order, ReplicaReport, Reserve, UploadContext},
+    internal::{Order, ReplicaReport, Reserve, UploadContext},
 };
 use parking_lot::Mutex;
 use std::{
@@ -99,18 +98,15 @@ impl OrderDispatcher {
             Order::Drop { material, generation, half: false, blake3, .. } => {
                 self.delete(material, generation, DeleteScope::All { blake3 });
             }
-            Order::Run { run, attempt, pipeline, inputs, mut parameters, particulars } => {
-                let sizes = parameters.as_object_mut().and_then(|all| all.remove(PIXEL_SIZES_PARAMETER));
-                let pixel_sizes = serde_json::from_value(sizes.unwrap_or_default()).unwrap_or_default();
-                let memory = parameters.as_object_mut().and_then(|all| all.remove(MEMORY_PARAMETER));
+            Order::Run { run, attempt, pipeline, inputs, parameters, particulars } => {
                 self.node.runs.start(RunJob {
                     run,
                     attempt,
                     pipeline,
                     inputs,
-                    parameters,
-                    pixel_sizes,
-                    memory_mb: memory.and_then(|mb| mb.as_u64()),
+                    parameters: parameters.values,
+                    pixel_sizes: parameters.pixel_sizes,
+                    memory_mb: parameters.memory_mb,
                     details: particulars,
                 });
             }

@@ -16,7 +16,7 @@ use microtome_client::{ClientError, Source};
 use microtome_proto::{
     Code,
     arrival::ArrivedFile,
-    material::{CreateMaterial, CreateMaterialAdditions, Material, MaterialState},
+    material::{CreateMaterial, Material, MaterialState},
     media_type,
     token::Transfer,
 };
@@ -190,14 +190,11 @@ async fn upload(
         media_type: Some(media_type::SLIDE_ZIP.to_owned()),
         space: Some(to.space.clone()),
         key: Some(key),
+        continues: continued.as_ref().map(|slide| slide.material.clone()),
         ..CreateMaterial::default()
     };
-    let mut added = CreateMaterialAdditions::default();
-    added.continues = continued.as_ref().map(|slide| slide.material.clone());
     let replaced = continued.filter(|slide| !slide.has_left).map(|slide| slide.blake3);
-    let material = client
-        .create_material_extended_for(&format!("DICOM {}", to.sender), &request, &added, replaced.as_deref())
-        .await?;
+    let material = client.create_material_for(&format!("DICOM {}", to.sender), &request, replaced.as_deref()).await?;
     if let Err(error) = store
         .client_for(Transfer::Send, &material.id)
         .await?

@@ -38,11 +38,10 @@ use axum::{
 use microtome_calls::names;
 
 use microtome_proto::{
-    Extended, Problem,
+    Problem,
     internal::{
         HealthReport, NodeIdentity, SHARE_ROUTE,
-        calls::CallHealth,
-        node_credentials::{IdentityAdditions, Standing, key_hash},
+        node_credentials::{Standing, key_hash},
         relay,
     },
     proxy,
@@ -145,25 +144,26 @@ async fn mark(State(node): State<Arc<Node>>) -> Response {
 async fn identity(
     State(node): State<Arc<Node>>,
     Extension(ClientIp(caller)): Extension<ClientIp>,
-) -> axum::Json<Extended<NodeIdentity, IdentityAdditions>> {
+) -> axum::Json<NodeIdentity> {
     let identity = &node.store.identity;
     let standing = *node.standing.lock();
     let tells_obstacle = caller.is_loopback() && standing != Standing::Registered;
-    let added = IdentityAdditions {
+    axum::Json(NodeIdentity {
         key_hash: identity.key().map(|key| key_hash(&key.0)),
         standing,
         obstacle: if tells_obstacle { node.obstacle.lock().clone() } else { None },
-    };
-    axum::Json(Extended::new(identity.to_response(), added))
+        ..identity.to_response()
+    })
 }
 
-async fn health(State(node): State<Arc<Node>>) -> axum::Json<Extended<HealthReport, CallHealth>> {
-    let report = HealthReport {
+async fn health(State(node): State<Arc<Node>>) -> axum::Json<HealthReport> {
+    let report = crate::health::report(&node.health, &node.transfers, &node.tls).await;
+    axum::Json(HealthReport {
         dicom: node.dicom.backlog(),
-        ..crate::health::report(&node.health, &node.transfers, &node.tls).await
-    };
-    let calls = CallHealth { failed_calls: node.calls.failed_calls(), troubled_names: names::troubled() };
-    axum::Json(Extended::new(report, calls))
+        failed_calls: node.calls.failed_calls(),
+        troubled_names: names::troubled(),
+        ..report
+    })
 }
 
 /// Triggers an immediate heartbeat to fetch new orders.

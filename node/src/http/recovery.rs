@@ -2,14 +2,11 @@
 
 use crate::node::Node;
 use axum::extract::State;
-use microtome_proto::recovery::{PageAfter, UnknownCopies, VersionedDescription};
+use microtome_proto::recovery::{PageAfter, UnknownCopies};
 use microtome_server::extract::Query;
 use std::sync::Arc;
 
 /// `GET /internal/v1/copies/unknown`.
-pub(super) async fn unknown(
-    State(node): State<Arc<Node>>,
-    Query(page): Query<PageAfter>,
-) -> axum::Json<UnknownCopies<VersionedDescription>> {
+pub(super) async fn unknown(State(node): State<Arc<Node>>, Query(page): Query<PageAfter>) -> axum::Json<UnknownCopies> {
     axum::Json(node.recovery.page(&node.store.blobs, page.after.as_ref()))
 }

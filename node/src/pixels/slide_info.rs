@@ -34,6 +34,9 @@ pub(crate) fn describe(slide: &Slide, selection: &Selection, id: &MaterialId, na
         t: axis(slide.time_points()),
         channels: channels.collect(),
         warnings: slide.warnings(),
+        holes: Vec::new(),
+        corrected_mpp: None,
+        calibration: None,
     }
 }
 

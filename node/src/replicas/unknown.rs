@@ -9,7 +9,7 @@ use crate::{spawn_helpers::blocking, storage::disk_set::Blobs};
 use microtome_proto::{
     MaterialId,
     limits::CONTROL_BODY_LEN_MAX,
-    recovery::{DescriptionExchange, RECOVERY_PAGE_MAX, UnknownCopies, VersionedDescription},
+    recovery::{DescriptionExchange, RECOVERY_PAGE_MAX, UnknownCopies},
 };
 use parking_lot::Mutex;
 use std::{
@@ -66,7 +66,7 @@ impl Recovery {
     }
 
     /// Returns the page of unknown replicas that follows `after`.
-    pub(crate) fn page(&self, blobs: &Blobs, after: Option<&MaterialId>) -> UnknownCopies<VersionedDescription> {
+    pub(crate) fn page(&self, blobs: &Blobs, after: Option<&MaterialId>) -> UnknownCopies {
         let unknown = self.unknown.lock();
         let start = after.map_or(Bound::Unbounded, Bound::Excluded);
         let rest = unknown.range::<MaterialId, _>((start, Bound::Unbounded));

@@ -23,10 +23,7 @@ use axum::{
 };
 use bytes::Bytes;
 use microtome_pipeline::{Pixels, PixelsError, Region};
-use microtome_proto::{
-    Code, Problem,
-    slide::{FullSlideDescription, SlideAdditions},
-};
+use microtome_proto::{Code, Problem, slide::SlideDescription};
 use microtome_server::extract::{Json, Path, Query};
 use microtome_slide::{Selection, Slide, SlideError};
 use parking_lot::Mutex;
@@ -287,19 +284,19 @@ async fn slide(
     Path(id): Path<String>,
     Query(params): Query<DescriptionParams>,
     Selected(selection): Selected,
-) -> Result<axum::Json<FullSlideDescription>, Problem> {
+) -> Result<axum::Json<SlideDescription>, Problem> {
     let index = shared.input(&id)?;
     let _permit = shared.permit().await?;
     run_blocking(move || {
         let input = &shared.inputs[index];
         let slide = shared.slide(input, &selection)?;
-        let mut added = SlideAdditions::default();
-        added.corrected_mpp = slide.given_mpp();
+        let mut description = describe(&slide, &selection, &input.id, &input.name);
+        description.corrected_mpp = slide.given_mpp();
         if params.calibration {
             let found = calibrate(&slide, &input.memo(&selection, &slide));
-            added.calibration = Some(found.map_err(|error| input.problem(&error))?);
+            description.calibration = Some(found.map_err(|error| input.problem(&error))?);
         }
-        Ok(axum::Json(FullSlideDescription::new(describe(&slide, &selection, &input.id, &input.name), added)))
+        Ok(axum::Json(description))
     })
     .await
 }

@@ -124,7 +124,12 @@ impl Identity {
     /// Returns the response to a coordinator's address check.
     pub(crate) fn to_response(&self) -> NodeIdentity {
         let stored = self.stored.read();
-        NodeIdentity { instance: stored.instance.clone(), start: self.process_id.clone(), node: stored.node.clone() }
+        NodeIdentity {
+            instance: stored.instance.clone(),
+            start: self.process_id.clone(),
+            node: stored.node.clone(),
+            ..NodeIdentity::default()
+        }
     }
 
     /// Whether another process is registered with this identity. Reports are held back while that is the case.

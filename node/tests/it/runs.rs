@@ -106,12 +106,12 @@ async fn an_attempt_repeated_after_a_restart_publishes_once() {
 async fn failures_are_reported_with_a_clear_reason() {
     let (node, id) = node_with(&bytes(50_000, 4)).await;
     let missing = material(99);
-    let run = |number, pipeline: &str, inputs: &[&MaterialId], parameters| Order::Run {
+    let run = |number, pipeline: &str, inputs: &[&MaterialId], parameters: serde_json::Value| Order::Run {
         run: RunId::from_counter(number),
         attempt: Generation(1),
         pipeline: pipeline.to_owned(),
         inputs: inputs.iter().map(|&id| id.clone()).collect(),
-        parameters,
+        parameters: parameters.into(),
         particulars: RunDetails::default(),
     };
     let none = serde_json::json!({});

@@ -1,7 +1,7 @@
 //! Cases: materials of a team that belong together.
 
 use crate::{
-    CaseId, Extended, LastingId, TeamId, Timestamp,
+    CaseId, LastingId, TeamId, Timestamp,
     limits::{DESCRIPTION_LEN_MAX, LIFE_S_MAX, NAME_LEN_MAX, NAME_PATTERN},
     material::deserialize_present,
 };
@@ -30,6 +30,12 @@ pub struct Case {
     /// Default seconds without a read after which a material expires.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub idle_expires_in_s: Option<u64>,
+    /// Set if the case itself is held.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub hold: Option<crate::hold::Hold>,
+    /// Its lasting identity.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub identity: Option<LastingId>,
 }
 
 /// `POST /v1/cases`. The header `Idempotency-Key` makes a retry safe.
@@ -53,6 +59,9 @@ pub struct CreateCase {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = LIFE_S_MAX))]
     pub idle_expires_in_s: Option<u64>,
+    /// For a copy from another cluster, the original's identity. It gives no access to anything.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub identity: Option<LastingId>,
 }
 
 /// `PATCH /v1/cases/{id}`. Omitted fields are unchanged, and null clears an expiry. Existing materials keep their
@@ -101,30 +110,4 @@ pub struct PatchCaseStatus {
     /// Whether the caller has read the case. Closing implies it. A new file makes it unread again.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub read: Option<bool>,
-}
-
-/// A case with all its fields.
-pub type FullCase = Extended<Case, CaseAdditions>;
-
-/// The later fields of [`Case`].
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(default)]
-#[non_exhaustive]
-pub struct CaseAdditions {
-    /// Set if the case itself is held.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub hold: Option<crate::hold::Hold>,
-    /// Its lasting identity.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub identity: Option<LastingId>,
-}
-
-/// The later fields of [`CreateCase`].
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(default)]
-#[non_exhaustive]
-pub struct CreateCaseAdditions {
-    /// For a copy from another cluster, the original's identity. It gives no access to anything.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub identity: Option<LastingId>,
 }

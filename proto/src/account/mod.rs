@@ -8,7 +8,7 @@ mod registration;
 mod team;
 mod user;
 
-pub use case::{Case, CaseAdditions, CaseState, CreateCase, CreateCaseAdditions, FullCase, PatchCase, PatchCaseStatus};
+pub use case::{Case, CaseState, CreateCase, PatchCase, PatchCaseStatus};
 pub use email::{EMAIL_LEN_MAX, EMAIL_PATTERN, is_email};
 pub use invitation::{
     AcceptInvitation, CreateInvitation, CreatedInvitation, INVITATION_S, INVITATION_S_MAX, INVITATIONS_MAX, Invitation,
@@ -17,7 +17,7 @@ pub use login::{ChangePassword, LoggedIn, Login, Me, PatchMe, Refresh, Revoke};
 pub use registration::{
     ForgottenPassword, LINK_TOKEN_LEN_MAX, Register, RegisterByMail, Registration, RegistrationMode, ResetPassword,
 };
-pub use team::{CreateTeam, FullTeam, Membership, PatchTeam, PutMember, Team, TeamAdditions, TeamMember, TeamRole};
+pub use team::{CreateTeam, Membership, PatchTeam, PutMember, Team, TeamMember, TeamRole};
 pub use user::{
     CreateAccessToken, CreateUser, CreatedAccessToken, FoundUser, PatchUser, SEARCH_CHARS_MAX, SEARCH_CHARS_MIN,
     SEARCH_RESULTS_MAX, Session, User,

@@ -1,7 +1,7 @@
 //! Teams and their members.
 
 use crate::{
-    Extended, LastingId, TeamId, Timestamp, UserId,
+    LastingId, TeamId, Timestamp, UserId,
     limits::{NAME_LEN_MAX, NAME_PATTERN},
 };
 use schemars::JsonSchema;
@@ -56,6 +56,9 @@ pub struct Team {
     pub members: Vec<TeamMember>,
     /// When it was created.
     pub created_at: Timestamp,
+    /// Its lasting identity.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub identity: Option<LastingId>,
 }
 
 /// A member of a team.
@@ -109,17 +112,4 @@ pub struct PatchTeam {
 pub struct PutMember {
     /// The user's new role.
     pub role: TeamRole,
-}
-
-/// A team with all its fields.
-pub type FullTeam = Extended<Team, TeamAdditions>;
-
-/// The later fields of [`Team`].
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(default)]
-#[non_exhaustive]
-pub struct TeamAdditions {
-    /// Its lasting identity.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub identity: Option<LastingId>,
 }

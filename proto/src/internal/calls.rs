@@ -75,15 +75,6 @@ pub struct TroubledName {
     pub is_only_slow: bool,
 }
 
-/// The later fields of [`HealthReport`](super::HealthReport).
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default)]
-pub struct CallHealth {
-    /// On a node. They explain why its heartbeats do not arrive.
-    pub failed_calls: Vec<FailedCall>,
-    pub troubled_names: Vec<TroubledName>,
-}
-
 /// Returns `HOST:PORT` of a URL.
 pub fn address_of(url: &str) -> String {
     let (scheme, rest) = url.split_once("://").unwrap_or(("http", url));

@@ -1,6 +1,9 @@
 //! The heartbeat request and response.
 
-use super::Order;
+use super::{
+    Order,
+    node_credentials::{NodeNews, ServerUrls},
+};
 use crate::{CoordinatorId, Generation, MaterialId, RunId, Timestamp, node::NodeReport, run::Progress};
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeMap, ops::Not};
@@ -33,6 +36,15 @@ pub struct Heartbeat {
     /// The last [`HeartbeatResponse::applied`] that the node received; 0 if none.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub applied: u64,
+    /// The last mark that the node has received, also before a restart.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub last_change: Option<ChangeMark>,
+    /// Whether it has descriptions that it has yet to compare with the cluster state.
+    #[serde(default, skip_serializing_if = "Not::not")]
+    pub compares_descriptions: bool,
+    /// What the leader keeps until the next heartbeat.
+    #[serde(flatten)]
+    pub news: NodeNews,
 }
 
 fn is_zero(number: &u64) -> bool {
@@ -136,6 +148,24 @@ pub struct HeartbeatResponse {
     /// Replicas whose description has changed. The node should fetch it.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub outdated_descriptions: Vec<MaterialId>,
+    /// The newest entry of the audit log.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub last_change: Option<ChangeMark>,
+    /// Whether the cluster was restored and has not been reviewed.
+    #[serde(default, skip_serializing_if = "Not::not")]
+    pub awaits_review: bool,
+    /// The operator's limits.
+    #[serde(default)]
+    pub bandwidth: crate::cluster::Bandwidth,
+    /// Changes with the cluster's keys, upon which nodes renew their credentials. `None` if the cluster issues none.
+    #[serde(default)]
+    pub keys_digest: Option<String>,
+    /// Whether the cluster refuses changes, so that a node must not acknowledge DICOM instances.
+    #[serde(default)]
+    pub is_standby: bool,
+    /// If the node has asked for them.
+    #[serde(default)]
+    pub urls: Option<ServerUrls>,
 }
 
 /// Revoked tokens that have not expired yet.
@@ -149,34 +179,3 @@ pub struct RevokedTokens {
 
 /// The number and time of an entry of the audit log. A cluster state that lacks it has gone back in time.
 pub type ChangeMark = (u64, Timestamp);
-
-/// A heartbeat of protocol 8.
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
-pub struct MarkedHeartbeat {
-    /// The fields of earlier protocols.
-    #[serde(flatten)]
-    pub heartbeat: Heartbeat,
-    /// The last one that the node has received, also before a restart.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub last_change: Option<ChangeMark>,
-    /// Whether it has descriptions that it has yet to compare with the cluster state.
-    #[serde(default, skip_serializing_if = "Not::not")]
-    pub compares_descriptions: bool,
-}
-
-/// The response to [`MarkedHeartbeat`].
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-pub struct MarkedHeartbeatResponse {
-    /// The fields of earlier protocols.
-    #[serde(flatten)]
-    pub response: HeartbeatResponse,
-    /// The newest entry of the audit log.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub last_change: Option<ChangeMark>,
-    /// Whether the cluster was restored and has not been reviewed.
-    #[serde(default, skip_serializing_if = "Not::not")]
-    pub awaits_review: bool,
-    /// The operator's limits.
-    #[serde(default)]
-    pub bandwidth: crate::cluster::Bandwidth,
-}

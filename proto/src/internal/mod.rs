@@ -68,7 +68,6 @@ pub mod sources;
 pub mod timer;
 mod upload_reservation;
 
-pub use crate::compat::internal::*;
 pub use access_and_location::{ASKED_BY, Located, Reader, TokenPurpose, TokenUse};
 pub use access_reports::{
     ACCESS_WINDOW_MS, ACCESSES_PER_REPORT_MAX, AccessKind, DetailedAccess, DetailedAccessReport, MaterialAccess,
@@ -79,13 +78,9 @@ pub use archive::{
     ArchiveLayout, ArchiveProbe, ExpectedArchive, VersionedManifest,
 };
 pub use combined_calls::CombinedCalls;
-pub use heartbeat::{
-    ChangeMark, Heartbeat, HeartbeatResponse, Incoming, MarkedHeartbeat, MarkedHeartbeatResponse, Read, ReadsReport,
-    RevokedTokens, RunBeat,
-};
+pub use heartbeat::{ChangeMark, Heartbeat, HeartbeatResponse, Incoming, Read, ReadsReport, RevokedTokens, RunBeat};
 pub use inspection::{DicomSeries, Inspection};
-#[doc(hidden)]
-pub use orders::MEMORY_PARAMETER;
+pub use orders::OrderedParameters;
 pub use orders::{DatabaseFile, InputFolder, Order, Package, ReplicaReport, RunDetails, RunReport};
 pub use registration_and_inventory::{
     Inventory, InventoryEntry, InventoryResponse, InventoryTicket, NodeIdentity, Register, Registered,
@@ -93,7 +88,7 @@ pub use registration_and_inventory::{
 pub use repeated_uploads::{LostMaterial, ReplicaContents};
 pub use s3::{
     S3Bucket, S3Call, S3Checksums, S3Condition, S3File, S3ListedPart, S3Listing, S3MultipartUpload, S3Object,
-    S3ObjectAdditions, S3Operation, S3Part, S3Refusal, S3Upload,
+    S3Operation, S3Part, S3Refusal, S3Upload,
 };
 pub use server_health::{
     Aged, DicomBacklog, DiskHealth, DiskState, HealthReport, NodeDisk, ReplicaHealth, SecretsInUse, ServerHealth,
@@ -174,6 +169,7 @@ mod tests {
             uses,
             revoked_version: u64::MAX,
             applied: u64::MAX,
+            ..Heartbeat::default()
         };
         let held = InventoryEntry {
             material: material.clone(),

@@ -66,20 +66,8 @@ pub struct NodeCredential {
     pub public_keys: String,
     /// The public names of the secrets that these come from.
     pub secrets: Option<SecretsInUse>,
-    /// See [`HeartbeatAdditions::keys_digest`].
+    /// See [`super::HeartbeatResponse::keys_digest`].
     pub keys_digest: String,
-}
-
-/// The later fields of the response to a heartbeat.
-#[derive(Debug, Clone, Default, Serialize, Deserialize)]
-#[serde(default)]
-pub struct HeartbeatAdditions {
-    /// Changes with the cluster's keys, upon which nodes renew their credentials. `None` if the cluster issues none.
-    pub keys_digest: Option<String>,
-    /// Whether the cluster refuses changes, so that a node must not acknowledge DICOM instances.
-    pub is_standby: bool,
-    /// If the node has asked for them.
-    pub urls: Option<ServerUrls>,
 }
 
 /// The base URLs of the cluster's servers, as one node sees them.
@@ -90,7 +78,7 @@ pub struct ServerUrls {
     pub of_other_nodes: Vec<String>,
 }
 
-/// What a node adds to its heartbeat since protocol 9.
+/// What a heartbeat says about the node's disks and calls.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct NodeNews {
@@ -100,19 +88,6 @@ pub struct NodeNews {
     pub wants_urls: bool,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub failed_calls: Vec<super::calls::FailedCall>,
-}
-
-/// The later fields of [`NodeIdentity`](super::NodeIdentity).
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default)]
-pub struct IdentityAdditions {
-    /// Keeps others from registering this node's address with their key.
-    pub key_hash: Option<String>,
-    /// How its last registration ended.
-    pub standing: Standing,
-    /// Why its last call to the coordinators has failed. Only its own machine is told.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub obstacle: Option<String>,
 }
 
 /// Where a running node stands with its cluster.
@@ -137,16 +112,8 @@ pub struct TicketRequest {
     pub transfer: Transfer,
 }
 
-/// The later fields of an S3 operation's result.
-#[derive(Debug, Clone, Default, Serialize, Deserialize)]
-#[serde(default)]
-pub struct WithTicket {
-    /// For the node that has or receives the object.
-    pub ticket: Option<Confidential>,
-}
-
-/// The later fields of [`S3Call`](super::S3Call), which show that a holder of the key pair has asked the node.
-#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+/// Shows that a holder of the key pair has asked the node for an [`S3Call`](super::S3Call).
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct S3Proof {
     /// To get the secret key.
@@ -156,7 +123,7 @@ pub struct S3Proof {
 }
 
 /// The head of a client's S3 request.
-#[derive(Debug, Clone, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SignedRequest {
     /// Its method.
     pub method: String,

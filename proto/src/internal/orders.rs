@@ -3,6 +3,7 @@
 use super::Reserve;
 use crate::{
     Generation, MaterialId, PipelineId, RunId,
+    calibration::PixelSizes,
     material::{CheckResult, Owner},
     provenance::RunFolder,
     recovery::MaterialDescription,
@@ -10,6 +11,7 @@ use crate::{
     tes::AcceptedTask,
 };
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
 use std::ops::Not;
 
 /// An idempotent instruction to a node.
@@ -78,7 +80,7 @@ pub enum Order {
         /// Its inputs.
         inputs: Vec<MaterialId>,
         /// Its parameters.
-        parameters: serde_json::Value,
+        parameters: OrderedParameters,
         /// Further details.
         #[serde(default, skip_serializing_if = "RunDetails::is_none")]
         particulars: RunDetails,
@@ -101,9 +103,44 @@ pub enum Order {
     },
 }
 
-/// Carries a run's own limit of memory in MiB among the parameters of an order, whose released type cannot get another field.
-#[doc(hidden)]
-pub const MEMORY_PARAMETER: &str = "microtome memory";
+/// What a run was asked to do. JSON has it as one object, in which the last two fields have reserved names.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[serde(from = "Value", into = "Value")]
+pub struct OrderedParameters {
+    /// The pipeline's own parameters.
+    pub values: Value,
+    /// The corrected pixel sizes of its inputs.
+    pub pixel_sizes: PixelSizes,
+    /// The run's own limit of memory in MiB.
+    pub memory_mb: Option<u64>,
+}
+
+const PIXEL_SIZES_PARAMETER: &str = "microtome pixel sizes";
+const MEMORY_PARAMETER: &str = "microtome memory";
+
+impl From<Value> for OrderedParameters {
+    fn from(mut values: Value) -> Self {
+        let mut take = |name: &str| values.as_object_mut().and_then(|all| all.remove(name)).unwrap_or_default();
+        let pixel_sizes = serde_json::from_value(take(PIXEL_SIZES_PARAMETER)).unwrap_or_default();
+        let memory_mb = take(MEMORY_PARAMETER).as_u64();
+        Self { values, pixel_sizes, memory_mb }
+    }
+}
+
+impl From<OrderedParameters> for Value {
+    fn from(OrderedParameters { mut values, pixel_sizes, memory_mb }: OrderedParameters) -> Self {
+        if !values.is_object() && !values.is_null() {
+            return values;
+        }
+        if !pixel_sizes.is_empty() {
+            values[PIXEL_SIZES_PARAMETER] = serde_json::json!(pixel_sizes);
+        }
+        if let Some(memory_mb) = memory_mb {
+            values[MEMORY_PARAMETER] = memory_mb.into();
+        }
+        values
+    }
+}
 
 /// Additional data for runs of installed pipelines and for split runs.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -242,7 +279,8 @@ pub enum RunReport {
         /// Its outputs.
         outputs: Vec<Output>,
         /// Its result.
-        result: serde_json::Value,
+        result: Value,
+
         /// Bytes of inputs that had to be transferred to the node.
         bytes_moved: u64,
         /// The last lines that its program wrote.
@@ -266,4 +304,20 @@ pub enum RunReport {
         /// Message for the operator.
         reason: String,
     },
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::{from_value, json};
+
+    #[test]
+    fn memory_and_pixel_sizes_are_sent_among_the_parameters() {
+        let sent = json!({ "level": 2, "microtome memory": 9_000, "microtome pixel sizes": { "m-7": 0.25 } });
+        let parameters: OrderedParameters = from_value(sent.clone()).unwrap();
+        assert_eq!(parameters.values, json!({ "level": 2 }));
+        assert_eq!(parameters.memory_mb, Some(9_000));
+        assert_eq!(parameters.pixel_sizes, PixelSizes::from([("m-7".parse().unwrap(), 0.25)]));
+        assert_eq!(json!(parameters), sent);
+    }
 }

@@ -35,7 +35,7 @@ pub struct Register {
 
 /// Identifies the node at a URL. Served without a token, because a coordinator that checks a URL does not yet know who
 /// would receive it.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NodeIdentity {
     /// See [`Register::instance`].
     pub instance: String,
@@ -44,6 +44,15 @@ pub struct NodeIdentity {
     /// Its id, once it has one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub node: Option<NodeId>,
+    /// Keeps others from registering this node's address with their key.
+    #[serde(default)]
+    pub key_hash: Option<String>,
+    /// How its last registration ended.
+    #[serde(default)]
+    pub standing: super::node_credentials::Standing,
+    /// Why its last call to the coordinators has failed. Only its own machine is told.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub obstacle: Option<String>,
 }
 
 /// The response to [`Register`].

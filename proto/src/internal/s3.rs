@@ -17,6 +17,9 @@ pub struct S3Call {
     pub bucket: String,
     /// What to do.
     pub operation: S3Operation,
+    /// Shows that a holder of the key pair has asked the node.
+    #[serde(flatten)]
+    pub proof: super::node_credentials::S3Proof,
 }
 
 /// Each variant names its result, unless that is null.
@@ -163,6 +166,15 @@ pub struct S3Object {
     pub checksum: Option<(String, String)>,
     /// The material and its policy.
     pub shared: SharedMaterial,
+    /// For the nodes that have it.
+    #[serde(default)]
+    pub ticket: Option<crate::account::Confidential>,
+    /// Where it begins in its material, if it is one file of a slide.
+    #[serde(default)]
+    pub offset: u64,
+    /// Whether its file has been moved out of the space.
+    #[serde(default)]
+    pub has_left: bool,
 }
 
 /// A page of a bucket's keys.
@@ -181,6 +193,9 @@ pub struct S3Upload {
     pub material: MaterialId,
     /// Its tus URL.
     pub url: String,
+    /// For the node that has or receives the object.
+    #[serde(default)]
+    pub ticket: Option<crate::account::Confidential>,
 }
 
 /// An unfinished multipart upload.
@@ -217,17 +232,4 @@ pub struct S3ListedPart {
     pub part: S3Part,
     /// Those that the client has sent.
     pub checksums: Option<S3Checksums>,
-}
-
-/// The later fields of [`S3Object`].
-#[doc(hidden)]
-#[derive(Debug, Clone, Default, Serialize, Deserialize)]
-#[serde(default)]
-pub struct S3ObjectAdditions {
-    /// For the nodes that have it.
-    pub ticket: Option<crate::account::Confidential>,
-    /// Where it begins in its material, if it is one file of a slide.
-    pub offset: u64,
-    /// Whether its file has been moved out of the space.
-    pub has_left: bool,
 }

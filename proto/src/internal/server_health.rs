@@ -40,6 +40,10 @@ pub struct HealthReport {
     /// On a node with several data folders, all of them.
     #[serde(default)]
     pub disks: Vec<NodeDisk>,
+    /// On a node. They explain why its heartbeats do not arrive.
+    pub failed_calls: Vec<super::calls::FailedCall>,
+    /// The names that the server looks up with difficulty.
+    pub troubled_names: Vec<super::calls::TroubledName>,
 }
 
 /// One of a node's data folders.

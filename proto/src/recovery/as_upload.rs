@@ -3,21 +3,28 @@
 //! Both steps name every field, so a new one does not compile until it is decided whether that travels.
 
 use super::MaterialDescription;
-use crate::{
-    Extended,
-    material::{CreateMaterial, CreateMaterialAdditions, FullMaterial, Material, MaterialAdditions, StorageOptions},
-};
+use crate::material::{CreateMaterial, Material, StorageOptions};
 
 impl MaterialDescription {
     fn seen_by_reader(file: Material) -> Self {
         let Material { name, media_type, created_at, population, terms, origin, .. } = file;
-        Self { name, media_type, created_at, population, terms, origin, owner: None, package_of: None }
+        Self {
+            name,
+            media_type,
+            created_at,
+            population,
+            terms,
+            origin,
+            owner: None,
+            package_of: None,
+            embedded: Default::default(),
+        }
     }
 }
 
-impl FullMaterial {
+impl Material {
     /// Returns the request that uploads a copy of this file to the same place in another cluster.
-    pub fn to_upload(&self) -> Extended<CreateMaterial, CreateMaterialAdditions> {
+    pub fn to_upload(&self) -> CreateMaterial {
         let MaterialDescription {
             name,
             media_type,
@@ -26,13 +33,37 @@ impl FullMaterial {
             created_at: _,
             owner: _,
             package_of: _,
+            embedded: _,
             // It follows with the run.
             origin: _,
             // This and the expiry are the other cluster's choice.
             population: _,
         } = MaterialDescription::seen_by_reader(self.without_attached());
         let StorageOptions { space, key, case, metadata, expires_at: _, idle_s: _, condition: _ } = terms;
-        let MaterialAdditions {
+        let Self {
+            size,
+            blake3,
+            // The description has decided these.
+            name: _,
+            media_type: _,
+            created_at: _,
+            population: _,
+            terms: _,
+            owner: _,
+            origin: _,
+            // They are the state of one cluster's copy.
+            id: _,
+            size_unknown: _,
+            state: _,
+            population_live: _,
+            replicas: _,
+            used_at: _,
+            check: _,
+            content: _,
+            trashed_until: _,
+            archive: _,
+            upload_url: _,
+            view: _,
             // They follow in a request of their own.
             attached: _,
             identity,
@@ -47,20 +78,22 @@ impl FullMaterial {
             source: _,
             deletion: _,
             // A hold follows in a request of its own.
+            hold: _,
             own_hold: _,
-        } = self.added.clone();
-        let request = CreateMaterial {
+        } = self.clone();
+        CreateMaterial {
             name,
-            size: self.size,
+            size,
             media_type: Some(media_type),
-            blake3: self.blake3.clone(),
+            blake3,
             space,
             key,
             case,
             metadata,
+            identity,
+            path: arrival.and_then(|arrival| arrival.path),
+            parts,
             ..CreateMaterial::default()
-        };
-        let path = arrival.and_then(|arrival| arrival.path);
-        Extended::new(request, CreateMaterialAdditions { identity, path, parts, continues: None })
+        }
     }
 }

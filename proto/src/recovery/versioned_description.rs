@@ -35,15 +35,6 @@ impl DescriptionPart {
         [Self::Name, Self::Population, Self::Place, Self::Expiry, Self::Trash, Self::KeepUntil, Self::LegalHold];
 }
 
-/// The entry of a description's metadata that holds the material's identity and arrival. Nodes and archives of every version
-/// keep it, and no user's entry begins like it.
-#[doc(hidden)]
-pub const LINEAGE_ENTRY: &str = "microtome lineage";
-
-/// The entry that holds the coordinators' signature of all the rest.
-#[doc(hidden)]
-pub const SIGNATURE_ENTRY: &str = "microtome signature";
-
 /// The version in which each part last changed.
 pub type PartVersions = BTreeMap<DescriptionPart, u64>;
 
@@ -108,11 +99,11 @@ impl DerefMut for VersionedDescription {
 impl VersionedDescription {
     /// See [`MaterialDescription::fingerprint`].
     pub fn fingerprint(&self) -> String {
-        if !self.terms.metadata.contains_key(SIGNATURE_ENTRY) {
+        if self.embedded.signature.is_none() {
             return fingerprint(self);
         }
         let mut unsigned = self.clone();
-        unsigned.terms.metadata.remove(SIGNATURE_ENTRY);
+        unsigned.embedded.signature = None;
         fingerprint(&unsigned)
     }
 
@@ -136,6 +127,7 @@ impl VersionedDescription {
         let place = DescriptionPart::Place;
         if is_newer || other.part_versions.get(&place) > self.part_versions.get(&place) {
             self.description.terms.metadata.clone_from(&other.terms.metadata);
+            self.description.embedded.clone_from(&other.embedded);
         }
         for part in DescriptionPart::ALL {
             let (own, others) = (self.part_versions.get(&part), other.part_versions.get(&part));

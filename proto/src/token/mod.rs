@@ -26,7 +26,6 @@ mod verification_key;
 mod verified_identity;
 mod verifier;
 
-pub use crate::compat::token::*;
 pub use email_link::{Link, Purpose};
 pub use error::TokenError;
 pub use grantor::{Grantor, Parent};

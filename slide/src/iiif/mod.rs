@@ -13,7 +13,6 @@ mod request;
 mod rotation;
 mod size;
 
-pub use crate::compat::iiif::*;
 pub use info::info;
 pub use plan::Plan;
 pub use request::{Format, Quality, Request};

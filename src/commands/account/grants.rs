@@ -25,9 +25,8 @@ pub(crate) async fn run(context: &Context, options: GrantsArgs) -> anyhow::Resul
     }
 }
 
-/// The API lists a consultation as a guest link. Its scope alone begins with "view".
 fn kind_of(grant: &Grant) -> String {
-    if grant.kind == GrantKind::GuestLink && grant.scope.starts_with("view ") {
+    if grant.kind == GrantKind::Consultation {
         return "consultation".to_owned();
     }
     name_of(&grant.kind).replace('_', " ")

@@ -181,11 +181,7 @@ impl ChosenFiles {
     async fn live(&self, context: &Context) -> anyhow::Result<Vec<Chosen>> {
         let mut order = SelectionOrder::default();
         order.brief = Some(true);
-        let files_of = |page: SelectionPage| {
-            // Version 0.8 lists them in full.
-            let in_full = page.items.into_iter().map(|row| Chosen::of(row.material.base));
-            in_full.chain(page.brief.into_iter().map(Chosen::of_brief)).collect()
-        };
+        let files_of = |page: SelectionPage| page.brief.into_iter().map(Chosen::of_brief).collect();
         fetch(context, &self.selection.to_change()?, &order, files_of).await
     }
 
@@ -228,8 +224,7 @@ pub(crate) async fn in_trash<T>(
 ) -> anyhow::Result<Vec<T>> {
     let files = fetch_all_pages(async |PageQuery { limit, cursor }| {
         let search = MaterialSearch { trashed: Some(true), limit, cursor, ..MaterialSearch::default() };
-        let found =
-            context.client.search_selection(&search, VerdictQuery { verdict: None }, selection).await?.base.page;
+        let found = context.client.search_selection(&search, VerdictQuery { verdict: None }, selection).await?.page;
         let files = found
             .items
             .into_iter()

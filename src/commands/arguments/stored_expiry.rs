@@ -47,7 +47,7 @@ impl StoredExpiryArgs {
 
     async fn tell_or_apply(self, context: &Context, requests: &[ApplyExpiry], command: &str) -> anyhow::Result<()> {
         let found = match in_steps(context, requests, false).await {
-            // The command itself has succeeded, also where an earlier version or a lack of rights prevents the count.
+            // The command itself has succeeded, also where a lack of rights prevents the count.
             Err(error) if !self.apply_expiry && matches!(error.code(), Some(Code::NotFound | Code::Forbidden)) => {
                 return Ok(());
             }

@@ -11,7 +11,7 @@ use comfy_table::Cell;
 use microtome_client::fetch_all_pages;
 use microtome_proto::{
     BatchId,
-    batch::{Batch, BatchState, FullBatch, Tally},
+    batch::{Batch, BatchState, Tally},
 };
 use std::{path::PathBuf, time::Duration};
 
@@ -64,14 +64,14 @@ pub(crate) async fn run(context: &Context, command: BatchesCommand) -> anyhow::R
     match command {
         BatchesCommand::Ls => list(context).await,
         BatchesCommand::Show { batch } => {
-            let batch = context.client.batch_extended(&batch).await?;
+            let batch = context.client.batch(&batch).await?;
             show(context, &batch)?;
             show_first_error_output(context, &batch).await;
             Ok(())
         }
         BatchesCommand::Retry { batch, memory, follow } => {
             let new = context.client.retry_batch_with_memory(&batch, memory).await?;
-            report(context, context.client.batch_extended(&new.id).await?, follow).await
+            report(context, context.client.batch(&new.id).await?, follow).await
         }
         BatchesCommand::Table { batches, parquet } => {
             super::table::of_batches(context, &batches, parquet.as_deref()).await
@@ -86,14 +86,14 @@ pub(crate) async fn run(context: &Context, command: BatchesCommand) -> anyhow::R
         }
         BatchesCommand::Cancel { batch } => {
             context.client.cancel_batch(&batch).await?;
-            show(context, &context.client.batch_extended(&batch).await?)
+            show(context, &context.client.batch(&batch).await?)
         }
     }
 }
 
 /// Reports a batch that has just started. With `follow`, waits for it to finish first.
-pub(super) async fn report(context: &Context, mut batch: FullBatch, follow: bool) -> anyhow::Result<()> {
-    batch.added.notes.iter().for_each(|text| note(text));
+pub(super) async fn report(context: &Context, mut batch: Batch, follow: bool) -> anyhow::Result<()> {
+    batch.notes.iter().for_each(|text| note(text));
     if batch.runs.total == 0 {
         note("nothing to do: no file matches that the pipeline can take");
     } else if batch.runs.earlier == batch.runs.total && batch.runs.done < batch.runs.total {
@@ -123,7 +123,7 @@ pub(super) async fn report(context: &Context, mut batch: FullBatch, follow: bool
                     bail!("stopped following {id}, which is still running: see 'microtome batches show {id}'");
                 }
             }
-            batch = context.client.batch_extended(&batch.id).await?;
+            batch = context.client.batch(&batch.id).await?;
         }
     }
     if !follow && !context.terminal.json {
@@ -139,7 +139,7 @@ pub(super) async fn report(context: &Context, mut batch: FullBatch, follow: bool
 }
 
 /// The list of failures has only the last line of a traceback.
-async fn show_first_error_output(context: &Context, batch: &FullBatch) {
+async fn show_first_error_output(context: &Context, batch: &Batch) {
     let Some(failure) = batch.failures.first() else { return };
     // The batch has been shown, also to somebody who may no longer read this run.
     let Ok(run) = context.client.run(&failure.run).await else { return };
@@ -152,11 +152,11 @@ async fn show_first_error_output(context: &Context, batch: &FullBatch) {
     }
 }
 
-fn time_left(batch: &FullBatch) -> Option<String> {
-    batch.added.seconds_left.map(|seconds| format!("about {}", indicatif::HumanDuration(Duration::from_secs(seconds))))
+fn time_left(batch: &Batch) -> Option<String> {
+    batch.seconds_left.map(|seconds| format!("about {}", indicatif::HumanDuration(Duration::from_secs(seconds))))
 }
 
-fn show(context: &Context, batch: &FullBatch) -> anyhow::Result<()> {
+fn show(context: &Context, batch: &Batch) -> anyhow::Result<()> {
     if context.terminal.json {
         return context.terminal.document(batch);
     }
@@ -170,7 +170,7 @@ fn show(context: &Context, batch: &FullBatch) -> anyhow::Result<()> {
     ];
     let counts = [("failed", failed), ("cancelled", canceled), ("done before", earlier)];
     pairs.extend(counts.iter().filter(|(_, count)| *count > 0).map(|(name, count)| (*name, count.to_string())));
-    pairs.extend(batch.added.skipped.iter().map(|(reason, count)| ("skipped", format!("{count}: {reason}"))));
+    pairs.extend(batch.skipped.iter().map(|(reason, count)| ("skipped", format!("{count}: {reason}"))));
     pairs.extend(time_left(batch).map(|left| ("time left", left)));
     pairs.extend(batch.reason.clone().map(|reason| ("reason", reason)));
     for failure in &batch.failures {

@@ -15,7 +15,7 @@ use comfy_table::Cell;
 use microtome_client::transfer::failure::{NotFound, WrongUsage};
 use microtome_proto::{
     Timestamp,
-    audit::{AuditFilter, AuditFormat, AuditRemarks, AuditSearch, ChainedEntry},
+    audit::{AuditFilter, AuditFormat, AuditRemarks, ChainedEntry},
     limits::PAGE_ITEMS_MAX,
     page::PageQuery,
 };
@@ -62,9 +62,9 @@ enum AuditCommand {
 
 pub(crate) async fn audit(context: &Context, options: AuditArgs) -> anyhow::Result<()> {
     let AuditArgs { command, user, object, case, action, from, before, export, limit } = options;
-    let search = AuditSearch::new(AuditFilter { user, object, action, from, before }, case);
+    let search = AuditFilter { user, object, action, from, before, case };
     if let Some(AuditCommand::Verify(options)) = command {
-        let has_options = search != AuditSearch::default() || export.is_some();
+        let has_options = search != AuditFilter::default() || export.is_some();
         anyhow::ensure!(
             !has_options,
             "'verify' checks the whole log or a whole file: leave out the filters and --export"
@@ -90,7 +90,7 @@ pub(crate) async fn audit(context: &Context, options: AuditArgs) -> anyhow::Resu
         .into());
     }
     if let Some(format) = export {
-        let mut file = context.client.export_audit_search(&search, format).await?;
+        let mut file = context.client.export_audit(&search, format).await?;
         let mut output = DataOutput::new();
         let mut lines = 0;
         while let Some(bytes) = file.chunk().await? {
@@ -139,17 +139,17 @@ pub(crate) async fn audit(context: &Context, options: AuditArgs) -> anyhow::Resu
 }
 
 /// Waits until the server knows what the names stand for.
-async fn look_up_names(context: &Context, search: &AuditSearch) -> anyhow::Result<AuditRemarks> {
+async fn look_up_names(context: &Context, search: &AuditFilter) -> anyhow::Result<AuditRemarks> {
     let mut query = PageQuery { limit: Some(1), cursor: None };
     loop {
-        let page = context.client.search_audit_extended(search, &query).await?;
-        if !page.added.is_preparing {
-            return Ok(page.added);
+        let page = context.client.search_audit(search, &query).await?;
+        if !page.remarks.is_preparing {
+            return Ok(page.remarks);
         }
         if query.cursor.is_none() {
             note("looking for the names in the whole log");
         }
-        query.cursor = page.base.next_cursor;
+        query.cursor = page.next_cursor;
     }
 }
 
@@ -161,8 +161,8 @@ fn first_places(object: &str) -> String {
     format!("{} and {} more", places[..PLACES_SHOWN_MAX].join(", "), places.len() - PLACES_SHOWN_MAX)
 }
 
-fn doubt_action(search: &AuditSearch) {
-    if let Some(action) = &search.filter.action {
+fn doubt_action(search: &AuditFilter) {
+    if let Some(action) = &search.action {
         note(&format!("no entry matches. If you expected some, look for '{action}' in the list without --action"));
     }
 }

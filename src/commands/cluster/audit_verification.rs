@@ -4,7 +4,7 @@ use crate::commands::Context;
 use anyhow::{Context as _, ensure};
 use clap::Args;
 use microtome_proto::{
-    audit::{AuditSearch, ChainVerifier, ExportVerifier, Verification},
+    audit::{AuditFilter, ChainVerifier, ExportVerifier, Verification},
     limits::PAGE_ITEMS_MAX,
     page::PageQuery,
 };
@@ -68,7 +68,7 @@ async fn of_cluster(context: &Context, mut hashes: Vec<String>) -> anyhow::Resul
     let (mut verifier, mut query) =
         (ChainVerifier::new(hashes), PageQuery { limit: Some(PAGE_ITEMS_MAX), cursor: None });
     loop {
-        let page = context.client.search_audit(&AuditSearch::default(), &query).await?;
+        let page = context.client.search_audit(&AuditFilter::default(), &query).await?;
         page.items.iter().for_each(|entry| verifier.add(entry));
         query.cursor = page.next_cursor;
         if query.cursor.is_none() {

@@ -10,7 +10,7 @@ use clap::Args;
 use microtome_client::ByteStream;
 use microtome_coordinator::{CoordinatorError, backup::Backup as File};
 use microtome_node::age::{FileCipher, Recipient};
-use microtome_proto::{Code, backup::BackupCheck};
+use microtome_proto::backup::BackupCheck;
 use rustix::fs::{Advice, fadvise};
 use std::{
     io::{self, Seek as _, Write},
@@ -57,11 +57,10 @@ pub(crate) async fn run(context: &Context, options: &BackupArgs) -> anyhow::Resu
     match reported {
         Ok(()) if *check => note("the backup is intact"),
         Err(error) if *check => return Err(error.into()),
-        // Older coordinators have no such route.
-        Err(error) if error.code() != Some(Code::NotFound) => {
+        Err(error) => {
             note(&format!("the backup is complete, but the cluster could not be told: {error}"));
         }
-        _ => {}
+        Ok(()) => {}
     }
     describe(context.terminal, &file.display().to_string(), &opened.backup)
 }

@@ -76,7 +76,7 @@ pub(crate) async fn run(context: &Context, options: RecoverArgs) -> anyhow::Resu
     } else {
         report.show(context, &names)?;
     }
-    // Older coordinators have no review.
+    // The recovery has succeeded, whatever becomes of this note.
     if let Ok(review) = context.client.review().await {
         super::review::note_losses_in_sources(&review);
     }

@@ -203,9 +203,9 @@ fn format_size(material: &Material) -> String {
 
 /// Shows a material.
 pub(crate) async fn show(context: &Context, options: ShowArgs) -> anyhow::Result<()> {
-    let material = context.client.material_extended(&options.id).await?;
+    let material = context.client.material(&options.id).await?;
     if let Some(case) = &material.terms.case {
-        crate::commands::intake::note_mismatches(context, case, std::slice::from_ref(&material.base)).await;
+        crate::commands::intake::note_mismatches(context, case, std::slice::from_ref(&material)).await;
     }
     if context.terminal.json {
         return context.terminal.document(&material);
@@ -233,7 +233,7 @@ pub(crate) async fn show(context: &Context, options: ShowArgs) -> anyhow::Result
         pairs.push(("ends", expiry(&material)));
     }
     pairs.extend(material.archive.as_ref().map(|status| ("archive", archive::describe(status))));
-    if let Some(source) = &material.added.source {
+    if let Some(source) = &material.source {
         pairs.extend(source.failure.clone().map(|cause| ("last read", format!("failed: {cause}"))));
         pairs.push(("source", describe_source(source)));
         pairs.extend(source.earlier.as_ref().map(|id| ("earlier version", id.to_string())));
@@ -248,13 +248,13 @@ pub(crate) async fn show(context: &Context, options: ShowArgs) -> anyhow::Result
     }
     pairs.extend(material.terms.space.clone().map(|space| ("space", space)));
     pairs.extend(material.terms.key.clone().map(|key| ("path", key)));
-    if let Some(arrival) = &material.added.arrival
+    if let Some(arrival) = &material.arrival
         && material.terms.space.is_none()
     {
         let steps: Vec<_> = [&arrival.space, &arrival.path].into_iter().flatten().cloned().collect();
         pairs.push(("arrived as", steps.join("/")));
     }
-    pairs.extend(material.added.completed_by.as_ref().map(|id| ("completed by", id.to_string())));
+    pairs.extend(material.completed_by.as_ref().map(|id| ("completed by", id.to_string())));
     pairs.extend(material.terms.metadata.iter().map(|(key, value)| (key.as_str(), value.clone())));
     pairs.extend(material.origin.as_ref().map(|origin| ("created by", origin.run.to_string())));
     pairs.extend(material.upload_url.clone().map(|url| ("upload", url)));

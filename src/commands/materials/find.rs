@@ -15,8 +15,8 @@ use microtome_proto::{
     account::CaseState,
     intake::{SlideIntake, Verdict},
     material::{Content, MaterialState},
-    search::{CaseSearch, FoundMaterial, MaterialKind, MaterialOrder, MaterialSearch, SearchPage},
-    worklist::{CaseOrder, CasePriority, VerdictQuery, WorklistCase, WorklistQuery},
+    search::{CaseSearch, FoundCase, FoundMaterial, MaterialKind, MaterialOrder, MaterialSearch, SearchPage},
+    worklist::{CaseOrder, CasePriority, VerdictQuery, WorklistQuery},
 };
 use serde::{Serialize, de::DeserializeOwned};
 
@@ -88,7 +88,7 @@ pub(crate) async fn materials(context: &Context, options: FindArgs) -> anyhow::R
         ..MaterialSearch::default()
     };
     let found = context.client.search_selection(&search, VerdictQuery { verdict }, &selection.to_request()).await?;
-    found.added.notes.iter().flatten().for_each(|text| note(text));
+    found.notes.iter().flatten().for_each(|text| note(text));
     let row = |FoundMaterial { material, case_name, .. }: &FoundMaterial| {
         let remark = match (material.trashed_until, &material.content) {
             (Some(until), _) => format!("can be restored until {}", time(until)),
@@ -126,7 +126,7 @@ pub(crate) async fn cases(context: &Context, options: FindCasesArgs) -> anyhow::
         limit: Some(limit),
         ..CaseSearch::default()
     };
-    let row = |WorklistCase { found, assignee, priority, .. }: &WorklistCase| {
+    let row = |found: &FoundCase| {
         vec![
             Cell::new(&found.case.id),
             Cell::new(&found.case.name),
@@ -134,8 +134,8 @@ pub(crate) async fn cases(context: &Context, options: FindCasesArgs) -> anyhow::
             Cell::new(found.slide_count),
             Cell::new(time(found.active_at)),
             Cell::new(if found.read { "yes" } else { "no" }),
-            Cell::new(name_of(priority)),
-            Cell::new(assignee.as_ref().map_or("-", |user| &user.name)),
+            Cell::new(name_of(&found.priority)),
+            Cell::new(found.assignee.as_ref().map_or("-", |user| &user.name)),
         ]
     };
     print(

@@ -14,7 +14,7 @@ use microtome_client::transfer::failure::NotFound;
 use microtome_proto::{
     Code, MaterialId, Timestamp,
     hold::{ChangePlaceHold, Hold, PatchHold},
-    material::{FullMaterial, Material, MaterialState},
+    material::{Material, MaterialState},
 };
 
 const REASON_SEPARATOR: &str = " + ";
@@ -101,7 +101,7 @@ pub(crate) async fn release(context: &Context, args: ReleaseArgs) -> anyhow::Res
     let ids = materials.files.ids(context, "release").await?;
     if let Some(wanted) = &legal {
         for id in &ids {
-            if !has_reason(&context.client.material_extended(id).await?, wanted) {
+            if !has_reason(&context.client.material(id).await?, wanted) {
                 return Err(
                     NotFound(format!("{id} has no legal hold '{wanted}' of its own: nothing was changed")).into()
                 );
@@ -112,8 +112,8 @@ pub(crate) async fn release(context: &Context, args: ReleaseArgs) -> anyhow::Res
 }
 
 /// Returns the part of a file's hold that does not come from a case or a space.
-pub(super) fn own_hold(material: &FullMaterial) -> &Hold {
-    material.added.own_hold.as_ref().unwrap_or(&material.hold)
+pub(super) fn own_hold(material: &Material) -> &Hold {
+    material.own_hold.as_ref().unwrap_or(&material.hold)
 }
 
 /// `ended` is the one reason that a release ends.
@@ -156,7 +156,7 @@ pub(super) async fn with_other_reasons(
     if added.is_none() && ended.is_none() {
         return Ok(patch.clone());
     }
-    let material = context.client.material_extended(id).await?;
+    let material = context.client.material(id).await?;
     let mut reasons = reasons_of(&material);
     reasons.retain(|reason| Some(*reason) != ended);
     reasons.extend(added.filter(|added| !has_reason(&material, added)));
@@ -164,11 +164,11 @@ pub(super) async fn with_other_reasons(
     Ok(PatchHold { legal_hold, ..patch.clone() })
 }
 
-fn reasons_of(material: &FullMaterial) -> Vec<&str> {
+fn reasons_of(material: &Material) -> Vec<&str> {
     own_hold(material).legal_hold.iter().flat_map(|all| all.split(REASON_SEPARATOR)).collect()
 }
 
-pub(super) fn has_reason(material: &FullMaterial, reason: &str) -> bool {
+pub(super) fn has_reason(material: &Material, reason: &str) -> bool {
     reasons_of(material).contains(&reason)
 }
 
@@ -202,9 +202,9 @@ async fn hold_when_copied(context: &Context, id: &MaterialId, patch: &PatchHold)
             note(&format!("if {id} is in the trash, run 'microtome materials untrash {id}' first"));
         }
         if held.as_ref().is_err_and(|error| error.code() != Some(Code::Forbidden))
-            && let Ok(material) = context.client.material_extended(id).await
+            && let Ok(material) = context.client.material(id).await
             && material.state == MaterialState::Degraded
-            && material.added.source.as_ref().is_some_and(|source| source.is_only_copy)
+            && material.source.as_ref().is_some_and(|source| source.is_only_copy)
         {
             note(&format!(
                 "{} ({id}) is being copied from its source: 'microtome status' shows the progress",
@@ -219,7 +219,7 @@ async fn hold_when_copied(context: &Context, id: &MaterialId, patch: &PatchHold)
 
 async fn without_shortening(context: &Context, id: &MaterialId, patch: &PatchHold) -> anyhow::Result<PatchHold> {
     let Some(wanted @ Some(_)) = patch.keep_until else { return Ok(patch.clone()) };
-    let material = context.client.material_extended(id).await?;
+    let material = context.client.material(id).await?;
     let present = own_hold(&material).keep_until;
     if present > wanted {
         note(&format!(

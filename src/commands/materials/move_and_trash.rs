@@ -107,7 +107,7 @@ pub(crate) async fn trash(context: &Context, files: ChosenFiles) -> anyhow::Resu
 /// Says what will become of a material's results.
 pub(crate) async fn announce_results(context: &Context, id: &MaterialId, fate: &str) -> anyhow::Result<()> {
     let counts = match context.client.result_counts(id).await {
-        // An earlier version keeps all results, and an upload's part has none.
+        // An upload's part has none.
         Err(error) if error.code() == Some(Code::NotFound) => return Ok(()),
         counts => counts?,
     };

@@ -15,20 +15,15 @@ use microtome_client::{
     transfer::failure::{NotFound, WrongUsage},
 };
 use microtome_proto::{
-    Code, MaterialId, Timestamp,
+    Timestamp,
     hold::{ChangePlaceHold, Hold, PatchHold, PlaceHold},
-    material::{FullMaterial, Material},
+    material::Material,
     page::{Page, PageQuery},
     search::MaterialSearch,
 };
 use std::collections::BTreeSet;
 
 pub(super) async fn hold(context: &Context, place: &ChangePlaceHold, patch: &PatchHold) -> anyhow::Result<()> {
-    let files = files_in(context, place).await?;
-    if present_hold(context, place).await?.is_none() {
-        note("the coordinators are too old to hold a whole place: only the files that are there now are held");
-        return holds::change(context, &ids_of(&files), "held", patch, None).await;
-    }
     let mut change = place.clone();
     change.legal_hold = patch.legal_hold.clone().flatten();
     change.keep_until = patch.keep_until.flatten();
@@ -44,7 +39,7 @@ pub(super) async fn hold(context: &Context, place: &ChangePlaceHold, patch: &Pat
     Ok(())
 }
 
-/// Also ends the equal holds of its single files, because version 0.8 held a case file by file.
+/// Also ends the equal holds of its single files, because the data of version 0.8 has a case held file by file.
 pub(super) async fn release(
     context: &Context,
     place: &ChangePlaceHold,
@@ -52,9 +47,7 @@ pub(super) async fn release(
     reason: Option<String>,
 ) -> anyhow::Result<()> {
     let files = files_in(context, place).await?;
-    let Some(before) = present_hold(context, place).await? else {
-        return holds::change(context, &ids_of(&files), "released", patch, None).await;
-    };
+    let before = context.client.change_place_hold(place).await?;
     let mut change = place.clone();
     change.release_date = patch.keep_until.is_some();
     if !change.release_date {
@@ -63,7 +56,7 @@ pub(super) async fn release(
     let mut single = Vec::new();
     for file in files.iter().filter(|file| file.hold != Hold::default()) {
         // A file that the trash keeps has no hold of its own, and its id leads to nothing.
-        if let Ok(file) = context.client.material_extended(&file.id).await
+        if let Ok(file) = context.client.material(&file.id).await
             && is_ended_by(&change, &file)
         {
             single.push(file);
@@ -99,7 +92,7 @@ fn reason_to_end(hold: &PlaceHold, named: Option<String>) -> anyhow::Result<Opti
     Ok(named.or_else(|| hold.legal_holds.keys().next().cloned()))
 }
 
-fn is_ended_by(change: &ChangePlaceHold, file: &FullMaterial) -> bool {
+fn is_ended_by(change: &ChangePlaceHold, file: &Material) -> bool {
     let own = own_hold(file);
     if change.release_date {
         return own.keep_until.is_some();
@@ -108,7 +101,7 @@ fn is_ended_by(change: &ChangePlaceHold, file: &FullMaterial) -> bool {
 }
 
 /// Another claim may have set these.
-fn confirm_single(context: &Context, files: &[FullMaterial]) -> anyhow::Result<()> {
+fn confirm_single(context: &Context, files: &[Material]) -> anyhow::Result<()> {
     let holds: BTreeSet<_> = files.iter().filter_map(|file| describe_hold(own_hold(file))).collect();
     if holds.is_empty() {
         return Ok(());
@@ -133,14 +126,6 @@ fn confirm_overdue(context: &Context, files: &[Material]) -> anyhow::Result<()> 
     }
     let files = pluralise(count, "file has", "files have");
     context.terminal.confirm(&format!("{files} expired, and will be deleted for good when the last hold ends"))
-}
-
-/// Returns `None` if the coordinators know no holds of places.
-async fn present_hold(context: &Context, place: &ChangePlaceHold) -> anyhow::Result<Option<PlaceHold>> {
-    match context.client.change_place_hold(place).await {
-        Err(error) if matches!(error.code(), Some(Code::NotFound | Code::Upgrading)) => Ok(None),
-        hold => Ok(Some(hold?)),
-    }
 }
 
 /// Makes a change, and waits until it has reached all files.
@@ -178,10 +163,6 @@ async fn files_in(context: &Context, place: &ChangePlaceHold) -> anyhow::Result<
         files.extend(found.await?.into_iter().map(|found| found.material));
     }
     Ok(files)
-}
-
-fn ids_of(files: &[Material]) -> Vec<MaterialId> {
-    files.iter().map(|file| file.id.clone()).collect()
 }
 
 async fn print_files(context: &Context, place: &ChangePlaceHold, done: &str) -> anyhow::Result<()> {

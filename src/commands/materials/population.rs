@@ -70,9 +70,8 @@ pub(crate) async fn run(context: &Context, args: PopulationArgs) -> anyhow::Resu
         note_later_files(context, space.as_deref(), population).await;
     }
     if filter.is_some() {
-        materials = SelectionArgs { space: space.take(), prefix: None, filter }
-            .fetch(context, |row| row.material.base.id)
-            .await?;
+        materials =
+            SelectionArgs { space: space.take(), prefix: None, filter }.fetch(context, |row| row.material.id).await?;
         if materials.is_empty() {
             return Ok(());
         }

@@ -86,8 +86,7 @@ pub(crate) async fn run(context: &Context, args: RmArgs) -> anyhow::Result<()> {
     tally.finish(ids.len(), if args.dry_run { "checked" } else { "deleted" })
 }
 
-/// Returns the files that are left, if a request has failed as a whole. Trying those one by one names the cause, and works
-/// with version 0.8.
+/// Returns the files that are left, if a request has failed as a whole. Trying those one by one names the cause.
 async fn delete_many<'i>(
     context: &Context,
     mut ids: &'i [MaterialId],
@@ -151,7 +150,7 @@ async fn preview(context: &Context, id: &MaterialId, for_good: bool) -> anyhow::
 
 /// Has the next file join the deletion that this one begins.
 async fn delete(context: &Context, id: &MaterialId, options: &mut DeleteOptions, is_named: bool) -> anyhow::Result<()> {
-    let found = context.client.material_extended(id).await;
+    let found = context.client.material(id).await;
     // The server refuses a held file, and gives the reason.
     if !found.as_ref().is_ok_and(|material| is_held(material, Timestamp::now())) {
         announce_results(context, id, "deleted").await.with_context(|| format!("cannot delete {id}"))?;
@@ -174,7 +173,7 @@ async fn delete(context: &Context, id: &MaterialId, options: &mut DeleteOptions,
     {
         note(&format!("{id} expires at {}, also in the trash", time(end)));
     }
-    if found.is_ok_and(|material| material.added.source.is_some()) {
+    if found.is_ok_and(|material| material.source.is_some()) {
         note_source(id);
     }
     if deletion.is_some() {

@@ -94,6 +94,18 @@ mod tests {
             origin: None,
             upload_url: None,
             view: "/view/m-1".to_owned(),
+            identity: None,
+            arrival: None,
+            parts: Vec::new(),
+            continues: None,
+            completed_by: None,
+            predecessors: Vec::new(),
+            is_moved: false,
+            placed_at: None,
+            attached: Vec::new(),
+            source: None,
+            own_hold: None,
+            deletion: None,
         }
     }
 

@@ -151,6 +151,7 @@ mod tests {
             lifecycle: Lifecycle::Removed,
             departure: None,
             refusal: None,
+            warnings: Vec::new(),
         }
     }
 

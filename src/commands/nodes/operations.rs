@@ -66,13 +66,12 @@ async fn execute(context: &Context, operation: Operation, args: NodeOperationArg
     let options = OperationOptions { dry_run: args.dry_run, force };
     // From here on, Ctrl-C stops the wait but not the operation.
     let interrupt = args.wait.then(Interrupt::listen).transpose()?;
-    let report = context.client.operate_with_warnings(&node, operation, options).await?;
-    let result = &report.result;
+    let result = &context.client.operate(&node, operation, options).await?;
     if context.terminal.json {
-        context.terminal.document(&report)?;
+        context.terminal.document(result)?;
     } else {
         context.terminal.lines(operation_summary::operated(result).lines())?;
-        context.terminal.lines(report.warnings.iter().map(|warning| format!("warning: {warning}")))?;
+        context.terminal.lines(result.warnings.iter().map(|warning| format!("warning: {warning}")))?;
     }
     let Some(mut interrupt) = interrupt else { return Ok(()) };
     tokio::select! {
@@ -175,9 +174,7 @@ async fn report_waits(
     concerns: impl Fn(&PlacementWork) -> bool,
     reported: &mut BTreeSet<String>,
 ) -> anyhow::Result<Option<String>> {
-    let Some(PlacementStatus { mut waits, .. }) = client.placement().await? else {
-        return Ok(Some("There is no progress, and the coordinators are too old to say why.".to_owned()));
-    };
+    let PlacementStatus { mut waits, .. } = client.placement().await?;
     waits.retain(|wait| concerns(&wait.work));
     let is_hopeless = !waits.is_empty() && waits.iter().all(|wait| wait.ends == WaitEnd::ByAdministrator);
     let texts: Vec<_> = waits.into_iter().map(|wait| wait.text).collect();

@@ -134,12 +134,6 @@ async fn check(context: &Context, request: &CheckPipeline) -> anyhow::Result<Opt
         Err(ClientError::Problem(problem)) if problem.code == Code::Conflict => {
             bail!("the package cannot be used: {}", problem.detail)
         }
-        // Version 0.6.0 has no such check, and neither spaces' pipelines nor layers.
-        Err(error)
-            if error.code() == Some(Code::NotFound) && request.space.is_none() && request.source_hash.is_none() =>
-        {
-            Ok(None)
-        }
         Err(error) => Err(error.into()),
     }
 }

@@ -257,15 +257,15 @@ pub(crate) async fn run(context: &Context, mut options: RunArgs) -> anyhow::Resu
             together,
             group_size: None,
             to,
+            filter: options.filter,
+            memory_mb: options.memory,
         };
         if let Some(space) = request.space.take_if(|_| !options.pair.is_empty()) {
             request.inputs =
                 input_pairs::find(context, &space, &std::mem::take(&mut request.prefix), &options.pair).await?;
             request.group_size = Some(options.pair.len());
         }
-        let mut request = request.with_filter(options.filter);
-        request.added.memory_mb = options.memory;
-        let batch = context.client.create_batch_extended(&request).await?;
+        let batch = context.client.create_batch(&request).await?;
         return batches::report(context, batch, options.follow).await;
     }
     let request = CreateRun {

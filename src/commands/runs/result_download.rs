@@ -90,11 +90,11 @@ async fn paths_beside_inputs(
     }
     for run in runs {
         let Some(input) = run.inputs.first() else { continue };
-        let input = match context.client.material_extended(input).await {
+        let input = match context.client.material(input).await {
             Err(error) if matches!(error.code(), Some(Code::NotFound | Code::Gone | Code::Forbidden)) => continue,
             found => found?,
         };
-        let path = input.added.arrival.and_then(|arrival| arrival.path).or(input.base.terms.key).unwrap_or_default();
+        let path = input.arrival.and_then(|arrival| arrival.path).or(input.terms.key).unwrap_or_default();
         let Some((folder, _)) = path.rsplit_once('/') else { continue };
         for output in &run.outputs {
             if let Some(name) = names.get(&output.material) {

@@ -156,7 +156,7 @@ async fn give_up_lost_files(client: &Client, data: &Path) -> anyhow::Result<()> 
     all.retain(|file| file.state == MaterialState::Unavailable && file.population > 0);
     let mut lost = Vec::new();
     for file in all {
-        if client.material_extended(&file.id).await?.added.source.is_none() {
+        if client.material(&file.id).await?.source.is_none() {
             lost.push(file);
         }
     }

@@ -104,7 +104,7 @@ async fn import_and_report(
 async fn import_beside_slides(context: &Context, space: String, options: ImportOptions) -> anyhow::Result<()> {
     let selection = SelectionArgs { space: Some(space), prefix: None, filter: None };
     let mut files = BTreeMap::new();
-    for (path, file) in selection.fetch(context, |mut row| (row.cells.remove("path"), row.material.base)).await? {
+    for (path, file) in selection.fetch(context, |mut row| (row.cells.remove("path"), row.material)).await? {
         // A slide of several files has the key of its archive.
         files.insert(path.unwrap_or_default().trim_end_matches(".zip").to_owned(), file);
     }

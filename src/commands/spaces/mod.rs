@@ -29,7 +29,7 @@ use microtome_proto::{
     Code,
     pipeline::PipelineLimits,
     redaction::Redaction,
-    space::{FullPatchSpace, FullSpace, PatchSpace, Space, SpaceRole, Visibility},
+    space::{PatchSpace, Space, SpaceRole, Visibility},
 };
 
 /// Manages spaces, their permissions and their quotas.
@@ -154,9 +154,7 @@ pub(crate) async fn run(context: &Context, command: SpacesCommand) -> anyhow::Re
         SpacesCommand::Detach(SpaceNameArgs { name }) => sources::detach(context, &name).await,
         SpacesCommand::Sources => sources::list(context).await,
         SpacesCommand::Ls => list(context).await,
-        SpacesCommand::Show(SpaceNameArgs { name }) => {
-            print_space(context, &context.client.space_extended(&name).await?).await
-        }
+        SpacesCommand::Show(SpaceNameArgs { name }) => print_space(context, &context.client.space(&name).await?).await,
         SpacesCommand::Set(args) => Box::pin(set(context, &args)).await,
         SpacesCommand::Export(options) => Box::pin(export::run(context, *options)).await,
         SpacesCommand::Rm(SpaceNameArgs { name }) => remove(context, &name).await,
@@ -165,9 +163,9 @@ pub(crate) async fn run(context: &Context, command: SpacesCommand) -> anyhow::Re
 
 async fn set(context: &Context, args: &SetSpaceArgs) -> anyhow::Result<()> {
     let name = &args.name;
-    let mut patch = FullPatchSpace::new(args.patch(context).await?, Default::default());
-    patch.added.skips_trash = args.skip_trash;
-    let changed = match context.client.patch_space_extended(name, &patch).await {
+    let mut patch = args.patch(context).await?;
+    patch.skips_trash = args.skip_trash;
+    let changed = match context.client.patch_space(name, &patch).await {
         Err(error) if error.code() == Some(Code::NotFound) => {
             // Whoever takes a member away means a space that exists.
             if !args.no_members.is_empty()
@@ -176,7 +174,7 @@ async fn set(context: &Context, args: &SetSpaceArgs) -> anyhow::Result<()> {
                 return Err(NotFound(format!("there is no space '{name}', but there is '{other}'")).into());
             }
             new_space::announce(context, Some(name)).await?;
-            context.client.put_space_extended(name, &patch).await?
+            context.client.put_space(name, &patch).await?
         }
         changed => changed?,
     };
@@ -252,7 +250,7 @@ async fn list(context: &Context) -> anyhow::Result<()> {
     context.terminal.table(&["SPACE", "VISIBILITY", "MATERIALS", "SIZE", "QUOTA"], rows, &[2, 3, 4])
 }
 
-async fn print_space(context: &Context, space: &FullSpace) -> anyhow::Result<()> {
+async fn print_space(context: &Context, space: &Space) -> anyhow::Result<()> {
     if context.terminal.json {
         return context.terminal.document(space);
     }
@@ -272,8 +270,8 @@ async fn print_space(context: &Context, space: &FullSpace) -> anyhow::Result<()>
     ];
     pairs.extend(settings.expires_in_s.map(|seconds| ("expiry", lifetime::after_arrival(seconds))));
     pairs.extend(settings.idle_expires_in_s.map(|seconds| ("idle expiry", lifetime::after_last_read(seconds))));
-    pairs.extend(space.added.hold.as_ref().and_then(describe_hold).map(|hold| ("hold", hold)));
-    if space.added.skips_trash {
+    pairs.extend(space.hold.as_ref().and_then(describe_hold).map(|hold| ("hold", hold)));
+    if space.skips_trash {
         pairs.push(("trash", "skipped: deletions and overwrites are final".to_owned()));
     }
     pairs.extend(settings.former_addresses.iter().map(|address| ("former address", address.clone())));

@@ -10,9 +10,9 @@ use comfy_table::Cell;
 use microtome_client::transfer::failure::{FailureKind, ItemsFailed};
 use microtome_proto::{
     Timestamp,
-    alert::{Alert, AlertState, Alerts, ExtendedAlert},
+    alert::{Alert, AlertState, Alerts},
     cluster::Cluster,
-    evidence::{AlertsWithEvidence, Evidence, EvidenceState, is_all_well},
+    evidence::{Evidence, EvidenceState, is_all_well},
     placement::{PlacementStatus, WaitEnd},
 };
 use own_reach::nodes_out_of_reach;
@@ -29,22 +29,26 @@ pub(crate) struct StatusArgs {
 
 /// Fails if there is a problem, so that scripts and monitoring systems can use the exit status.
 pub(super) async fn run(context: &Context, options: &StatusArgs) -> anyhow::Result<()> {
-    let AlertsWithEvidence { alerts, evidence } =
-        context.client.alerts_extended().await.context("cannot get the cluster's status")?;
+    let mut alerts = context.client.alerts().await.context("cannot get the cluster's status")?;
+    let evidence = std::mem::take(&mut alerts.evidence);
     let cluster = context.client.cluster().await?;
     let placement = context.client.placement().await?;
     let out_of_reach = nodes_out_of_reach(&context.client).await?;
-    let problems: Vec<_> =
-        alerts.items.iter().map(|alert| &alert.base).filter(|alert| alert.state != AlertState::Ending).collect();
+    let problems: Vec<_> = alerts.items.iter().filter(|alert| alert.state != AlertState::Ending).collect();
     if context.terminal.json {
+        // The evidence stands beside the alerts.
+        let mut shown = serde_json::json!(alerts);
+        if let Some(fields) = shown.as_object_mut() {
+            fields.remove("evidence");
+        }
         context.terminal.document(&serde_json::json!({
             "ok": problems.is_empty(), "all_is_well": problems.is_empty() && is_all_well(&evidence),
-            "alerts": alerts, "evidence": evidence, "cluster": cluster, "placement": placement,
+            "alerts": shown, "evidence": evidence, "cluster": cluster, "placement": placement,
             "out_of_reach": out_of_reach,
         }))?;
     } else {
-        context.terminal.pairs(&summary(&cluster, placement.as_ref(), &alerts))?;
-        context.terminal.lines(placement.iter().flat_map(|placement| remarks(placement, &problems)))?;
+        context.terminal.pairs(&summary(&cluster, &placement, &alerts))?;
+        context.terminal.lines(remarks(&placement, &problems))?;
         context.terminal.lines(hints(&evidence))?;
         context.terminal.lines(own_reach::describe(&out_of_reach))?;
         if options.verbose {
@@ -67,14 +71,7 @@ pub(super) async fn run(context: &Context, options: &StatusArgs) -> anyhow::Resu
     }
 }
 
-fn summary(
-    cluster: &Cluster,
-    placement: Option<&PlacementStatus>,
-    alerts: &Alerts<ExtendedAlert>,
-) -> Vec<(&'static str, String)> {
-    let of_placement = |describe: fn(&PlacementStatus) -> String| {
-        placement.map_or_else(|| "not known until the coordinators are upgraded".to_owned(), describe)
-    };
+fn summary(cluster: &Cluster, placement: &PlacementStatus, alerts: &Alerts) -> Vec<(&'static str, String)> {
     let live = cluster.coordinators.iter().filter(|coordinator| coordinator.live).count();
     let recipients = match alerts.recipients {
         0 => "none: set them under [alerts] in cluster.toml".to_owned(),
@@ -92,11 +89,11 @@ fn summary(
         ("cluster", format!("{}, version {}", cluster.name, cluster.version)),
         ("coordinators", format!("{live} of {} up", cluster.coordinators.len())),
         ("nodes", format!("{} of {} up", cluster.nodes_up, cluster.nodes)),
-        ("disks", of_placement(|it| format!("{} free of {}", size(it.room), size(it.disk_total)))),
+        ("disks", format!("{} free of {}", size(placement.room), size(placement.disk_total))),
         ("materials", format!("{}, {}", cluster.materials, size(cluster.bytes))),
         ("replicas", replicas),
-        ("survives", of_placement(|it| it.summary.clone())),
-        ("misplaced", of_placement(|it| pluralise(it.misplaced, "material", "materials"))),
+        ("survives", placement.summary.clone()),
+        ("misplaced", pluralise(placement.misplaced, "material", "materials")),
         ("last backup", alerts.backup_at.map_or_else(|| "none".to_owned(), time)),
         ("alert recipients", recipients),
     ]
@@ -129,11 +126,8 @@ fn age(seen_at: Timestamp) -> String {
 
 /// Says how much it means that there is no problem.
 fn verdict(evidence: &[Evidence]) -> Vec<String> {
-    let verdict = match evidence {
-        [] => "No problem was found, but the coordinators gather no evidence until they are upgraded.",
-        _ if is_all_well(evidence) => "All is well.",
-        _ => "No problem was found, but not everything is known:",
-    };
+    let verdict =
+        if is_all_well(evidence) { "All is well." } else { "No problem was found, but not everything is known:" };
     let unknown = evidence.iter().filter(|item| item.state == EvidenceState::Unknown);
     let mut lines = vec![String::new(), verdict.to_owned()];
     lines.extend(unknown.clone().take(SHOWN_MAX).map(|item| format!("  {}.", item.summary)));

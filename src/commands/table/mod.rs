@@ -65,10 +65,6 @@ pub(super) async fn run(context: &Context, options: TableArgs) -> anyhow::Result
     query.marks = options.marks.then_some(true);
     query.described = described(context, options.output.as_deref());
     let table = SpooledTable::fetch(context, &options.selection.to_request(), &query).await?;
-    anyhow::ensure!(
-        !options.marks || table.columns.iter().any(|column| column.key == "mark.id"),
-        "the cluster's version is too old for a table of marks"
-    );
     if table.len == 0 && !options.marks {
         note(NO_MATCH);
     }

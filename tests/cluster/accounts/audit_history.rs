@@ -95,7 +95,14 @@ async fn old_entries_move_to_held_files_where_they_are_still_found_and_verified(
         call_api(&cluster, &ada, &format!("PATCH /v1/materials/{id}"), json!({ "name": format!("={number}") })).await;
     }
     let has_alert = async |cluster: &Cluster| {
-        cluster.client.alerts().await.unwrap().items.iter().any(|alert| alert.subject == "audit log")
+        cluster
+            .client
+            .alerts()
+            .await
+            .unwrap()
+            .items
+            .iter()
+            .any(|alert| alert.kind.topic() == "audit_log" && alert.subject.is_empty())
     };
     eventually("the alert", || async { has_alert(&cluster).await.then_some(()) }).await;
     let history = audit(&cluster, &["--file", "first"]);

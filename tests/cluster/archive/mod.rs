@@ -70,11 +70,10 @@ async fn put_archived(cluster: &Cluster, name: &str, bytes: &[u8]) -> MaterialId
 /// Waits for evidence, and for an alert about it if and only if it has failed.
 async fn wait_for_evidence(cluster: &Cluster, topic: &str, state: EvidenceState, text: &str) {
     eventually(&format!("the {topic} is {state:?}: {text}"), || async {
-        let seen = cluster.client.alerts_with_evidence().await.seen()?;
+        let seen = cluster.client.alerts().await.seen()?;
         seen.evidence.iter().find(|one| one.topic == topic && one.state == state && one.summary.contains(text))?;
-        let has_alert = seen.alerts.items.iter().any(|alert| {
-            format!("{:?}", alert.kind).to_lowercase().contains(topic) && ["", "cold"].contains(&&*alert.subject)
-        });
+        let has_alert =
+            seen.items.iter().any(|alert| alert.kind.topic() == topic && ["", "cold"].contains(&&*alert.subject));
         (has_alert == (state == EvidenceState::Failed)).then_some(())
     })
     .await;

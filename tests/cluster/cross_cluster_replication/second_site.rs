@@ -27,7 +27,7 @@ fn exits(cluster: &Cluster, status: i32, line: &str) -> String {
 }
 
 async fn evidence(cluster: &Cluster) -> EvidenceState {
-    let all = cluster.client.alerts_with_evidence().await.unwrap().evidence;
+    let all = cluster.client.alerts().await.unwrap().evidence;
     all.iter().find(|it| it.topic == "second_site").unwrap().state
 }
 

@@ -56,7 +56,6 @@ export function Overview(): Child {
       </Section>
       <FirstDay />
       <Section title="Checks">
-        {evidence.length === 0 && <p class="muted">The coordinators make no checks until they are upgraded.</p>}
         {others.length > 0 && checks("Checks", others)}
         {good.length > 0 && <Disclosure kind="versions" title={`${plural(good.length, "check is", "checks are")} good`}>{checks("Good checks", good)}</Disclosure>}
       </Section>

@@ -13,7 +13,7 @@ import { type TraySlide, trayOf } from "./tray/tray_slides.ts";
 /** Returns nothing if all is in order. */
 export async function unfinishedWork(found: FoundCase): Promise<string[]> {
   const { progress, assignee } = found;
-  // A coordinator of an earlier version has answered.
+  // Coordinators always send it, but the API's description does not require it.
   if (!progress) return ["its slides cannot be checked"];
   const consultations = await api.get<SentConsultation[]>(`/v1/cases/${found.case.id}/consultations`);
   const tray = trayOf(found, openCase.id === found.case.id ? openCase.slides.page : undefined);

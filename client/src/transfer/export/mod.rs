@@ -85,6 +85,9 @@ struct InfoFile {
     /// For an output, what its run computed from.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     provenance: Option<Box<Provenance>>,
+    /// For a slide whose files are exported one by one.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    files: slide_parts::SlideKeys,
 }
 
 /// File counts of one export.

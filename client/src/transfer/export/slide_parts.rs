@@ -9,13 +9,11 @@ use super::{
 };
 use crate::transfer::Context;
 use microtome_proto::{
-    Extended,
     arrival::{own_path, part_paths},
     material::Material,
     media_type,
 };
 use microtome_slide::{FileSource, SlideArchive};
-use serde::{Deserialize, Serialize};
 use std::{
     collections::BTreeMap,
     fs::{self, File},
@@ -24,11 +22,7 @@ use std::{
 };
 
 /// The paths in a slide's archive, by the keys of those files.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default)]
-pub(super) struct SlideKeys {
-    pub(super) files: BTreeMap<String, String>,
-}
+pub(super) type SlideKeys = BTreeMap<String, String>;
 
 impl ExportWriter {
     /// Returns none unless every file of the slide has a path of its own.
@@ -39,20 +33,20 @@ impl ExportWriter {
         path: &Path,
     ) -> anyhow::Result<SlideKeys> {
         let written = fs::read(self.dir.join(info_of(path))).unwrap_or_default();
-        if let Ok(info) = serde_json::from_slice::<Extended<InfoFile, SlideKeys>>(&written)
+        if let Ok(info) = serde_json::from_slice::<InfoFile>(&written)
             && info.id == slide.id
             && info.key == slide.terms.key
         {
-            return Ok(info.added);
+            return Ok(info.files);
         }
-        let parts = context.client.material_extended(&slide.id).await?.added.parts;
+        let parts = context.client.material(&slide.id).await?.parts;
         let parts = part_paths(slide.terms.key.as_deref().unwrap_or_default(), &parts);
         if parts.is_empty() {
             return Ok(SlideKeys::default());
         }
         let files = context.client.slide_files(&slide.id).await?.files.into_iter();
         let files: Option<_> = files.map(|file| Some((own_path(&parts, &file.path)?, file.path))).collect();
-        Ok(SlideKeys { files: files.unwrap_or_default() })
+        Ok(files.unwrap_or_default())
     }
 
     /// `paths` are those of the slide's files, in the order of their keys.
@@ -61,7 +55,7 @@ impl ExportWriter {
         context: &Context,
         slide: &Material,
         path: &Path,
-        info: &Extended<InfoFile, SlideKeys>,
+        info: &InfoFile,
         paths: &[PathBuf],
         progress: &(dyn Fn(u64) + Send + Sync),
     ) -> anyhow::Result<ExportOutcome> {
@@ -71,7 +65,7 @@ impl ExportWriter {
             old.id == slide.id
                 && self.dir.join(path).symlink_metadata().is_ok_and(|file| file.is_file() && file.len() == old.size)
         };
-        if read(&self.dir.join(info_of(path))).as_ref() == Some(&info.base) && paths.iter().all(is_current) {
+        if read(&self.dir.join(info_of(path))).as_ref() == Some(info) && paths.iter().all(is_current) {
             for path in paths {
                 self.create_parents(path)?;
                 self.ownership.apply(&self.dir.join(path), mode)?;
@@ -89,7 +83,7 @@ impl ExportWriter {
             self.ownership.apply(&new, mode)?;
             anyhow::Ok(fs::rename(&new, self.dir.join(path))?)
         };
-        for ((key, inner), path) in info.added.files.iter().zip(paths) {
+        for ((key, inner), path) in info.files.iter().zip(paths) {
             let bytes = archive.files().get(inner).ok_or_else(|| anyhow::anyhow!("its archive lacks {inner}"))?;
             let size = bytes.end - bytes.start;
             let mut source = File::open(&downloaded)?;
@@ -99,7 +93,15 @@ impl ExportWriter {
             publish(path)?;
             let name = key.rsplit('/').next().unwrap_or_default().to_owned();
             let media_type = media_type::of_name(&name).to_owned();
-            let own = InfoFile { key: Some(key.clone()), name, size, blake3, media_type, ..info.base.clone() };
+            let own = InfoFile {
+                key: Some(key.clone()),
+                name,
+                size,
+                blake3,
+                media_type,
+                files: SlideKeys::new(),
+                ..info.clone()
+            };
             fs::write(&new, serde_json::to_vec_pretty(&own)?)?;
             publish(&info_of(path))?;
         }

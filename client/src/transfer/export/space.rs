@@ -16,7 +16,7 @@ use crate::transfer::{
 };
 use anyhow::Context as _;
 use microtome_proto::{
-    Code, Extended, MaterialId, Timestamp,
+    Code, MaterialId, Timestamp,
     material::{Material, MaterialState},
     media_type,
     provenance::Provenance,
@@ -97,7 +97,7 @@ impl<'a> SpaceTree<'a> {
         }
         self.assign_paths();
         for (id, file) in &self.files {
-            if !file.slide_keys.files.is_empty() && !self.part_paths.contains_key(id) {
+            if !file.slide_keys.is_empty() && !self.part_paths.contains_key(id) {
                 self.context.note(&format!(
                     "other files have paths inside {} ({id}), so it gets a folder of its own",
                     file.name
@@ -247,8 +247,8 @@ impl<'a> SpaceTree<'a> {
     /// A slide whose files would collide with others gets a folder of its own instead.
     fn assign_paths(&mut self) {
         self.part_paths.clear();
-        for (id, file) in self.files.iter().filter(|(_, file)| !file.slide_keys.files.is_empty()) {
-            self.part_paths.insert(id.clone(), file.slide_keys.files.keys().map(|key| of_key(id, key)).collect());
+        for (id, file) in self.files.iter().filter(|(_, file)| !file.slide_keys.is_empty()) {
+            self.part_paths.insert(id.clone(), file.slide_keys.keys().map(|key| of_key(id, key)).collect());
         }
         loop {
             self.paths = self.find_paths();
@@ -308,12 +308,11 @@ impl<'a> SpaceTree<'a> {
         let mut info = info(&self.space, key, material, self.provenance(material).await?);
         if !info.metadata.is_empty() {
             // Whoever reads the folder gets no attached attributes.
-            info.metadata =
-                self.context.client.material_extended(&material.id).await?.without_attached().terms.metadata;
+            info.metadata = self.context.client.material(&material.id).await?.without_attached().terms.metadata;
         }
         let outcome = match self.part_paths.get(&material.id).zip(self.files.get(&material.id)) {
             Some((paths, file)) => {
-                let info = Extended::new(info, file.slide_keys.clone());
+                info.files.clone_from(&file.slide_keys);
                 self.writer.export_parts(self.context, material, path, &info, paths, progress).await
             }
             None => self.writer.export_file(self.context, material, path, &info, progress).await,
@@ -328,7 +327,7 @@ impl<'a> SpaceTree<'a> {
     async fn provenance(&self, material: &Material) -> anyhow::Result<Option<Provenance>> {
         let Some(origin) = &material.origin else { return Ok(None) };
         match self.context.client.provenance(&origin.run).await {
-            // The caller may read the output but not its run, or the server is older than this route.
+            // The caller may read the output but not its run.
             Err(error) if matches!(error.code(), Some(Code::NotFound | Code::Forbidden | Code::Unauthorized)) => {
                 Ok(None)
             }
@@ -354,5 +353,6 @@ fn info(space: &str, key: Option<String>, material: &Material, provenance: Optio
         created_at: material.created_at,
         metadata: material.terms.metadata.clone(),
         provenance: provenance.map(Box::new),
+        files: SlideKeys::new(),
     }
 }

@@ -356,6 +356,7 @@ mod tests {
             created_at: Timestamp::from_millis(0),
             metadata: std::collections::BTreeMap::new(),
             provenance: None,
+            files: Default::default(),
         }
     }
 

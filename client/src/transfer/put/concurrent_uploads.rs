@@ -20,7 +20,7 @@ use anyhow::Context as _;
 use futures_util::{Stream, StreamExt as _, future::BoxFuture};
 use microtome_proto::{
     Code, MaterialId,
-    material::{CreateMaterial, CreateMaterialAdditions, Material},
+    material::{CreateMaterial, Material},
     media_type::SLIDE_ZIP,
     text::one_line,
 };
@@ -274,11 +274,10 @@ impl<'a> Transfer<'a> {
             progress.skip();
             return Ok(TransferOutcome::AlreadyStored(item.size));
         }
-        let mut added = CreateMaterialAdditions::default();
-        added.path = attributes.path;
+        let mut parts = Vec::new();
         let (source, file, media_type) = match &item.content {
             ItemContent::Slide(slide) => {
-                added.parts = slide.parts();
+                parts = slide.parts();
                 (Arc::clone(slide) as _, slide.journal_key(&target.destination()), Some(SLIDE_ZIP.to_owned()))
             }
             ItemContent::File(path) => {
@@ -306,7 +305,6 @@ impl<'a> Transfer<'a> {
             equal = target.rename_former(local, &source, &progress).await?;
             outcome = TransferOutcome::Renamed(size);
         }
-        let parts = added.parts.clone();
         let remember = |file: &FileKey, hash| {
             self.sent.add(file, hash);
             if let Some(key) = key
@@ -324,7 +322,7 @@ impl<'a> Transfer<'a> {
             progress.skip();
             return Ok(outcome);
         }
-        added.continues = equal.as_ref().or(target.completed(size)).map(|earlier| earlier.id.clone());
+        let continues = equal.as_ref().or(target.completed(size)).map(|earlier| earlier.id.clone());
         // Without a listing to compare with, the cluster does so by the hash.
         let is_unlisted = target.listing().is_none();
         let known_hash = if is_unlisted { self.sent.get(&file).flatten() } else { equal.map(|lost| lost.hash) };
@@ -341,6 +339,9 @@ impl<'a> Transfer<'a> {
             private: self.private.then_some(true),
             metadata: attributes.metadata,
             blake3: known_hash.map(|hash| hash.to_string()),
+            path: attributes.path,
+            parts: parts.clone(),
+            continues,
             ..CreateMaterial::default()
         };
         let new = self.store.apply(new);
@@ -355,7 +356,6 @@ impl<'a> Transfer<'a> {
                 Some(linkable) => linkable.node.prefer(new),
                 None => new,
             },
-            added,
             once: is_unlisted && is_local && (item.space.is_none() || key.is_some()),
             source: Arc::clone(&source) as _,
             unfinished: journal.map(|journal| (journal, file.clone())),

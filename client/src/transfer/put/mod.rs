@@ -33,8 +33,8 @@ use anyhow::Context as _;
 use existing_files::{SpaceListing, files_in_case};
 use local_node::{Linkable, LocalNode};
 use microtome_proto::{
-    Code,
-    material::{CreateMaterial, CreateMaterialAdditions, Material},
+    Code, MaterialId,
+    material::{CreateMaterial, Material},
     media_type,
 };
 use std::{
@@ -78,15 +78,15 @@ pub async fn store(context: &Context, options: &PutOptions, path: &Path) -> anyh
     let context = &context.clone().with_separate_files(context.separates_files || options.media_type.is_some());
     let slide = if context.separates_files { None } else { SlideFiles::find(path, &|text| context.note(text))? };
     if slide.is_some() || !path.is_dir() {
-        let mut added = CreateMaterialAdditions::default();
+        let mut past = FilePast::default();
         if options.space.is_some() && options.key.is_none() {
             let name = match &slide {
                 Some(slide) => PathBuf::from(slide.file_name()),
                 None => path.file_name().unwrap_or_default().into(),
             };
-            added.path = derived_key(&name);
+            past.path = derived_key(&name);
         }
-        return Ok(Stored::File(Box::pin(send_file(context, options, path, slide, added)).await?.material.into()));
+        return Ok(Stored::File(Box::pin(send_file(context, options, path, slide, past)).await?.material.into()));
     }
     let folder = FolderUpload {
         path,
@@ -117,7 +117,16 @@ pub async fn store_file(
     path: &Path,
     slide: Option<SlideFiles>,
 ) -> anyhow::Result<Material> {
-    Ok(send_file(context, options, path, slide, CreateMaterialAdditions::default()).await?.material)
+    Ok(send_file(context, options, path, slide, FilePast::default()).await?.material)
+}
+
+/// What the sender knows of a file besides its content.
+#[derive(Default)]
+pub(crate) struct FilePast {
+    /// See [`CreateMaterial::path`].
+    pub(crate) path: Option<String>,
+    /// See [`CreateMaterial::continues`].
+    pub(crate) continues: Option<MaterialId>,
 }
 
 /// Like [`store_file`], with what the caller knows about the file's past.
@@ -126,7 +135,7 @@ pub(crate) async fn send_file(
     options: &PutOptions,
     path: &Path,
     slide: Option<SlideFiles>,
-    mut added: CreateMaterialAdditions,
+    mut past: FilePast,
 ) -> anyhow::Result<UploadedFile> {
     let file_name = || path.file_name().unwrap_or_default().to_string_lossy().into_owned();
     let (name, is_one_file) = (slide.as_ref().map_or_else(file_name, SlideFiles::file_name), slide.is_none());
@@ -138,10 +147,11 @@ pub(crate) async fn send_file(
     let private = if options.private { " private" } else { "" };
     let case = options.store.case.as_ref().map(|case| format!(" {case}")).unwrap_or_default();
     let destination = format!("{}{destination}{case}{private}", context.servers.join(","));
+    let mut parts = Vec::new();
     let (file, source): (_, Arc<dyn Source>) = if let Some(slide) = slide {
         // Under a stated key, a slide is exported into a folder of its own, where programs expect it.
-        if options.space.is_some() && added.path.is_some() {
-            added.parts = slide.parts();
+        if options.space.is_some() && past.path.is_some() {
+            parts = slide.parts();
         }
         (slide.journal_key(&destination), Arc::new(slide))
     } else {
@@ -157,18 +167,18 @@ pub(crate) async fn send_file(
         once |= options.store.metadata.is_empty() && !asks_for_expiry;
     }
     if let Some(space) = &options.space
-        && let Some(key) = &added.path
+        && let Some(key) = &past.path
         && let Some(earlier) = SpaceListing::of_keys(context, space, key).await?
     {
         // Only an upload brings new metadata or an expiry to a stored file. One that has left keeps its expiry anyway.
         for stored in earlier.candidates(Some(key), &name, source.size()) {
             once |= options.store.metadata.is_empty() && (stored.has_left || !asks_for_expiry);
         }
-        if added.continues.is_none() && !is_one_file {
-            added.continues = earlier.smaller(key, source.size()).map(|stored| stored.id.clone());
+        if past.continues.is_none() && !is_one_file {
+            past.continues = earlier.smaller(key, source.size()).map(|stored| stored.id.clone());
         }
     }
-    let derived = added.path.clone();
+    let derived = past.path.clone();
     let progress = TotalProgress::new(context, &name).start_file(source.size());
     let new = options.store.apply(CreateMaterial {
         name: name.clone(),
@@ -176,6 +186,9 @@ pub(crate) async fn send_file(
         space: options.space.clone(),
         key,
         private: options.private.then_some(true),
+        path: past.path,
+        parts,
+        continues: past.continues,
         ..CreateMaterial::default()
     });
     let local_node = options.folder.local_node.clone().map(LocalNode::new);
@@ -185,7 +198,6 @@ pub(crate) async fn send_file(
             Some(node) => node.prefer(new),
             None => new,
         },
-        added,
         once,
         source,
         unfinished: Journal::of_user().map(|journal| (journal, file)),

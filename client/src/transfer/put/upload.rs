@@ -6,9 +6,9 @@ use crate::{
     transfer::{Context, folder_reading::find_writer},
 };
 use microtome_proto::{
-    Code, Extended, MaterialId,
+    Code, MaterialId,
     limits::full_read_timeout,
-    material::{CreateMaterial, CreateMaterialAdditions, Material, MaterialState, PatchMaterial, Replica},
+    material::{CreateMaterial, Material, MaterialState, PatchMaterial, Replica},
 };
 use std::{
     path::Path,
@@ -24,7 +24,6 @@ pub(super) struct FileUpload<'a> {
     pub(super) context: &'a Context,
     /// The material to create. Size and hash are filled in.
     pub(super) new: CreateMaterial,
-    pub(super) added: CreateMaterialAdditions,
     /// Hash the file first and skip it if it is already stored.
     pub(super) once: bool,
     pub(super) source: Arc<dyn Source>,
@@ -77,8 +76,7 @@ impl FileUpload<'_> {
             },
             ..self.new.clone()
         };
-        let Extended { base: material, added, .. } =
-            self.context.client.create_material_extended(&new, &self.added).await.map_err(explain_used_key)?;
+        let material = self.context.client.create_material(&new).await.map_err(explain_used_key)?;
         if material.upload_url.is_none() && material.size > 0 {
             return Ok(UploadedFile { material, already_stored: true, continues: false });
         }
@@ -86,17 +84,18 @@ impl FileUpload<'_> {
         if let Some(Err(error)) = remembered {
             self.context.note(&format!("{error}. The upload cannot be resumed if it is interrupted"));
         }
+        let continues = material.continues.is_some();
         let material = self.send(&material).await?;
-        if added.continues.is_some() {
+        if continues {
             self.wait_for_comparison(&material).await;
         }
-        Ok(UploadedFile { continues: added.continues.is_some(), ..sent(material) })
+        Ok(UploadedFile { continues, ..sent(material) })
     }
 
     /// The file is safe whether or not this ends, and the sender may lose sight of it when it does.
     async fn wait_for_comparison(&self, material: &Material) {
         let deadline = Instant::now() + full_read_timeout(material.size);
-        while self.context.client.material_extended(&material.id).await.is_ok_and(|now| now.added.continues.is_some()) {
+        while self.context.client.material(&material.id).await.is_ok_and(|now| now.continues.is_some()) {
             if Instant::now() > deadline {
                 return self
                     .context
@@ -166,7 +165,7 @@ impl FileUpload<'_> {
         let changed = ClientError::SourceChanged { name: self.source.name(), expected: self.source.size() };
         // Keep a material that has a key: it has irreversibly replaced the previous file.
         let should_delete = self.new.key.is_none()
-            && self.added.continues.is_none()
+            && self.new.continues.is_none()
             && self.source.has_grown()
             && self.still_begins_with(material).await;
         if !should_delete || self.context.client.delete_material(&material.id).await.is_err() {

@@ -175,10 +175,7 @@ impl<'a> Agreement<'a> {
             }
             if copy.is_none_or(|copy| copy.is_waiting && !note.is_waiting) {
                 if !self.replication.target_takes_work.get() {
-                    self.leave(
-                        &mut outbox.status.left_out,
-                        "the target is too old for notes, or --to-token lacks the right to copy them",
-                    );
+                    self.leave(&mut outbox.status.left_out, "--to-token lacks the right to copy notes");
                     continue;
                 }
                 outbox.for_target.push(CopiedItem::Note { on: on.to_owned(), note: note.clone() });

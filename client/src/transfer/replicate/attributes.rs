@@ -6,7 +6,7 @@ use anyhow::{Context as _, bail};
 use microtome_proto::{
     attributes::{SetAttributes, comparable, is_protected},
     copies::veiled,
-    material::{FullMaterial, Material},
+    material::Material,
     site::REPLICATED_FROM,
 };
 use serde_json::{Value, json};
@@ -15,9 +15,9 @@ use std::collections::BTreeMap;
 const FIELD: &str = "metadata";
 
 /// Other metadata makes another file for the plan, unless a person has changed it. Then `planned` gets that of the source.
-pub(super) fn overlook_changes(source: &FullMaterial, target: &FullMaterial, planned: &mut Material) {
+pub(super) fn overlook_changes(source: &Material, target: &Material, planned: &mut Material) {
     let has_only_lost = user_metadata(source).all(|(name, value)| target.terms.metadata.get(name) == Some(value));
-    if has_only_lost || !source.added.attached.is_empty() || !target.added.attached.is_empty() {
+    if has_only_lost || !source.attached.is_empty() || !target.attached.is_empty() {
         let sent = source.without_attached();
         planned.terms.metadata.retain(|name, _| name == REPLICATED_FROM);
         planned.terms.metadata.extend(user_metadata(&sent).map(|(name, value)| (name.clone(), value.clone())));
@@ -39,7 +39,7 @@ fn summary(file: &Material) -> Value {
 impl Replication<'_> {
     pub(super) async fn copy_attributes(
         &self,
-        [file, copy]: [&FullMaterial; 2],
+        [file, copy]: [&Material; 2],
         agreement: &mut Agreement<'_>,
         outbox: &mut Outbox,
     ) -> anyhow::Result<()> {

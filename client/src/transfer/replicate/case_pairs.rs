@@ -6,7 +6,7 @@ use super::{Replication, agreement::tie_to, comparison::Sides, outbox::Outbox};
 use crate::ClientError;
 use microtome_proto::{
     CaseId, ClusterId, Code, LastingId,
-    account::{CreateCase, CreateCaseAdditions},
+    account::CreateCase,
     case_number::number_key,
     copies::ListedCase,
     limits::DESCRIPTION_LEN_MAX,
@@ -94,13 +94,12 @@ impl Replication<'_> {
                 description: description(source, marker.as_deref()),
                 expires_in_s: None,
                 idle_expires_in_s: None,
+                identity: Some(identity.clone()),
             };
-            let mut added = CreateCaseAdditions::default();
-            added.identity = Some(identity.clone());
-            match self.target.client.create_case_extended(&new, &added).await {
+            match self.target.client.create_case(&new).await {
                 Err(error) if error.code() == Some(Code::Conflict) => {
                     new.name = distinct_name(name, &source.id);
-                    self.target.client.create_case_extended(&new, &added).await?;
+                    self.target.client.create_case(&new).await?;
                 }
                 created => drop(created?),
             }

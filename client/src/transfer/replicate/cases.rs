@@ -41,7 +41,6 @@ impl Field {
         Self::Priority,
         Self::Assignee,
     ];
-    const OF_OLDER_CLUSTERS: [Self; 3] = [Self::Number, Self::Description, Self::State];
 
     const fn name(self) -> &'static str {
         match self {
@@ -94,8 +93,6 @@ fn announcement_for(listed: &ListedCase, accession: &str) -> Option<Announcement
 impl Replication<'_> {
     /// Cases that nobody has changed since they were found equal are skipped.
     pub(super) async fn copy_cases(&self, sides: &mut Sides, terms: Terms, outbox: &mut Outbox) -> anyhow::Result<()> {
-        let is_whole = sides.source.position.is_some() && sides.target.position.is_some();
-        let fields: &[Field] = if is_whole { &Field::ALL } else { &Field::OF_OLDER_CLUSTERS };
         let mut due = Vec::new();
         for pair in self.case_pairs(sides).into_values() {
             let CasePair { source, target, follows } = pair;
@@ -106,7 +103,7 @@ impl Replication<'_> {
             // A case that has just been created has nothing to lose.
             let only_adds = terms.only_adds && !(follows && self.new_cases.borrow().contains(&source.id));
             let mut agreement = Agreement::new(self, Terms { only_adds, ..terms }, &target.case.name, both, follows);
-            let mut taken = fields.to_vec();
+            let mut taken = Field::ALL.to_vec();
             // An announcement cannot be taken back.
             taken.retain(|field| *field != Field::Announcement || source.announcement.is_some());
             taken.retain(|field| {

@@ -14,12 +14,7 @@ use crate::transfer::{
     space_file_listing::SpaceContents,
 };
 use anyhow::Context as _;
-use microtome_proto::{
-    Code, LastingId, MaterialId,
-    copies::ListedFile,
-    material::{FullMaterial, Material},
-    site::REPLICATED_FROM,
-};
+use microtome_proto::{Code, LastingId, MaterialId, copies::ListedFile, material::Material, site::REPLICATED_FROM};
 use std::collections::{BTreeMap, BTreeSet};
 
 #[derive(Default)]
@@ -75,8 +70,7 @@ impl Sides {
 /// A hold keeps an overwritten file, so it counts as a file without a key. So do the replicas of one that has changed in a source.
 fn changed_files(listing: &Listing) -> impl Iterator<Item = &ListedFile> {
     let changed = listing.changed.iter().filter_map(|id| listing.files.get(id));
-    let has_left_source =
-        |listed: &ListedFile| listed.file.added.source.as_ref().is_some_and(|source| !source.is_only_copy);
+    let has_left_source = |listed: &ListedFile| listed.file.source.as_ref().is_some_and(|source| !source.is_only_copy);
     changed.filter(move |listed| !listed.is_overwritten || is_held(&listed.file) || has_left_source(listed))
 }
 
@@ -89,12 +83,6 @@ impl Replication<'_> {
         );
         source?;
         target.context(AT_TARGET)?;
-        if self.options.to_team().is_some() && sides.source.position.is_none() != sides.target.position.is_none() {
-            self.note_once(
-                "one cluster runs an older version, so assignees, priorities, notes and authors are not copied"
-                    .to_owned(),
-            );
-        }
         // An implicit space disappears with its last file.
         if must_exist
             && sides.source.files.is_empty()
@@ -118,23 +106,20 @@ impl Replication<'_> {
         let originals: Vec<_> =
             changed_files(&sides.source).map(|listed| &listed.file).filter(|file| file.blake3.is_some()).collect();
         let by_identity: BTreeMap<_, _> =
-            originals.iter().map(|file| ((&file.added.identity, &file.blake3), &file.id)).collect();
+            originals.iter().map(|file| ((&file.identity, &file.blake3), &file.id)).collect();
         let returning: BTreeMap<_, _> =
             originals.iter().filter_map(|file| Some((copied_from(file)?, &file.id))).collect();
         let mut target = SpaceContents::default();
         for ListedFile { file, work, .. } in changed_files(&sides.target) {
             let mut original =
                 tie_to(work, &self.marker.prefix).map(|tie| tie.id.as_str()).or(self.marker.original_of(file));
-            let is_copy = file
-                .added
-                .identity
-                .as_ref()
-                .is_some_and(|own| *own != LastingId::of(file.id.as_str(), file.created_at));
+            let is_copy =
+                file.identity.as_ref().is_some_and(|own| *own != LastingId::of(file.id.as_str(), file.created_at));
             let has_original =
                 original.and_then(|id| id.parse().ok()).is_some_and(|id| sides.source.files.contains_key(&id));
             if is_copy
                 && !has_original
-                && let Some(id) = by_identity.get(&(&file.added.identity, &file.blake3))
+                && let Some(id) = by_identity.get(&(&file.identity, &file.blake3))
             {
                 original = Some(id.as_str());
             }
@@ -150,7 +135,7 @@ impl Replication<'_> {
             }
             if marked.blake3.is_some() { target.files.push(marked) } else { target.uploads.push(marked) }
         }
-        OpenFiles { source: originals.into_iter().map(FullMaterial::without_attached).collect(), target }
+        OpenFiles { source: originals.into_iter().map(Material::without_attached).collect(), target }
     }
 
     /// The files in the plan name the cases of the target.

@@ -44,7 +44,7 @@ impl Replication<'_> {
             .collect();
         for ListedFile { file, .. } in sides.target.changed.iter().filter_map(|id| sides.target.files.get(id)) {
             if keys.contains(&file.terms.key)
-                && let Some(identity) = &file.added.identity
+                && let Some(identity) = &file.identity
                 && self.source.client.copies(identity, None, None).await?.is_empty()
             {
                 let key = file.terms.key.as_deref().unwrap_or_default();

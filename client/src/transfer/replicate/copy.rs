@@ -10,8 +10,8 @@ use super::{
 use crate::{Client, ClientError, transfer::failure::Refused};
 use anyhow::{Context as _, bail};
 use microtome_proto::{
-    Code, Extended, MaterialId,
-    material::{FullMaterial, Material, MaterialState},
+    Code, MaterialId,
+    material::{Material, MaterialState},
     site::SiteScope,
 };
 use std::{sync::Arc, time::Duration};
@@ -76,15 +76,15 @@ impl Replication<'_> {
         }
         let copy = self.verify(&file, &upload.id).await.context(AT_TARGET)?;
         let mut pair = FilePair::new(&file, &copy);
-        pair.completed = copy.added.predecessors.last().cloned();
+        pair.completed = copy.predecessors.last().cloned();
         Ok(CopyOutcome::Copied(pair))
     }
 
     /// Fetches a file of the source again. It keeps the key and case of the plan. Returns `None` if it has left the space.
-    async fn current(&self, listed: &Material) -> Result<Option<FullMaterial>, ClientError> {
-        let file = if_found(self.source.client.material_extended(&listed.id).await)?;
+    async fn current(&self, listed: &Material) -> Result<Option<Material>, ClientError> {
+        let file = if_found(self.source.client.material(&listed.id).await)?;
         let file = file.filter(|file| is_live(file) && file.terms.space == listed.terms.space);
-        Ok(file.map(|file| FullMaterial::new(Material { terms: listed.terms.clone(), ..file.base }, file.added)))
+        Ok(file.map(|file| Material { terms: listed.terms.clone(), ..file }))
     }
 
     async fn resumable(&self, missing: &MissingFile) -> Result<Option<Material>, ClientError> {
@@ -92,9 +92,9 @@ impl Replication<'_> {
         Ok(if_found(self.target.client.material(id).await)?.filter(is_live))
     }
 
-    async fn create(&self, plan: &Plan, file: &FullMaterial, refills: Option<&MaterialId>) -> anyhow::Result<Material> {
+    async fn create(&self, plan: &Plan, file: &Material, refills: Option<&MaterialId>) -> anyhow::Result<Material> {
         let target_space = if let SiteScope::Space(name) = self.options.to.clone() { Some(name) } else { None };
-        let Extended { base: mut request, mut added, .. } = file.to_upload();
+        let mut request = file.to_upload();
         request.population = self.options.population;
         request.metadata = self.marker.metadata_for(file);
         request.space.clone_from(&target_space);
@@ -102,20 +102,20 @@ impl Replication<'_> {
             // Otherwise a token for another space would send the file to the public one.
             request.private = Some(space != microtome_proto::space::PUBLIC);
             // Only in a case can the name of its folder speak against its place.
-            added.path = None;
+            request.path = None;
         }
-        added.continues = match refills {
+        request.continues = match refills {
             Some(lost) => Some(lost.clone()),
             None => self.copy_to_complete(plan, file).await?,
         };
-        let mut upload = self.target.client.create_material_extended(&request, &added).await?.base;
+        let mut upload = self.target.client.create_material(&request).await?;
         let is_its_copy = self.marker.original_of(&upload) == Some(file.id.as_str())
             && user_metadata(&upload).eq(user_metadata(file));
         let is_new = upload.upload_url.is_some() || is_its_copy;
         if !is_new {
             // The target has deduplicated it: another file has the same bytes. `verify` still compares the hashes.
             request.blake3 = None;
-            upload = self.target.client.create_material_extended(&request, &added).await?.base;
+            upload = self.target.client.create_material(&request).await?;
         }
         let space = upload.terms.space.as_deref().unwrap_or_default();
         if let Some(wanted) = target_space.filter(|wanted| normalised(space) != normalised(wanted)) {
@@ -130,12 +130,12 @@ impl Replication<'_> {
     }
 
     /// Waits until the target's coordinators have recorded the copy's hash, and compares it with the original's.
-    async fn verify(&self, file: &Material, copy: &MaterialId) -> anyhow::Result<FullMaterial> {
+    async fn verify(&self, file: &Material, copy: &MaterialId) -> anyhow::Result<Material> {
         let deadline = Instant::now() + CONFIRMATION_TIMEOUT;
         loop {
-            let stored = self.target.client.material_extended(copy).await?;
+            let stored = self.target.client.material(copy).await?;
             // A slide that completes another has its annotations only once they have been compared.
-            let settled_hash = if stored.added.continues.is_none() { stored.blake3.clone() } else { None };
+            let settled_hash = if stored.continues.is_none() { stored.blake3.clone() } else { None };
             match settled_hash {
                 Some(hash) if Some(&hash) == file.blake3.as_ref() => return Ok(stored),
                 Some(hash) => {

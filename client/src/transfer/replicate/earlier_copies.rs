@@ -7,7 +7,7 @@ use super::{
     plan::{MissingFile, Plan, normalised},
 };
 use crate::ClientError;
-use microtome_proto::{MaterialId, arrival::RenameFile, material::FullMaterial, site::SiteScope};
+use microtome_proto::{MaterialId, arrival::RenameFile, material::Material, site::SiteScope};
 use std::collections::{BTreeMap, BTreeSet};
 
 impl Replication<'_> {
@@ -63,12 +63,12 @@ impl Replication<'_> {
     pub(super) async fn copy_to_complete(
         &self,
         plan: &Plan,
-        file: &FullMaterial,
+        file: &Material,
     ) -> Result<Option<MaterialId>, ClientError> {
-        let Some(copy) = file.added.predecessors.iter().rev().find_map(|id| plan.outlived.get(id.as_str())) else {
+        let Some(copy) = file.predecessors.iter().rev().find_map(|id| plan.outlived.get(id.as_str())) else {
             return Ok(None);
         };
-        let present = self.target.client.material_extended(copy).await?;
+        let present = self.target.client.material(copy).await?;
         if let Some(wanted) = self.move_after(file, &present, true) {
             self.move_copy(&wanted).await?;
         }

@@ -50,9 +50,7 @@ impl Replication<'_> {
             if is_twin {
                 outcome = outcome.and(self.copy_name([&source.file, &target.file], &mut agreement, outbox).await);
                 outcome = outcome.and(self.copy_attributes([&source.file, &target.file], &mut agreement, outbox).await);
-            } else if !source.file.added.attached.is_empty()
-                && !user_metadata(&source.file).eq(user_metadata(&target.file))
-            {
+            } else if !source.file.attached.is_empty() && !user_metadata(&source.file).eq(user_metadata(&target.file)) {
                 agreement.leave(
                     &mut outbox.status.left_out,
                     "the target's file was not replicated from here or has moved, and keeps its attributes",
@@ -99,7 +97,7 @@ impl Replication<'_> {
 
     /// A copy that somebody has moved to another space or team still gets annotations.
     async fn outside_the_scope(&self, copy: &MaterialId) -> anyhow::Result<ListedFile> {
-        let file = self.target.client.material_extended(copy).await.context(AT_TARGET)?;
+        let file = self.target.client.material(copy).await.context(AT_TARGET)?;
         Ok(ListedFile { file, is_overwritten: false, annotations: None, work: ListedWork::default() })
     }
 

@@ -7,7 +7,7 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
 const RETRY_DELAY_MAX: Duration = Duration::from_secs(60);
-/// An older cluster is listed whole in each round, which then takes at most one part in this many of the time.
+/// A cluster that is read without a token is listed whole in each round, which then takes at most one part in this many of the time.
 const PAUSE_PER_LISTING: u32 = 10;
 const PAUSE_MAX: Duration = Duration::from_secs(300);
 

@@ -1,18 +1,12 @@
 //! What a space or team has, kept up to date by asking only for changes.
 
-use super::copy::{if_found, is_live};
 use crate::{
-    Client, ClientError, fetch_all_pages,
+    ClientError,
     transfer::{Context, space_file_listing::list_space},
 };
 use microtome_proto::{
-    CaseId, Code, LastingId, MaterialId, TeamId,
-    account::Case,
+    CaseId, Code, MaterialId,
     copies::{ChangesQuery, ListedCase, ListedFile, ListedWork, ScopeChanges, veiled},
-    material::FullMaterial,
-    page::Page,
-    portable_case::PortableCase,
-    search::CaseSearch,
     site::{REPLICATED_FROM, SiteScope},
 };
 use std::collections::{BTreeMap, BTreeSet};
@@ -27,7 +21,7 @@ pub(super) struct Listing {
     pub(super) open_cases: BTreeSet<CaseId>,
     /// Whether anything in it has come from another site.
     pub(super) has_copies: bool,
-    /// `None` if the cluster cannot tell its changes. Then it has given no notes, ties or assignments either.
+    /// `None` without a token, for which a cluster does not tell its changes. Then it has given no notes, ties or assignments either.
     pub(super) position: Option<String>,
     ids_by_hash: BTreeMap<String, String>,
 }
@@ -43,12 +37,14 @@ impl Listing {
         let mut has_changed = false;
         loop {
             query.position.clone_from(&self.position);
-            let page = match context.client.scope_changes(&query).await {
-                // The cluster is older, or the caller has no token.
-                Err(error) if matches!(error.code(), Some(Code::NotFound | Code::Unauthorized)) => {
-                    list_all(context, scope).await?
+            let page = match (context.client.scope_changes(&query).await, scope) {
+                // The caller has no token, or is not shown the space.
+                (Err(error), SiteScope::Space(name))
+                    if matches!(error.code(), Some(Code::NotFound | Code::Unauthorized)) =>
+                {
+                    list_all(context, name).await?
                 }
-                page => page?,
+                (page, _) => page?,
             };
             let has_more = page.more;
             has_changed |= self.take(page);
@@ -92,77 +88,13 @@ impl Listing {
     }
 }
 
-/// Lists by the routes that every version has.
-async fn list_all(context: &Context, scope: &SiteScope) -> Result<ScopeChanges, ClientError> {
+/// Lists by the routes that need no token.
+async fn list_all(context: &Context, space: &str) -> Result<ScopeChanges, ClientError> {
     let mut page = ScopeChanges { begins_anew: true, ..ScopeChanges::default() };
-    let listed = |file, is_overwritten| ListedFile {
-        file: FullMaterial::new(file, Default::default()),
-        is_overwritten,
-        annotations: None,
-        work: ListedWork::default(),
-    };
-    match scope {
-        SiteScope::Space(name) => {
-            let contents = list_space(context, name).await?.unwrap_or_default();
-            page.files.extend(contents.files.into_iter().chain(contents.uploads).map(|file| listed(file, false)));
-            page.files.extend(contents.overwritten.into_iter().map(|file| listed(file, true)));
-        }
-        SiteScope::Team(team) => {
-            page.cases = list_cases(&context.client, team).await?;
-            for case in &page.cases {
-                let files =
-                    fetch_all_pages(async |query| context.client.materials_of_case(&case.id, &query).await).await;
-                for mut file in if_found(files)?.into_iter().flatten().filter(is_live) {
-                    file.terms.key = None;
-                    page.files.push(listed(file, false));
-                }
-            }
-        }
-    }
+    let listed =
+        |file, is_overwritten| ListedFile { file, is_overwritten, annotations: None, work: ListedWork::default() };
+    let contents = list_space(context, space).await?.unwrap_or_default();
+    page.files.extend(contents.files.into_iter().chain(contents.uploads).map(|file| listed(file, false)));
+    page.files.extend(contents.overwritten.into_iter().map(|file| listed(file, true)));
     Ok(page)
-}
-
-async fn list_cases(client: &Client, team: &TeamId) -> Result<Vec<ListedCase>, ClientError> {
-    client.team(team).await?;
-    let cluster = client.cluster().await?.id;
-    let cases = fetch_all_pages(async |query| client.cases(Some(team), &query).await).await?;
-    let mut states = BTreeMap::new();
-    // Only the search shows states. An upload changes its order, so it can miss a case.
-    for _ in 0..3 {
-        if cases.iter().all(|case| states.contains_key(&case.id)) {
-            break;
-        }
-        let found = fetch_all_pages(async |query| {
-            let search = CaseSearch {
-                team: Some(team.clone()),
-                limit: query.limit,
-                cursor: query.cursor,
-                ..CaseSearch::default()
-            };
-            let page = client.search_cases(&search).await?;
-            Ok(Page { items: page.items, next_cursor: page.next_cursor })
-        });
-        states.extend(found.await?.into_iter().map(|found| (found.case.id, found.state)));
-    }
-    let mut listed = Vec::new();
-    for Case { id, team, name, description, created_by, created_at, expires_in_s, idle_expires_in_s } in cases {
-        let Some(state) = states.get(&id).copied() else { continue };
-        let case = PortableCase {
-            identity: LastingId::of(&format!("{cluster}/{id}"), created_at),
-            team,
-            name,
-            description,
-            created_by,
-            created_at,
-            expires_in_s,
-            idle_expires_in_s,
-            state,
-            assignee: None,
-            priority: Default::default(),
-            expected_slides: None,
-            is_complete: false,
-        };
-        listed.push(ListedCase { id, case, assignee: None, announcement: None, work: ListedWork::default() });
-    }
-    Ok(listed)
 }

@@ -119,7 +119,7 @@ struct Replication<'a> {
     name: String,
     /// How ties at the source name the target.
     target_peer: String,
-    /// False if it is older, or its token too weak.
+    /// False if its token is too weak.
     target_takes_work: Cell<bool>,
     /// The source's cases that this round has created at the target.
     new_cases: RefCell<BTreeSet<CaseId>>,

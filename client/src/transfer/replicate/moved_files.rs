@@ -11,7 +11,7 @@ use super::{
 use crate::ClientError;
 use anyhow::Context as _;
 use futures_util::{StreamExt as _, stream};
-use microtome_proto::{Code, MaterialId, arrival::FollowOriginal, material::FullMaterial, site::SiteScope};
+use microtome_proto::{Code, MaterialId, arrival::FollowOriginal, material::Material, site::SiteScope};
 use std::mem;
 
 const CONCURRENT_LOOKUPS: usize = 16;
@@ -27,19 +27,18 @@ pub(super) struct Move {
 
 /// One file at both sites. `file` names the target's case.
 struct Twins {
-    file: FullMaterial,
-    copy: FullMaterial,
+    file: Material,
+    copy: Material,
 }
 
 impl Replication<'_> {
     /// Drops the planned moves that would undo what somebody has done at the target.
     pub(super) async fn respect_later_decisions(&self, sides: &Sides, plan: &mut Plan) -> anyhow::Result<()> {
         for planned in mem::take(&mut plan.moves) {
-            let Some(mut file) = if_found(self.source.client.material_extended(&planned.original).await)? else {
+            let Some(mut file) = if_found(self.source.client.material(&planned.original).await)? else {
                 continue;
             };
-            let Some(copy) = if_found(self.target.client.material_extended(&planned.copy).await).context(AT_TARGET)?
-            else {
+            let Some(copy) = if_found(self.target.client.material(&planned.copy).await).context(AT_TARGET)? else {
                 continue;
             };
             // A result moves with its input.
@@ -49,7 +48,7 @@ impl Replication<'_> {
             file.terms.case = Some(planned.request.case);
             let tie = sides.target.files.get(&copy.id).and_then(|listed| tie_to(&listed.work, &self.marker.prefix));
             let tied_at = tie.and_then(|tie| tie.agreed.values().map(|agreed| agreed.at).min());
-            if copy.added.placed_at.min(file.added.placed_at) > tied_at.max(Some(file.created_at)) {
+            if copy.placed_at.min(file.placed_at) > tied_at.max(Some(file.created_at)) {
                 plan.moved_at_both.push(copy.id.clone());
             }
             self.plan_place(plan, &Twins { file, copy });
@@ -65,7 +64,7 @@ impl Replication<'_> {
         while let Some((twins, missing)) = lookups.next().await {
             match twins? {
                 Some(Twins { file, copy }) if self.is_trashed_copy(&file, &copy) => {
-                    plan.trashed.push(copy.base.id);
+                    plan.trashed.push(copy.id);
                     plan.missing.push(missing);
                 }
                 Some(twins) if twins.copy.blake3 == twins.file.blake3 => {
@@ -73,7 +72,7 @@ impl Replication<'_> {
                     self.plan_place(plan, &twins);
                 }
                 Some(Twins { copy, .. }) => {
-                    plan.outlived.entry(copied_from(&copy).unwrap_or_default().to_owned()).or_insert(copy.base.id);
+                    plan.outlived.entry(copied_from(&copy).unwrap_or_default().to_owned()).or_insert(copy.id);
                     plan.missing.push(missing);
                 }
                 None => plan.missing.push(missing),
@@ -86,7 +85,7 @@ impl Replication<'_> {
         if missing.refills.is_some() || missing.replaces {
             return Ok(None);
         }
-        let Some(mut file) = if_found(self.source.client.material_extended(&missing.file.id).await)? else {
+        let Some(mut file) = if_found(self.source.client.material(&missing.file.id).await)? else {
             return Ok(None);
         };
         file.terms.clone_from(&missing.file.terms);
@@ -95,29 +94,29 @@ impl Replication<'_> {
     }
 
     /// If neither of two has been moved, their user has asked for the file in two places.
-    async fn twin_of(&self, file: &FullMaterial) -> Result<Option<FullMaterial>, ClientError> {
+    async fn twin_of(&self, file: &Material) -> Result<Option<Material>, ClientError> {
         if let Some(Ok(id)) = copied_from(file).map(str::parse) {
-            let original = match self.target.client.material_extended(&id).await {
+            let original = match self.target.client.material(&id).await {
                 Err(error) if error.code() == Some(Code::Forbidden) => None,
                 original => if_found(original)?,
             };
             if let Some(original) = original
                 && is_live(&original)
                 && original.blake3 == file.blake3
-                && (original.added.is_moved || file.added.is_moved)
+                && (original.is_moved || file.is_moved)
             {
                 return Ok(Some(original));
             }
         }
-        let Some(identity) = &file.added.identity else { return Ok(None) };
+        let Some(identity) = &file.identity else { return Ok(None) };
         let space = if let SiteScope::Space(name) = &self.options.to { Some(name.as_str()) } else { None };
         for copy in self.target.client.copies(identity, file.blake3.as_deref(), space).await? {
             let original = copied_from(&copy).unwrap_or_default();
             let is_its_copy =
-                original == file.id.as_str() || file.added.predecessors.iter().any(|id| id.as_str() == original);
-            let has_original_moved = self.marker.original_of(&copy).is_none() && file.added.is_moved;
+                original == file.id.as_str() || file.predecessors.iter().any(|id| id.as_str() == original);
+            let has_original_moved = self.marker.original_of(&copy).is_none() && file.is_moved;
             let counts = if is_live(&copy) {
-                has_original_moved || copy.added.is_moved
+                has_original_moved || copy.is_moved
             } else {
                 has_original_moved && self.move_after(file, &copy, false).is_some()
             };
@@ -128,7 +127,7 @@ impl Replication<'_> {
         Ok(None)
     }
 
-    fn is_trashed_copy(&self, file: &FullMaterial, copy: &FullMaterial) -> bool {
+    fn is_trashed_copy(&self, file: &Material, copy: &Material) -> bool {
         let is_in_scope = match &self.options.to {
             SiteScope::Space(name) => copy.terms.space.as_ref() == Some(name) && copy.terms.key == file.terms.key,
             SiteScope::Team(_) => copy.terms.case == file.terms.case,
@@ -164,15 +163,15 @@ impl Replication<'_> {
     }
 
     /// Returns the move with which the target's file follows the source's, unless it stays.
-    pub(super) fn move_after(&self, file: &FullMaterial, copy: &FullMaterial, is_follower: bool) -> Option<Move> {
+    pub(super) fn move_after(&self, file: &Material, copy: &Material, is_follower: bool) -> Option<Move> {
         let mut request = FollowOriginal::new(file.terms.case.clone()?);
-        request.placed_at = copy.added.placed_at;
+        request.placed_at = copy.placed_at;
         let follows = if !is_follower && copied_from(file) == Some(copy.id.as_str()) {
             self.options.overwrite
         } else {
             let original = if copy.blake3 == file.blake3 { Some(file.id.as_str()) } else { copied_from(copy) };
             request.replicated_from = original.map(|original| self.marker.naming(original));
-            copy.added.placed_at <= file.added.placed_at || copy.terms.case == file.terms.case
+            copy.placed_at <= file.placed_at || copy.terms.case == file.terms.case
         };
         if !follows {
             return None;

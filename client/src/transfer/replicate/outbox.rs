@@ -27,14 +27,7 @@ pub(super) struct Outbox {
 /// Whether a cluster takes copied work with this token.
 pub(super) async fn takes_work(client: &Client, scope: &SiteScope) -> Result<bool, ClientError> {
     match client.with_deadline(PROBE_TIMEOUT).copy_work(&CopiedWork { scope: scope.clone(), items: Vec::new() }).await {
-        Err(error)
-            if matches!(
-                error.code(),
-                Some(Code::NotFound | Code::Upgrading | Code::Forbidden | Code::Unauthorized)
-            ) =>
-        {
-            Ok(false)
-        }
+        Err(error) if matches!(error.code(), Some(Code::NotFound | Code::Forbidden | Code::Unauthorized)) => Ok(false),
         taken => taken.map(|()| true),
     }
 }

@@ -6,7 +6,7 @@ use anyhow::Context as _;
 use microtome_proto::{
     ClusterId, Code, Timestamp,
     limits::{LIFE_S_MAX, NAME_LEN_MAX},
-    site::{RoundResult, SiteAdditions, SiteLink, SiteReport, SiteScope, SiteSettings},
+    site::{RoundResult, SiteLink, SiteReport, SiteScope, SiteSettings},
     standby::WHOLE_CLUSTER,
 };
 use std::{cell::RefCell, time::Duration};
@@ -88,12 +88,9 @@ impl<'a> SiteReports<'a> {
             self.source.note(&format!("'microtome status' at the source will not cover this replication: {error}"));
         }
         match self.target.client.with_deadline(REPORT_TIMEOUT).register_site(&self.at_target).await {
-            Err(error) if matches!(error.code(), Some(Code::NotFound | Code::Upgrading | Code::Forbidden)) => {
+            Err(error) if matches!(error.code(), Some(Code::NotFound | Code::Forbidden)) => {
                 if is_first {
-                    self.source.note(&format!(
-                        "--keep has no effect, because the target runs an older version or --to-token lacks the \
-                         rights: {error}"
-                    ));
+                    self.source.note(&format!("--keep has no effect, because --to-token lacks the rights: {error}"));
                 }
                 Ok(None)
             }
@@ -118,11 +115,15 @@ impl<'a> SiteReports<'a> {
 /// A cluster that gets no reports raises an alert itself, so a failure is not an error.
 pub(super) async fn report(to: &Context, link: SiteLink, verdict: &Verdict, took: Duration) {
     let took_s = took.as_secs().try_into().unwrap_or(u32::MAX);
-    let report = SiteReport { link, result: verdict.result, took_s, accepted_restore: verdict.accepted_restore };
-    let mut added = SiteAdditions::default();
-    added.finding.clone_from(&verdict.finding);
+    let report = SiteReport {
+        link,
+        result: verdict.result,
+        took_s,
+        accepted_restore: verdict.accepted_restore,
+        finding: verdict.finding.clone(),
+    };
     let client = to.client.with_deadline(REPORT_TIMEOUT).with_refused_max(Duration::ZERO);
-    if let Err(error) = client.report_site_extended(&report, &added).await {
+    if let Err(error) = client.report_site(&report).await {
         tracing::debug!(%error, "cannot report the round");
     }
 }

@@ -6,7 +6,7 @@ use crate::transfer::{
     put::{self, PutOptions, StorageOptions, derived_key, renames::is_gone, upload::UploadedFile},
     slide_files::SlideFiles,
 };
-use microtome_proto::{Code, MaterialId, arrival::RenameFile, material::CreateMaterialAdditions};
+use microtome_proto::{Code, MaterialId, arrival::RenameFile};
 use std::{collections::HashMap, path::Path};
 
 impl FolderWatcher<'_> {
@@ -18,10 +18,8 @@ impl FolderWatcher<'_> {
     ) -> anyhow::Result<UploadedFile> {
         let store = StorageOptions { case: self.options.case.clone(), ..StorageOptions::default() };
         let options = PutOptions { space: self.options.space.clone(), store, ..PutOptions::default() };
-        let mut added = CreateMaterialAdditions::default();
-        added.path = key_of(&item.path, item);
-        added.continues = continues;
-        Box::pin(put::send_file(self.context, &options, &self.options.folder.join(&item.path), slide, added)).await
+        let past = put::FilePast { path: key_of(&item.path, item), continues };
+        Box::pin(put::send_file(self.context, &options, &self.options.folder.join(&item.path), slide, past)).await
     }
 
     /// A second hard link is no rename. Another file may have taken the former path.
@@ -80,8 +78,8 @@ impl FolderWatcher<'_> {
             }
         }
         match self.context.client.lost_uploads(&Vec::from_iter(sent.keys().cloned())).await {
-            // The token only allows uploads, or the server is of an earlier version.
-            Err(error) if matches!(error.code(), Some(Code::Forbidden | Code::NotFound)) => Ok(Vec::new()),
+            // The token only allows uploads.
+            Err(error) if error.code() == Some(Code::Forbidden) => Ok(Vec::new()),
             lost => Ok(lost?.iter().filter_map(|id| sent.remove(id)).collect()),
         }
     }

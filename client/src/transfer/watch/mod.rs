@@ -307,7 +307,7 @@ impl FolderWatcher<'_> {
         let beginning = self.find_beginning(item).await?;
         let UploadedFile { material, continues, .. } = self.send(item, slide, beginning.clone()).await?;
         let mut part = if is_single { beginning } else { None };
-        // The cluster retires the incomplete upload by itself, unless it is of an earlier version.
+        // The cluster retires the incomplete upload by itself, if it has taken this one as its continuation.
         if continues && let Some(part) = part.take() {
             self.cancel_run(&part).await;
             self.context.note(&grown_message(&item.path, &material.id, &part));

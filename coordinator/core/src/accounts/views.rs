@@ -18,7 +18,7 @@ use crate::{
 };
 use microtome_proto::{
     CaseId, LastingId, SessionId, TeamId, UserId,
-    account::{Case, CaseAdditions, FullCase, FullTeam, Membership, Session, Team, TeamAdditions, TeamMember, User},
+    account::{Case, Membership, Session, Team, TeamMember, User},
     page::{Page, PageQuery},
 };
 
@@ -80,7 +80,7 @@ impl ClusterSnapshot<'_> {
     ///
     /// # Errors
     /// Fails if the state cannot be read.
-    pub fn team(&self, id: &TeamId) -> Result<Option<FullTeam>, StateError> {
+    pub fn team(&self, id: &TeamId) -> Result<Option<Team>, StateError> {
         self.view.get_record::<Teams>(id)?.map(|record| self.present_team(id.clone(), record)).transpose()
     }
 
@@ -88,7 +88,7 @@ impl ClusterSnapshot<'_> {
     ///
     /// # Errors
     /// See [`Self::users`].
-    pub fn teams(&self, caller: &Subject, query: &PageQuery) -> Result<Page<FullTeam>, PresentError> {
+    pub fn teams(&self, caller: &Subject, query: &PageQuery) -> Result<Page<Team>, PresentError> {
         let is_admin = caller.sees_everything();
         let (ids, next_cursor) = match caller.user() {
             Some(user) if !is_admin => {
@@ -127,12 +127,12 @@ impl ClusterSnapshot<'_> {
     ///
     /// # Errors
     /// Fails if the state cannot be read.
-    pub fn case(&self, id: &CaseId) -> Result<Option<FullCase>, StateError> {
+    pub fn case(&self, id: &CaseId) -> Result<Option<Case>, StateError> {
         let record = self.view.get_record::<Cases>(id)?.filter(|record| record.deleted_at.is_none());
         let cluster = self.cluster_id()?;
         let Some(record) = record else { return Ok(None) };
         let mut case = present_case(&cluster, id.clone(), record);
-        case.added.hold = holds::views::summary(self.view, &CaseOrSpace::Case(id.clone()))?;
+        case.hold = holds::views::summary(self.view, &CaseOrSpace::Case(id.clone()))?;
         Ok(Some(case))
     }
 
@@ -140,7 +140,7 @@ impl ClusterSnapshot<'_> {
     ///
     /// # Errors
     /// See [`Self::users`].
-    pub fn cases_of_team(&self, team: &TeamId, query: &PageQuery) -> Result<Page<FullCase>, PresentError> {
+    pub fn cases_of_team(&self, team: &TeamId, query: &PageQuery) -> Result<Page<Case>, PresentError> {
         let (entries, next_cursor) =
             page_within::<CasesOfTeam>(self.view, &key_encoding::numbered(team.as_str()), query)?;
         let mut items = Vec::with_capacity(entries.len());
@@ -154,7 +154,7 @@ impl ClusterSnapshot<'_> {
     ///
     /// # Errors
     /// See [`Self::users`].
-    pub fn cases(&self, caller: &Subject, query: &PageQuery) -> Result<Page<FullCase>, PresentError> {
+    pub fn cases(&self, caller: &Subject, query: &PageQuery) -> Result<Page<Case>, PresentError> {
         if !caller.sees_everything() {
             return self.own_cases(caller, query);
         }
@@ -167,16 +167,14 @@ impl ClusterSnapshot<'_> {
         })
     }
 
-    fn present_team(&self, id: TeamId, record: TeamRecord) -> Result<FullTeam, StateError> {
+    fn present_team(&self, id: TeamId, record: TeamRecord) -> Result<Team, StateError> {
         let identity = record.identity(self.view, &id)?;
         let mut members = Vec::with_capacity(record.members.len());
         for (user, role) in record.members {
             let name = self.view.get_record::<Users>(&user)?.map(|record| record.name).unwrap_or_default();
             members.push(TeamMember { user, name, role });
         }
-        let mut added = TeamAdditions::default();
-        added.identity = Some(identity);
-        Ok(FullTeam::new(Team { id, name: record.name, members, created_at: record.created_at }, added))
+        Ok(Team { id, name: record.name, members, created_at: record.created_at, identity: Some(identity) })
     }
 
     fn cluster_id(&self) -> Result<String, StateError> {
@@ -202,11 +200,9 @@ pub(crate) fn present_user(id: UserId, record: UserRecord) -> User {
     }
 }
 
-fn present_case(cluster: &str, id: CaseId, record: CaseRecord) -> FullCase {
-    let mut added = CaseAdditions::default();
-    added.identity =
-        Some(record.identity.unwrap_or_else(|| LastingId::of(&format!("{cluster}/{id}"), record.created_at)));
-    let case = Case {
+fn present_case(cluster: &str, id: CaseId, record: CaseRecord) -> Case {
+    let identity = record.identity.unwrap_or_else(|| LastingId::of(&format!("{cluster}/{id}"), record.created_at));
+    Case {
         id,
         team: record.team,
         name: record.name,
@@ -215,6 +211,7 @@ fn present_case(cluster: &str, id: CaseId, record: CaseRecord) -> FullCase {
         created_at: record.created_at,
         expires_in_s: record.expires_in_s,
         idle_expires_in_s: record.idle_expires_in_s,
-    };
-    FullCase::new(case, added)
+        hold: None,
+        identity: Some(identity),
+    }
 }

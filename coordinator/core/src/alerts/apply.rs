@@ -17,7 +17,7 @@ use crate::{
     outcome::Outcome,
     state::{reader::TableReader as _, transaction::StateTransaction},
 };
-use microtome_proto::Timestamp;
+use microtome_proto::{Timestamp, alert::StoredAlert};
 
 pub(crate) fn apply(txn: &mut StateTransaction<'_>, at: Timestamp, command: &AlertCommand) -> ApplyResult {
     let meta = meta(txn)?;
@@ -25,7 +25,7 @@ pub(crate) fn apply(txn: &mut StateTransaction<'_>, at: Timestamp, command: &Ale
         AlertCommand::Begin { alert, to } => {
             let key = alert_key(alert);
             if txn.get_record::<ActiveAlerts>(&key)?.is_none() {
-                txn.put::<ActiveAlerts>(&key, alert)?;
+                txn.put::<ActiveAlerts>(&key, &StoredAlert(alert.clone()))?;
                 enqueue(
                     txn,
                     at,
@@ -35,7 +35,7 @@ pub(crate) fn apply(txn: &mut StateTransaction<'_>, at: Timestamp, command: &Ale
             }
         }
         AlertCommand::End { key, to } => {
-            if let Some(alert) = txn.get_record::<ActiveAlerts>(key)? {
+            if let Some(StoredAlert(alert)) = txn.get_record::<ActiveAlerts>(key)? {
                 txn.remove::<ActiveAlerts>(key);
                 enqueue(txn, at, to, &NotificationSubject::Alert { cluster: meta.name, alert, ended_at: Some(at) })?;
             }

@@ -2,7 +2,10 @@
 
 use super::activity::ActivityRecord;
 use crate::background::records::JobRecord;
-use microtome_proto::{NodeId, alert::Alert};
+use microtome_proto::{
+    NodeId,
+    alert::{Alert, StoredAlert},
+};
 use serde::{Deserialize, Serialize};
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -13,6 +16,7 @@ pub enum AlertCommand {
     },
     /// Begins an alert and notifies `to`, unless it is active.
     Begin {
+        #[serde(serialize_with = "StoredAlert::serialize_field")]
         alert: Alert,
         to: Vec<String>,
     },

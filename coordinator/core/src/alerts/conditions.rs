@@ -3,9 +3,8 @@
 use super::{
     commands::AlertCommand,
     delays::AlertDelays,
-    records::alert_key,
+    records::{alert_key, alert_key_of},
     settings::AlertSettings,
-    topics::{alert_key_of, kind_and_subject},
 };
 use crate::{background::records::JobRecord, replicas::totals::PlacementTotals, view_context::ClusterSnapshot};
 use microtome_proto::{
@@ -13,7 +12,7 @@ use microtome_proto::{
     alert::{Alert, AlertKind, AlertState},
     cluster::{Coordinator, Healing},
     evidence::{Evidence, EvidenceState},
-    internal::{HealthReport, calls::CallHealth},
+    internal::HealthReport,
 };
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -42,7 +41,6 @@ pub struct LastHealth {
     /// Whether it is the response to the latest request.
     pub is_current: bool,
     pub report: HealthReport,
-    pub calls: CallHealth,
 }
 
 impl LastHealth {
@@ -65,10 +63,10 @@ impl AlertInputs<'_> {
         to: &[String],
     ) -> (Vec<Alert>, Vec<AlertCommand>) {
         let in_state = |state| evidence.iter().filter(move |item| item.state == state);
-        let mut problems: Vec<_> = in_state(EvidenceState::Failed).map(|item| self.alert(item)).collect();
+        let mut problems: Vec<_> = in_state(EvidenceState::Failed).filter_map(|item| self.alert(item)).collect();
         let failed: BTreeSet<_> = problems.iter().map(alert_key).collect();
         problems.extend(
-            in_state(EvidenceState::Unknown).filter(|item| !item.remedy.is_empty()).map(|item| self.alert(item)),
+            in_state(EvidenceState::Unknown).filter(|item| !item.remedy.is_empty()).filter_map(|item| self.alert(item)),
         );
         problems.extend(self.of_silent_servers(evidence).cloned());
         let mut keys = BTreeSet::new();
@@ -80,15 +78,22 @@ impl AlertInputs<'_> {
         (alerts, commands)
     }
 
-    fn alert(&self, evidence: &Evidence) -> Alert {
-        let (kind, subject) = kind_and_subject(&evidence.topic, &evidence.subject);
-        let (summary, remedy) = (evidence.summary.clone(), evidence.remedy.clone());
-        Alert { kind, subject, summary, remedy, since: self.at, state: AlertState::Pending }
+    fn alert(&self, evidence: &Evidence) -> Option<Alert> {
+        let kind = AlertKind::of_topic(&evidence.topic);
+        debug_assert!(kind.is_some(), "the topic {} needs a kind of alert", evidence.topic);
+        Some(Alert {
+            kind: kind?,
+            subject: evidence.subject.clone(),
+            summary: evidence.summary.clone(),
+            remedy: evidence.remedy.clone(),
+            since: self.at,
+            state: AlertState::Pending,
+        })
     }
 
     /// An alert whose problem is already gone does not count, or another fault would bring its old text back.
     pub(super) fn active_alert(&self, topic: &str, subject: &str) -> Option<&Alert> {
-        let key = alert_key_of(topic, subject);
+        let key = alert_key_of(topic, subject)?;
         if self.gone.contains(&key) { None } else { self.active.get(&key) }
     }
 
@@ -101,8 +106,8 @@ impl AlertInputs<'_> {
         };
         let silent: BTreeSet<_> = evidence.iter().filter(is_silent).map(|item| item.subject.as_str()).collect();
         self.active.values().filter(move |alert| {
-            let server = alert.subject.split_once(" of ").map_or(&*alert.subject, |(_, server)| server);
-            let server = server.split_once(" /").map_or(server, |(server, _folder)| server);
+            let server = alert.subject.split_once(" /").map_or(&*alert.subject, |(server, _folder)| server);
+            let server = server.split_once(" of ").map_or(server, |(_, server)| server);
             alert.kind != AlertKind::NodeDown && silent.contains(server) && !self.gone.contains(&alert_key(alert))
         })
     }

@@ -132,7 +132,10 @@ impl Course {
 
     /// A server that keeps failing is a problem however soon it is back.
     fn needs_alert(&self, kind: AlertKind, delay_ms: u64) -> bool {
-        let is_server = matches!(kind, AlertKind::NodeDown | AlertKind::CoordinatorDown);
+        let is_server = matches!(
+            kind,
+            AlertKind::NodeDown | AlertKind::CoordinatorDown | AlertKind::LogBehind | AlertKind::LookupsFailing
+        );
         self.earlier_ms + self.seen_ms - self.changed_ms >= delay_ms || (is_server && self.episodes >= EPISODES_MIN)
     }
 }

@@ -17,4 +17,3 @@ mod replica_evidence;
 mod secret_evidence;
 mod server_evidence;
 pub mod settings;
-pub mod topics;

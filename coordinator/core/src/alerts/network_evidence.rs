@@ -62,7 +62,7 @@ impl AlertInputs<'_> {
             return silent(check, &name, status.reach.last_failure.as_ref(), &way_out);
         };
         let summary = format!("{name} runs, but its heartbeats do not arrive");
-        let links = self.links_to_coordinators(id, status, &health.calls.failed_calls);
+        let links = self.links_to_coordinators(id, status, &health.report.failed_calls);
         if !links.is_empty() && status.heartbeats == Availability::Down {
             return check.failed(format!("{summary}: {}", describe(&links)), &remedy(&links));
         }
@@ -92,7 +92,7 @@ impl AlertInputs<'_> {
         let mut is_only_slow = true;
         for (server, host) in &servers {
             let Some(health) = self.health.get(server).filter(|health| health.is_current) else { continue };
-            for troubled in &health.calls.troubled_names {
+            for troubled in &health.report.troubled_names {
                 if hosts.contains(troubled.name.as_str()) {
                     machines.insert(host.as_str());
                     names.insert(troubled.name.as_str());

@@ -3,17 +3,18 @@
 use crate::state::{key_encoding, tables::table};
 use microtome_proto::{
     NodeId, Timestamp,
-    alert::{Alert, AlertKind},
+    alert::{Alert, AlertKind, StoredAlert},
 };
 use serde::{Deserialize, Serialize};
 
 /// Identifies an alert while its figures change.
 pub fn alert_key(alert: &Alert) -> String {
-    key_of(alert.kind, &alert.subject)
+    alert.kind.key(&alert.subject)
 }
 
-pub(super) fn key_of(kind: AlertKind, subject: &str) -> String {
-    serde_json::json!([kind, subject]).to_string()
+/// Returns the key of the alert that evidence with this topic and subject raises.
+pub(crate) fn alert_key_of(topic: &str, subject: &str) -> Option<String> {
+    AlertKind::of_topic(topic).map(|kind| kind.key(subject))
 }
 
 /// The secret that the leader signs with, by its public fingerprint.
@@ -27,7 +28,7 @@ pub struct SecretRecord {
 
 table!(
     /// The alerts that have begun and not ended, by [`alert_key`].
-    ActiveAlerts, b'Z', String => Alert,
+    ActiveAlerts, b'Z', String => StoredAlert,
     |key| key.as_bytes().to_vec(), |bytes| String::from_utf8(bytes.to_vec()).ok(),
     deleted_with: Nothing("it goes when its condition ends"),
     events: READ_ON_DEMAND, search: NOT_SEARCHED, recovery: MADE_ANEW, second_site: OF_THIS_CLUSTER,

@@ -23,7 +23,7 @@ use microtome_proto::{
     LastingId, MaterialId,
     arrival::{ArrivedFile, ArrivedFiles},
     limits::PAGE_ITEMS_MAX,
-    material::{FullMaterial, MaterialState, Owner, StorageOptions},
+    material::{Material, MaterialState, Owner, StorageOptions},
     space::FilesQuery,
 };
 use std::collections::BTreeSet;
@@ -107,7 +107,7 @@ impl ClusterSnapshot<'_> {
         identity: &LastingId,
         blake3: Option<&str>,
         space: Option<&str>,
-    ) -> Result<Vec<FullMaterial>, StateError> {
+    ) -> Result<Vec<Material>, StateError> {
         let mut ids = Vec::new();
         for key in self
             .view
@@ -139,7 +139,7 @@ impl ClusterSnapshot<'_> {
     }
 
     /// Returns an earlier upload. If it has gone where the sender may not see it, it looks as it did when it arrived.
-    pub fn material_for_sender(&self, sender: &Subject, id: &MaterialId) -> Result<Option<FullMaterial>, StateError> {
+    pub fn material_for_sender(&self, sender: &Subject, id: &MaterialId) -> Result<Option<Material>, StateError> {
         let Some(record) = self.view.get_record::<Materials>(id)? else { return Ok(None) };
         let Some(mut shown) = self.material(id)? else { return Ok(None) };
         if let Some(Address { space, case, key, name }) = record.spec.lineage.departed_from.clone()
@@ -148,9 +148,9 @@ impl ClusterSnapshot<'_> {
             shown.name = name;
             shown.terms = StorageOptions { space, key, case, ..StorageOptions::default() };
             shown.hold = Default::default();
-            shown.added.own_hold = None;
+            shown.own_hold = None;
             shown.used_at = None;
-            shown.added.placed_at = None;
+            shown.placed_at = None;
             if shown.archive.take().is_some() {
                 shown.state = MaterialState::Ready;
             }

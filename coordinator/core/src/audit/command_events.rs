@@ -417,7 +417,7 @@ fn of_intake(command: &IntakeCommand, outcome: &Outcome) -> Coverage<'static> {
             "spaces {:?}, from members {}{}",
             rule.spaces,
             rule.from_members,
-            if rule.added.from_administrators == Some(true) { ", from administrators" } else { "" }
+            if rule.from_administrators == Some(true) { ", from administrators" } else { "" }
         ))),
         IntakeCommand::Expect { case, slides } => {
             Entry(AuditEvent::new("expect_slides", case).with(join([field("slides", slides.as_ref())])))

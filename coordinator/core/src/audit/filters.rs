@@ -22,7 +22,7 @@ use crate::{
 };
 use microtome_proto::{
     CaseId, MaterialId, UserId,
-    audit::{AuditSearch, ChainedEntry},
+    audit::{AuditFilter, ChainedEntry},
     case_number::{number_key, spellings},
 };
 use std::collections::BTreeSet;
@@ -179,10 +179,10 @@ pub struct AuditFilters {
 }
 
 impl AuditFilters {
-    pub fn new(search: &AuditSearch) -> Self {
+    pub fn new(search: &AuditFilter) -> Self {
         Self {
-            user: search.filter.user.as_deref().map(NameFilter::new),
-            object: search.filter.object.as_deref().map(NameFilter::new),
+            user: search.user.as_deref().map(NameFilter::new),
+            object: search.object.as_deref().map(NameFilter::new),
             case: search.case.as_deref().map(NameFilter::new),
         }
     }

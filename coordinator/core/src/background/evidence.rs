@@ -1,7 +1,7 @@
 //! Turns the record of a background job into evidence.
 
 use super::records::{Job, JobKind, JobRecord, Severity};
-use crate::alerts::{check::Check, topics::alert_key_of};
+use crate::alerts::check::Check;
 use microtome_proto::{Timestamp, evidence::Evidence};
 
 /// Greylisting ends well within this.
@@ -9,7 +9,7 @@ const PAUSE_MAX_MS: u64 = 30 * 60_000;
 
 impl Job {
     pub fn alert_key(&self) -> String {
-        alert_key_of(self.kind.topic(), &self.subject)
+        self.kind.alert_kind().key(&self.subject)
     }
 }
 

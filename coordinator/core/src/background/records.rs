@@ -1,7 +1,7 @@
 //! Background jobs, and what is remembered of them.
 
 use crate::state::tables::table;
-use microtome_proto::{ScheduleId, Timestamp};
+use microtome_proto::{ScheduleId, Timestamp, alert::AlertKind};
 use serde::{Deserialize, Serialize};
 
 /// Other people's servers write the reasons.
@@ -21,14 +21,18 @@ pub enum JobKind {
 
 impl JobKind {
     pub const fn topic(self) -> &'static str {
+        self.alert_kind().topic()
+    }
+
+    pub(super) const fn alert_kind(self) -> AlertKind {
         match self {
-            Self::Recipient => "recipient",
-            Self::Schedule => "schedule",
-            Self::IdentityProvider => "identity_provider",
-            Self::Intake => "intake",
-            Self::Installation => "installation",
-            Self::AuditLog => "audit_log",
-            Self::Upkeep => "upkeep",
+            Self::Recipient => AlertKind::RecipientFailing,
+            Self::Schedule => AlertKind::ScheduleFailing,
+            Self::IdentityProvider => AlertKind::IdentityProviderUnreachable,
+            Self::Intake => AlertKind::IntakeFailing,
+            Self::Installation => AlertKind::InstallationFailing,
+            Self::AuditLog => AlertKind::AuditLogFailing,
+            Self::Upkeep => AlertKind::UpkeepFailing,
         }
     }
 

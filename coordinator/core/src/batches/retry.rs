@@ -16,11 +16,7 @@ use crate::{
         reader::{StateError, StateReader, TableReader as _},
     },
 };
-use microtome_proto::{
-    BatchId, MaterialId,
-    batch::{CreateBatch, FullCreateBatch},
-    run::RunState,
-};
+use microtome_proto::{BatchId, MaterialId, batch::CreateBatch, run::RunState};
 use std::collections::BTreeSet;
 
 /// Returns a request for the same work as a finished batch, without the runs whose inputs were deleted.
@@ -31,7 +27,7 @@ pub fn same_request(
     view: &dyn StateReader,
     id: &BatchId,
     batch: BatchRecord,
-) -> Result<Result<(FullCreateBatch, Option<NewBacklog>), String>, StateError> {
+) -> Result<Result<(CreateBatch, Option<NewBacklog>), String>, StateError> {
     if batch.runs.open() > 0 {
         return Ok(Err(format!("{id} is still running: wait for it, or cancel it")));
     }
@@ -68,7 +64,7 @@ pub fn same_request(
         None if request.together => CreateBatch { force: true, ..request },
         None => request,
     };
-    Ok(Ok((with_memory(request, options.memory_mb), None)))
+    Ok(Ok((request, None)))
 }
 
 /// The request has the inputs of only one run, with which it can be checked.
@@ -77,7 +73,7 @@ fn same_backlog(
     id: &BatchId,
     batch: BatchRecord,
     backlog: Backlog,
-) -> Result<Result<(FullCreateBatch, Option<NewBacklog>), String>, StateError> {
+) -> Result<Result<(CreateBatch, Option<NewBacklog>), String>, StateError> {
     let Backlog { takes_only_slides, class_parameter, options, .. } = backlog;
     let mut files = NewBacklog { takes_only_slides, class_parameter, ..NewBacklog::default() };
     for page in view.scan_records::<BacklogPages>(&key_encoding::numbered(id.as_str()), None) {
@@ -95,21 +91,16 @@ fn same_backlog(
         if inputs.len() == size {
             let group_size = if size > 1 { Some(size) } else { None };
             let request = CreateBatch { group_size, ..request_like(batch, &options, inputs) };
-            return Ok(Ok((with_memory(request, options.memory_mb), Some(files))));
+            return Ok(Ok((request, Some(files))));
         }
     }
     Ok(Err(format!("{id} has no failed or cancelled run whose inputs still exist")))
 }
 
-fn with_memory(request: CreateBatch, memory_mb: Option<u64>) -> FullCreateBatch {
-    let mut request = request.with_filter(None);
-    request.added.memory_mb = memory_mb;
-    request
-}
-
 fn request_like(batch: BatchRecord, options: &RunOptions, inputs: Vec<MaterialId>) -> CreateBatch {
     CreateBatch {
         name: Some(batch.name),
+        memory_mb: options.memory_mb,
         parameters: batch.parameters,
         priority: options.priority,
         notify: batch.notify,

@@ -27,7 +27,7 @@ use crate::{
 };
 use microtome_proto::{
     MaterialId, ScheduleId,
-    batch::{CreateBatch, FullCreateBatch},
+    batch::CreateBatch,
     limits::{BATCH_FILES_MAX, BATCH_INPUTS_MAX, BATCH_LEN_MAX, INPUT_FOLDER_FILES_MAX},
     material::Owner,
     pipeline::Inputs,
@@ -44,7 +44,6 @@ const HANDLED_MAX: usize = 5_000;
 pub struct BatchSelection {
     pub caller: Subject,
     request: CreateBatch,
-    filter: Option<String>,
     options: RunOptions,
     /// Number of inputs that the pipeline accepts.
     pub(crate) inputs: Inputs,
@@ -60,12 +59,7 @@ pub struct BatchSelection {
 }
 
 impl BatchSelection {
-    pub fn new(
-        caller: Subject,
-        mut request: FullCreateBatch,
-        options: RunOptions,
-        pipeline: &ResolvedPipeline,
-    ) -> Self {
+    pub fn new(caller: Subject, mut request: CreateBatch, options: RunOptions, pipeline: &ResolvedPipeline) -> Self {
         request.pipeline = pipeline.title();
         let request_hash = blake3::hash(serde_json::json!(request).to_string().as_bytes()).to_hex().to_string();
         let folder = options.input_folder.as_ref().map(|_| FolderScan::default());
@@ -74,8 +68,7 @@ impl BatchSelection {
         let takes_only_slides = request.inputs.is_empty() && !request.together && pipeline.takes_only_slides();
         Self {
             caller,
-            request: request.base,
-            filter: request.added.filter,
+            request,
             options,
             inputs: pipeline.inputs(),
             request_hash,
@@ -89,10 +82,10 @@ impl BatchSelection {
 
     /// Returns `None` if the request lists its inputs.
     pub fn selection(&self) -> Option<Selection> {
-        if self.request.space.is_none() && self.filter.is_none() {
+        if self.request.space.is_none() && self.request.filter.is_none() {
             return None;
         }
-        Some(Selection::new(self.request.space.clone(), Some(self.request.prefix.clone()), self.filter.clone()))
+        Some(Selection::new(self.request.space.clone(), Some(self.request.prefix.clone()), self.request.filter.clone()))
     }
 
     /// Takes the files of [`Self::selection`], if there is one. It may take long.

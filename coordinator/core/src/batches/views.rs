@@ -14,7 +14,7 @@ use crate::{
 };
 use microtome_proto::{
     BatchId, RunId,
-    batch::{Batch, BatchAdditions, BatchFailure, FullBatch},
+    batch::{Batch, BatchFailure},
     limits::BATCH_FAILURES_LISTED_MAX,
     page::{Page, PageQuery},
     run::{Run, RunState},
@@ -25,7 +25,7 @@ impl ClusterSnapshot<'_> {
     ///
     /// # Errors
     /// Fails if the state cannot be read.
-    pub fn batch(&self, caller: &Subject, id: &BatchId) -> Result<Option<FullBatch>, StateError> {
+    pub fn batch(&self, caller: &Subject, id: &BatchId) -> Result<Option<Batch>, StateError> {
         let Some(record) = self.view.get_record::<Batches>(id)? else { return Ok(None) };
         let known = record.backlog.as_ref().map(|backlog| backlog.first_failures.clone());
         let mut batch = present_batch(id.clone(), record);
@@ -34,7 +34,7 @@ impl ClusterSnapshot<'_> {
         } else if batch.runs.failed > 0 {
             let prefix = key_encoding::numbered(id.as_str());
             let runs = self.view.scan_keys::<RunsByBatch>(&prefix, None).map(|key| Ok(key?.1));
-            (batch.base.failures, batch.base.reason) = self.failures(caller, runs)?;
+            (batch.failures, batch.reason) = self.failures(caller, runs)?;
         }
         Ok(Some(batch))
     }
@@ -77,7 +77,7 @@ impl ClusterSnapshot<'_> {
     ///
     /// # Errors
     /// Fails if the state cannot be read or the query is invalid.
-    pub fn batches(&self, caller: &Subject, query: &PageQuery) -> Result<Page<FullBatch>, PresentError> {
+    pub fn batches(&self, caller: &Subject, query: &PageQuery) -> Result<Page<Batch>, PresentError> {
         if !caller.sees_everything() && self.has_scopes()? {
             let present =
                 |id: BatchId| Ok(self.view.get_record::<Batches>(&id)?.map(|record| present_batch(id, record)));
@@ -101,29 +101,27 @@ impl ClusterSnapshot<'_> {
     }
 }
 
-fn present_batch(id: BatchId, record: BatchRecord) -> FullBatch {
-    let mut added = BatchAdditions::default();
-    added.seconds_left = seconds_left(&record);
+fn present_batch(id: BatchId, record: BatchRecord) -> Batch {
+    let seconds_left = seconds_left(&record);
     let BatchRecord { name, pipeline, parameters, state, runs, schedule, created_at, ended_at, backlog, .. } = record;
     let backlog = backlog.unwrap_or_default();
-    added.skipped = backlog.skipped;
     let reason = backlog.stopped;
-    FullBatch::new(
-        Batch {
-            id,
-            name,
-            pipeline,
-            parameters,
-            state,
-            runs,
-            failures: Vec::new(),
-            reason,
-            schedule,
-            created_at,
-            ended_at,
-        },
-        added,
-    )
+    Batch {
+        id,
+        name,
+        pipeline,
+        parameters,
+        state,
+        runs,
+        failures: Vec::new(),
+        reason,
+        schedule,
+        created_at,
+        ended_at,
+        skipped: backlog.skipped,
+        seconds_left,
+        notes: Vec::new(),
+    }
 }
 
 pub(crate) fn seconds_left(BatchRecord { runs, created_at, last_end_at, backlog, .. }: &BatchRecord) -> Option<u64> {

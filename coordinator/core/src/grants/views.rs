@@ -79,6 +79,7 @@ pub(super) fn of_share(
         id: id.to_string(),
         kind: match share.s3 {
             Some(_) => GrantKind::S3Key,
+            None if share.consultation.is_some() => GrantKind::Consultation,
             None if share.is_guest_link => GrantKind::GuestLink,
             None => GrantKind::ShareLink,
         },

@@ -47,7 +47,7 @@ impl HoldRecord {
         }
     }
 
-    /// Returns it in the fields that released programs know. The reasons still fit into a request.
+    /// Returns it as one hold, as a material shows it. The reasons still fit into a request.
     pub(crate) fn as_one_hold(&self) -> Hold {
         let mut reasons = self.legal.keys().map(String::as_str).collect::<Vec<_>>().join("; ");
         reasons.truncate(reasons.floor_char_boundary(NAME_LEN_MAX));

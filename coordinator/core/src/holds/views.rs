@@ -14,7 +14,7 @@ use crate::{
 use microtome_proto::{
     Timestamp,
     hold::{Hold, PlaceHold},
-    material::FullMaterial,
+    material::Material,
     page::{Page, PageQuery},
 };
 
@@ -49,11 +49,7 @@ pub fn places(view: &dyn StateReader, query: &PageQuery) -> Result<Page<PlaceHol
 }
 
 /// Lists the files that have a hold of their own.
-pub fn files(
-    snapshot: &ClusterSnapshot<'_>,
-    at: Timestamp,
-    query: &PageQuery,
-) -> Result<Page<FullMaterial>, PresentError> {
+pub fn files(snapshot: &ClusterSnapshot<'_>, at: Timestamp, query: &PageQuery) -> Result<Page<Material>, PresentError> {
     let (entries, next_cursor) = filtered_page::<Materials>(snapshot.view, &[], query, |_, file| {
         Ok(!file.is_deleted() && (file.hold.legal_hold.is_some() || file.hold.keep_until > Some(at)))
     })?;

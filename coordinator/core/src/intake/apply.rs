@@ -35,7 +35,7 @@ use crate::{
 };
 use microtome_proto::{
     CaseId, Code, MaterialId, TeamId, Timestamp,
-    intake::{FullIntakeRule, ScanReport},
+    intake::{IntakeRule, ScanReport},
 };
 
 pub(crate) fn apply(txn: &mut StateTransaction<'_>, at: Timestamp, command: &IntakeCommand) -> ApplyResult {
@@ -70,7 +70,7 @@ pub(crate) fn apply(txn: &mut StateTransaction<'_>, at: Timestamp, command: &Int
     Ok(Outcome::Done)
 }
 
-fn set_rule(txn: &mut StateTransaction<'_>, team: &TeamId, rule: &FullIntakeRule) -> Result<(), ApplyError> {
+fn set_rule(txn: &mut StateTransaction<'_>, team: &TeamId, rule: &IntakeRule) -> Result<(), ApplyError> {
     preconditions::require_team(txn, team)?;
     for (other, theirs) in rules(txn)? {
         if let Some(space) = rule.spaces.iter().find(|space| other != *team && theirs.spaces.contains(space)) {

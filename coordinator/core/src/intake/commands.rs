@@ -4,7 +4,7 @@ use crate::intake::records::CaseRelation;
 use microtome_proto::{
     CaseId, MaterialId, TeamId,
     announcement::Announcement,
-    intake::{FullIntakeRule, ScanReport},
+    intake::{IntakeRule, ScanReport},
 };
 use serde::{Deserialize, Serialize};
 
@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 pub enum IntakeCommand {
     SetRule {
         team: TeamId,
-        rule: FullIntakeRule,
+        rule: IntakeRule,
     },
     Expect {
         case: CaseId,

@@ -34,7 +34,7 @@ pub(super) fn tell_if_complete(txn: &mut StateTransaction<'_>, at: Timestamp, ca
         return Ok(());
     }
     txn.put::<Cases>(case, &CaseRecord { is_complete: true, ..record.clone() })?;
-    let mut recipients = txn.get_record::<IntakeRules>(&record.team)?.unwrap_or_default().base.notify;
+    let mut recipients = txn.get_record::<IntakeRules>(&record.team)?.unwrap_or_default().notify;
     if let Some(user) = record.assignee
         && txn.get_record::<TeamsOfUser>(&(user.clone(), record.team))?.is_some()
     {

@@ -32,7 +32,7 @@ use crate::{
 };
 use microtome_proto::{
     MaterialId, TeamId,
-    intake::{FullIntakeRule, NEEDS_A_CASE, SLIDES_MAX, ScanReport},
+    intake::{IntakeRule, NEEDS_A_CASE, SLIDES_MAX, ScanReport},
     material::Owner,
     site::REPLICATED_FROM,
 };
@@ -43,20 +43,20 @@ pub(crate) const BY_RULE: &str = "intake rule";
 
 pub(super) const TEAM_IS_UNSURE: &str = "its sender has several teams, and it is not sure which one it belongs to";
 
-pub type Rules = BTreeMap<TeamId, FullIntakeRule>;
+pub type Rules = BTreeMap<TeamId, IntakeRule>;
 
 /// Whether a rule takes what a sender puts into a space, or outside spaces.
 pub(super) fn covers(
     view: &dyn StateReader,
     team: &TeamId,
-    rule: &FullIntakeRule,
+    rule: &IntakeRule,
     space: Option<&String>,
     sender: Option<&Owner>,
 ) -> Result<bool, StateError> {
     if let Some(space) = space {
         return Ok(rule.spaces.contains(space));
     }
-    if rule.added.from_administrators == Some(true) && Subject::of_owner(view, sender)?.sees_everything() {
+    if rule.from_administrators == Some(true) && Subject::of_owner(view, sender)?.sees_everything() {
         return Ok(true);
     }
     let Some(sender) = sender else { return Ok(false) };

@@ -17,7 +17,7 @@ use crate::{
 };
 use microtome_proto::{
     MaterialId, TeamId,
-    intake::{FullIntakeRule, FullPlannedFiling, IntakeExplanation, PlannedFiling, SLIDES_MAX},
+    intake::{IntakeRule, PlannedFiling, SLIDES_MAX},
 };
 
 /// Slides in cases, on which a new example can be tried.
@@ -30,7 +30,7 @@ pub struct Preview {
 }
 
 impl Preview {
-    pub fn new(view: &dyn StateReader, team: &TeamId, rule: FullIntakeRule) -> Result<Self, StateError> {
+    pub fn new(view: &dyn StateReader, team: &TeamId, rule: IntakeRule) -> Result<Self, StateError> {
         let reader = SlideReader::new(team, &rule);
         let mut rules = rules(view)?;
         rules.insert(team.clone(), rule);
@@ -56,13 +56,13 @@ impl Preview {
         view: &dyn StateReader,
         caller: &Subject,
         candidates: &[u64],
-    ) -> Result<Vec<FullPlannedFiling>, StateError> {
+    ) -> Result<Vec<PlannedFiling>, StateError> {
         let mut moving = Vec::new();
         let mut staying = Vec::new();
         for sequence in candidates {
             let Some((id, record)) = self.concerned(view, caller, *sequence)? else { continue };
             let planned = self.plan(view, &id, &record)?;
-            if planned.added.moves {
+            if planned.moves {
                 moving.push(planned);
             } else if staying.len() < SLIDES_MAX {
                 staying.push(planned);
@@ -95,7 +95,7 @@ impl Preview {
         view: &dyn StateReader,
         id: &MaterialId,
         record: &MaterialRecord,
-    ) -> Result<FullPlannedFiling, StateError> {
+    ) -> Result<PlannedFiling, StateError> {
         let obstacle = match rule_for(view, &self.rules, record)? {
             Ok(taker) if taker.team != self.reader.team => Some("the rule of another team takes it"),
             taker => taker.err(),
@@ -106,19 +106,21 @@ impl Preview {
             Some(number) => case_with_number(view, &self.reader.team, number)?.is_none(),
             None => false,
         };
-        let mut added = IntakeExplanation::default();
-        added.moves = obstacle.is_none() && (accession.is_some() || record.spec.terms.case.is_none());
-        added.doubt = obstacle.map(str::to_owned).or(decision.err());
-        added.folder = folder_of(record);
+        let moves = obstacle.is_none() && (accession.is_some() || record.spec.terms.case.is_none());
+        let doubt = obstacle.map(str::to_owned).or(decision.err());
         let readings = self.reader.read(view, record)?.into_iter().map(|reading| reading.number).collect();
-        let planned = PlannedFiling {
+        Ok(PlannedFiling {
             material: id.clone(),
             name: record.spec.name.clone(),
             readings,
             accession,
             creates_case,
             is_filed: obstacle.is_some(),
-        };
-        Ok(FullPlannedFiling::new(planned, added))
+            doubt,
+            folder: folder_of(record),
+            block: None,
+            stain: None,
+            moves,
+        })
     }
 }

@@ -12,7 +12,7 @@ use crate::{
 use microtome_proto::{
     CaseId, MaterialId, TeamId,
     announcement::Announcement,
-    intake::{FullIntakeRule, NumberSource, ScanReport},
+    intake::{IntakeRule, NumberSource, ScanReport},
     material::Content,
 };
 use serde::{Deserialize, Serialize};
@@ -86,7 +86,7 @@ impl MaterialRecord {
 
 table!(
     /// The rule of each team that has one.
-    IntakeRules, b',', TeamId => FullIntakeRule,
+    IntakeRules, b',', TeamId => IntakeRule,
     |id| id.as_str().as_bytes().to_vec(),
     |bytes| str::from_utf8(bytes).ok()?.parse().ok(),
     deleted_with: Team,

@@ -19,7 +19,7 @@ use crate::{
 use microtome_proto::{
     TeamId,
     case_number::number_key,
-    intake::{FullIntakeRule, IntakeSource, NameExample, NumberSource},
+    intake::{IntakeRule, IntakeSource, NameExample, NumberSource},
     internal::DicomSeries,
 };
 
@@ -34,11 +34,11 @@ pub struct SlideReader {
 }
 
 impl SlideReader {
-    pub fn new(team: &TeamId, rule: &FullIntakeRule) -> Self {
+    pub fn new(team: &TeamId, rule: &IntakeRule) -> Self {
         Self {
             team: team.clone(),
             numbers: NumberReader::new(rule),
-            ignored: rule.added.ignored_sources.clone().unwrap_or_default(),
+            ignored: rule.ignored_sources.clone().unwrap_or_default(),
         }
     }
 

@@ -23,8 +23,7 @@ use crate::{
 };
 use microtome_proto::{
     CaseId, MaterialId,
-    intake::{FullSlideIntake, IntakeExplanation, NEEDS_A_CASE, SLIDES_MAX, SlideIntake},
-    material::FullMaterial,
+    intake::{NEEDS_A_CASE, SLIDES_MAX, SlideIntake},
     search::{FoundMaterial, MaterialKind},
     site::REPLICATED_FROM,
 };
@@ -66,13 +65,13 @@ pub fn case_of(view: &dyn StateReader, record: &MaterialRecord) -> Result<Option
 pub fn slide_intakes<'a>(
     view: &dyn StateReader,
     ids: impl IntoIterator<Item = &'a MaterialId>,
-) -> Result<BTreeMap<String, FullSlideIntake>, StateError> {
+) -> Result<BTreeMap<String, SlideIntake>, StateError> {
     let mut shown = BTreeMap::new();
     let mut slides = Vec::new();
     for id in ids {
         match view.get_record::<Materials>(id)? {
             Some(record) if record.origin.is_none() => slides.push((id.clone(), record)),
-            _ => drop(shown.insert(id.to_string(), FullSlideIntake::default())),
+            _ => drop(shown.insert(id.to_string(), SlideIntake::default())),
         }
     }
     let objections = objections(view, &slides)?;
@@ -80,37 +79,37 @@ pub fn slide_intakes<'a>(
         let mut intake = describe(view, id, record)?;
         if let Some(objection) = objections.get(id) {
             intake.mismatch = true;
-            intake.added.doubt = Some(objection.to_string());
+            intake.doubt = Some(objection.to_string());
         }
         shown.insert(id.to_string(), intake);
     }
     Ok(shown)
 }
 
-fn describe(view: &dyn StateReader, id: &MaterialId, record: &MaterialRecord) -> Result<FullSlideIntake, StateError> {
+fn describe(view: &dyn StateReader, id: &MaterialId, record: &MaterialRecord) -> Result<SlideIntake, StateError> {
     let CaseRelation { filed_by, rescan_of, .. } = record.relation().cloned().unwrap_or_default();
     let pending = (record.content.is_none() && is_pending(record)) || view.get_record::<PendingIntake>(id)?.is_some();
-    let known = SlideIntake { pending, scan: record.scan().cloned(), filed_by, rescan_of, ..SlideIntake::default() };
-    let mut intake = FullSlideIntake::new(known, IntakeExplanation::default());
+    let mut intake =
+        SlideIntake { pending, scan: record.scan().cloned(), filed_by, rescan_of, ..SlideIntake::default() };
 
     let Some(case) = case_of(view, record)? else {
-        add_block_and_stain(&mut intake.added, record, &[], "");
+        add_block_and_stain(&mut intake, record, &[], "");
         if record.is_scan()
             && record.spec.terms.space.is_none()
             && matches!(rule_for(view, &rules(view)?, record)?, Err(TEAM_IS_UNSURE))
         {
-            intake.added.doubt = Some(TEAM_IS_UNSURE.to_owned());
+            intake.doubt = Some(TEAM_IS_UNSURE.to_owned());
         }
         return Ok(intake);
     };
     let reader = SlideReader::for_case(view, &case.team, &case.name)?;
     let readings = reader.read(view, record)?;
-    add_block_and_stain(&mut intake.added, record, &readings, &case.name);
+    add_block_and_stain(&mut intake, record, &readings, &case.name);
     intake.readings = readings.into_iter().map(|reading| reading.number).collect();
     intake.readings.dedup();
-    intake.added.folder = folder_of(record);
+    intake.folder = folder_of(record);
     if is_waiting_list(&case) {
-        intake.added.doubt = match decide(view, &reader, record)? {
+        intake.doubt = match decide(view, &reader, record)? {
             Err(doubt) if !record.spec.terms.metadata.contains_key(REPLICATED_FROM) => Some(doubt),
             _ => rule_for(view, &rules(view)?, record)?.err().map(str::to_owned),
         };
@@ -124,7 +123,7 @@ pub(crate) fn stain_of(
     record: &MaterialRecord,
     case: Option<&CaseRecord>,
 ) -> Result<Option<String>, StateError> {
-    let mut shown = IntakeExplanation::default();
+    let mut shown = SlideIntake::default();
     match case {
         _ if record.kind() != MaterialKind::Slide => {}
         Some(case) => {
@@ -140,7 +139,7 @@ pub(crate) fn stain_of(
     Ok(shown.stain)
 }
 
-fn add_block_and_stain(shown: &mut IntakeExplanation, record: &MaterialRecord, readings: &[Reading], number: &str) {
+fn add_block_and_stain(shown: &mut SlideIntake, record: &MaterialRecord, readings: &[Reading], number: &str) {
     let words = block_and_stain::name_words(&record.spec.name, number);
     let stated = record
         .spec
@@ -154,7 +153,7 @@ fn add_block_and_stain(shown: &mut IntakeExplanation, record: &MaterialRecord, r
 
 pub(crate) fn intake_of(
     view: &dyn StateReader,
-    found: &[FoundMaterial<FullMaterial>],
-) -> Result<BTreeMap<String, FullSlideIntake>, StateError> {
+    found: &[FoundMaterial],
+) -> Result<BTreeMap<String, SlideIntake>, StateError> {
     slide_intakes(view, found.iter().map(|found| &found.material.id))
 }

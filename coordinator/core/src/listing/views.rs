@@ -22,9 +22,9 @@ use crate::{
 };
 use microtome_proto::{
     BatchId, CaseId, MaterialId, RunId, TeamId,
-    account::FullCase,
-    batch::FullBatch,
-    material::FullMaterial,
+    account::Case,
+    batch::Batch,
+    material::Material,
     page::{Page, PageQuery},
     run::Run,
     space::{Member, PUBLIC},
@@ -83,7 +83,7 @@ impl<'a> ClusterSnapshot<'a> {
         &self,
         caller: &Subject,
         query: &PageQuery,
-    ) -> Result<Page<FullMaterial>, PresentError> {
+    ) -> Result<Page<Material>, PresentError> {
         let after = after::<MaterialsByAge>(&[], query)?;
         let mut ranges = Vec::new();
         if let Some(owner) = caller.owner() {
@@ -131,8 +131,8 @@ impl<'a> ClusterSnapshot<'a> {
         &self,
         caller: &Subject,
         query: &PageQuery,
-        present: impl Fn(BatchId) -> Result<Option<FullBatch>, StateError>,
-    ) -> Result<Page<FullBatch>, PresentError> {
+        present: impl Fn(BatchId) -> Result<Option<Batch>, StateError>,
+    ) -> Result<Page<Batch>, PresentError> {
         let after = after::<Batches>(&[], query)?.map(|id| Batches::encode(&id));
         let owner = caller.owner();
         let ranges = owner.iter().map(|owner| self.in_scope(ListScope::BatchesOf(owner), after.clone())).collect();
@@ -145,7 +145,7 @@ impl<'a> ClusterSnapshot<'a> {
     }
 
     /// Lists the cases of the caller's teams, oldest first.
-    pub(crate) fn own_cases(&self, caller: &Subject, query: &PageQuery) -> Result<Page<FullCase>, PresentError> {
+    pub(crate) fn own_cases(&self, caller: &Subject, query: &PageQuery) -> Result<Page<Case>, PresentError> {
         let after = after::<Cases>(&[], query)?;
         let mut ranges = Vec::new();
         for team in self.teams_of(caller)? {

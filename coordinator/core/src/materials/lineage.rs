@@ -2,13 +2,7 @@
 
 use super::records::MaterialRecord;
 use crate::{annotations::rescale::Scale, arrivals::records::Address, holds::records::Claim};
-use microtome_proto::{
-    LastingId, MaterialId, ShareId, Timestamp,
-    arrival::Arrival,
-    material::{MaterialAdditions, StorageOptions},
-    portable_case::CASE_ENTRY,
-    recovery::LINEAGE_ENTRY,
-};
+use microtome_proto::{LastingId, MaterialId, ShareId, Timestamp, arrival::Arrival, recovery::EmbeddedEntries};
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeMap, ops::Not};
 
@@ -89,16 +83,14 @@ impl Lineage {
             || !self.claims.is_empty()
     }
 
-    pub(crate) fn add_to_description(&self, terms: &mut StorageOptions) {
+    pub(crate) fn add_to_description(&self, embedded: &mut EmbeddedEntries) {
         if self.is_described() {
-            terms.metadata.insert(LINEAGE_ENTRY.to_owned(), serde_json::json!(self).to_string());
+            embedded.lineage = Some(serde_json::json!(self).to_string());
         }
     }
 
-    pub(crate) fn take_from_description(terms: &mut StorageOptions) -> Option<Box<Self>> {
-        terms.metadata.remove(microtome_proto::recovery::SIGNATURE_ENTRY);
-        terms.metadata.remove(CASE_ENTRY);
-        serde_json::from_str(&terms.metadata.remove(LINEAGE_ENTRY)?).ok()
+    pub(crate) fn from_description(embedded: &EmbeddedEntries) -> Option<Box<Self>> {
+        serde_json::from_str(embedded.lineage.as_ref()?).ok()
     }
 }
 
@@ -116,19 +108,9 @@ impl MaterialRecord {
         self.spec.lineage.sent_again_at.unwrap_or(self.created_at)
     }
 
-    pub(super) fn additions(&self, id: &MaterialId) -> MaterialAdditions {
-        let mut added = MaterialAdditions::default();
+    /// Returns where an upload came from, if more than its sender is known.
+    pub(super) fn shown_arrival(&self) -> Option<Arrival> {
         let lineage = &self.spec.lineage;
-        added.identity = Some(self.identity(id));
-        added.parts.clone_from(&lineage.parts);
-        added.continues.clone_from(&lineage.continues);
-        added.completed_by.clone_from(&lineage.completed_by);
-        added.predecessors.clone_from(&lineage.predecessors);
-        added.placed_at = lineage.placed_at;
-        if !lineage.claims.is_empty() {
-            added.own_hold = Some(self.hold.clone());
-        }
-        added.is_moved = lineage.departed_from.is_some();
         let address = self.arrival();
         let mut arrival = Arrival::default();
         arrival.space = address.space;
@@ -136,9 +118,9 @@ impl MaterialRecord {
         if let Some(Via::Dicom(title)) = &lineage.via {
             arrival.ae_title = Some(title.clone());
         }
-        if self.origin.is_none() && arrival != Arrival::default() {
-            added.arrival = Some(arrival);
+        if self.origin.is_some() || arrival == Arrival::default() {
+            return None;
         }
-        added
+        Some(arrival)
     }
 }

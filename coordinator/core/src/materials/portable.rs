@@ -11,7 +11,7 @@ use microtome_proto::{
     internal::{DicomSeries, S3Checksums},
     limits::POPULATION_MAX,
     material::{CheckResult, Content},
-    recovery::{LINEAGE_ENTRY, VersionedDescription},
+    recovery::VersionedDescription,
 };
 use serde::{Deserialize, Serialize};
 
@@ -55,10 +55,7 @@ impl MaterialRecord {
         let mut description = self.versioned_description();
         description.population = self.population_at_source.unwrap_or(self.spec.population).max(1);
         if *self.spec.lineage != Lineage::default() {
-            description
-                .terms
-                .metadata
-                .insert(LINEAGE_ENTRY.to_owned(), serde_json::json!(self.spec.lineage).to_string());
+            description.embedded.lineage = Some(serde_json::json!(self.spec.lineage).to_string());
         }
         let Self { sequence, used_at, accessed_at, check, content, shows_tissue, dicom, intake, s3_checksums, .. } =
             self;
@@ -79,17 +76,10 @@ impl MaterialRecord {
 
     /// It names every field, so a new one does not compile until it is decided whether that travels.
     pub(crate) fn from_portable(PortableFile { size, blake3, description, findings }: PortableFile) -> Self {
-        let VersionedDescription {
-            mut description,
-            version,
-            part_versions,
-            hold,
-            trashed_until,
-            left_key_at,
-            detached,
-        } = description;
+        let VersionedDescription { description, version, part_versions, hold, trashed_until, left_key_at, detached } =
+            description;
         let spec = MaterialSpec {
-            lineage: Lineage::take_from_description(&mut description.terms).unwrap_or_default(),
+            lineage: Lineage::from_description(&description.embedded).unwrap_or_default(),
             name: description.name,
             media_type: description.media_type,
             population: description.population.clamp(1, POPULATION_MAX),

@@ -353,13 +353,14 @@ impl MaterialRecord {
             terms: StorageOptions { condition: None, ..self.spec.terms.clone() },
             origin: self.origin.clone(),
             package_of: self.package_of.clone(),
+            embedded: Default::default(),
         }
     }
 
     /// Returns the description with all that protects the material.
     pub fn versioned_description(&self) -> VersionedDescription {
         let mut description = self.description();
-        self.spec.lineage.add_to_description(&mut description.terms);
+        self.spec.lineage.add_to_description(&mut description.embedded);
         VersionedDescription {
             description,
             version: self.description_version,

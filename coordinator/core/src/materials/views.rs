@@ -27,7 +27,7 @@ use crate::{
 use microtome_proto::{
     CaseId, MaterialId, NodeId,
     internal::Located,
-    material::{FullMaterial, Material, MaterialState, Replica, ReplicaState},
+    material::{Material, MaterialState, Replica, ReplicaState},
     page::{Page, PageQuery},
 };
 
@@ -44,12 +44,12 @@ impl ClusterSnapshot<'_> {
     ///
     /// # Errors
     /// Fails if the state cannot be read.
-    pub fn material(&self, id: &MaterialId) -> Result<Option<FullMaterial>, StateError> {
+    pub fn material(&self, id: &MaterialId) -> Result<Option<Material>, StateError> {
         self.material_for(&Subject::anonymous(), id)
     }
 
     /// Like [`Self::material`], with the attached attributes if the caller may read them.
-    pub fn material_for(&self, caller: &Subject, id: &MaterialId) -> Result<Option<FullMaterial>, StateError> {
+    pub fn material_for(&self, caller: &Subject, id: &MaterialId) -> Result<Option<Material>, StateError> {
         let Some(mut record) = self.view.get_record::<Materials>(id)? else { return Ok(None) };
         if let Some(at) = self.observations.wall_clock_at(self.now_ms) {
             record = record.for_late_readers(at);
@@ -66,7 +66,7 @@ impl ClusterSnapshot<'_> {
         caller: &Subject,
         id: &MaterialId,
         record: MaterialRecord,
-    ) -> Result<FullMaterial, StateError> {
+    ) -> Result<Material, StateError> {
         let statuses = self.holder_statuses([&record])?;
         self.present_to(caller, id.clone(), record, &statuses)
     }
@@ -77,7 +77,7 @@ impl ClusterSnapshot<'_> {
         id: MaterialId,
         mut record: MaterialRecord,
         statuses: &NodeStatuses<'_>,
-    ) -> Result<FullMaterial, StateError> {
+    ) -> Result<Material, StateError> {
         let names = record.spec.terms.metadata.keys().filter(|name| is_attached(name));
         let mut attached: Vec<_> = names.map(|name| shown_name(name).to_owned()).collect();
         if !attached.is_empty() {
@@ -88,7 +88,7 @@ impl ClusterSnapshot<'_> {
         }
         let owner = owner_name(self.view, record.spec.owner.as_ref())?;
         let mut material = present(id, record, owner, statuses, self.observations);
-        material.added.attached = attached;
+        material.attached = attached;
         Ok(material)
     }
 
@@ -101,7 +101,7 @@ impl ClusterSnapshot<'_> {
         caller: &Subject,
         space: &str,
         query: &PageQuery,
-    ) -> Result<Page<FullMaterial>, PresentError> {
+    ) -> Result<Page<Material>, PresentError> {
         self.visible_page::<MaterialsBySpace>(caller, &key_encoding::text(space), query)
     }
 
@@ -109,7 +109,7 @@ impl ClusterSnapshot<'_> {
     ///
     /// # Errors
     /// Fails if the state cannot be read or the query is invalid.
-    pub fn materials_for(&self, caller: &Subject, query: &PageQuery) -> Result<Page<FullMaterial>, PresentError> {
+    pub fn materials_for(&self, caller: &Subject, query: &PageQuery) -> Result<Page<Material>, PresentError> {
         if !caller.sees_everything() && self.has_scopes()? {
             self.readable_materials(caller, query)
         } else {
@@ -126,7 +126,7 @@ impl ClusterSnapshot<'_> {
         caller: &Subject,
         case: &CaseId,
         query: &PageQuery,
-    ) -> Result<Page<FullMaterial>, PresentError> {
+    ) -> Result<Page<Material>, PresentError> {
         self.visible_page::<MaterialsByCase>(caller, &key_encoding::numbered(case.as_str()), query)
     }
 
@@ -135,7 +135,7 @@ impl ClusterSnapshot<'_> {
         caller: &Subject,
         prefix: &[u8],
         query: &PageQuery,
-    ) -> Result<Page<FullMaterial>, PresentError> {
+    ) -> Result<Page<Material>, PresentError> {
         let mut filter = MaterialFilter::new(caller);
         let (entries, next_cursor) = filtered_page::<T>(self.view, prefix, query, |_, id| {
             // A page that is short only because of deleted files would look like the end of the list.
@@ -149,7 +149,7 @@ impl ClusterSnapshot<'_> {
         &self,
         caller: &Subject,
         ids: impl IntoIterator<Item = MaterialId>,
-    ) -> Result<Vec<FullMaterial>, StateError> {
+    ) -> Result<Vec<Material>, StateError> {
         let mut records = Vec::new();
         for id in ids {
             if let Some(record) =
@@ -253,7 +253,7 @@ fn present(
     owner: Option<String>,
     statuses: &NodeStatuses<'_>,
     observations: &Observations,
-) -> FullMaterial {
+) -> Material {
     let is_up = |node: &NodeId| statuses.is(node, |status| status.is_up());
     let url = |node: &NodeId| statuses.get(node).map(|status| status.record.url.clone()).unwrap_or_default();
     let live = record.verified().filter(|replica| is_up(&replica.node)).count();
@@ -296,11 +296,21 @@ fn present(
         })
         .collect();
     let population_live = u32::try_from(live).unwrap_or(u32::MAX);
-    let mut added = record.additions(&id);
-    added.source = source;
     let hold = record.whole_hold();
-    added.deletion = record.kept().map(|kept| kept.deletion.clone());
-    let material = Material {
+    let lineage = &record.spec.lineage;
+    Material {
+        identity: Some(record.identity(&id)),
+        arrival: record.shown_arrival(),
+        parts: lineage.parts.clone(),
+        continues: lineage.continues.clone(),
+        completed_by: lineage.completed_by.clone(),
+        predecessors: lineage.predecessors.clone(),
+        is_moved: lineage.departed_from.is_some(),
+        placed_at: lineage.placed_at,
+        attached: Vec::new(),
+        source,
+        own_hold: if lineage.claims.is_empty() { None } else { Some(record.hold.clone()) },
+        deletion: record.kept().map(|kept| kept.deletion.clone()),
         archive: archive_status(&id, &record, observations),
         view: format!("/view/{id}"),
         id,
@@ -323,6 +333,5 @@ fn present(
         trashed_until: record.trashed_until,
         origin: record.origin,
         upload_url,
-    };
-    FullMaterial::new(material, added)
+    }
 }

@@ -14,7 +14,6 @@ use microtome_proto::{
     Code, NodeId, Problem,
     node::{Lifecycle, Scheduling},
     node_operation::{NodeOperationResult, Operation, OperationOptions, RemovalImpact},
-    placement::NodeOperationReport,
     wording,
 };
 
@@ -41,7 +40,7 @@ pub fn preview(
     node: &NodeId,
     operation: Operation,
     options: OperationOptions,
-) -> Result<Option<(NodeOperationReport, Option<Problem>)>, StateError> {
+) -> Result<Option<(NodeOperationResult, Option<Problem>)>, StateError> {
     let Some(record) = snapshot.view.get_record::<Nodes>(node)? else { return Ok(None) };
     let is_member = record.lifecycle == Lifecycle::Member;
     let (scheduling, lifecycle) = match command(node, operation, options) {
@@ -71,6 +70,8 @@ pub fn preview(
         _ if operation == Operation::Remove && !options.force => hidden_losses.first().cloned(),
         _ => None,
     };
+    let mut warnings = warnings.unwrap_or_default();
+    warnings.extend(hidden_losses.into_iter().map(|loss| loss.detail));
     let result = NodeOperationResult {
         node: node.clone(),
         operation,
@@ -81,10 +82,9 @@ pub fn preview(
         lifecycle,
         departure,
         refusal: rejection.as_ref().map(|rejection| rejection.detail.clone()),
+        warnings,
     };
-    let mut warnings = warnings.unwrap_or_default();
-    warnings.extend(hidden_losses.into_iter().map(|loss| loss.detail));
-    Ok(Some((NodeOperationReport { result, warnings }, rejection)))
+    Ok(Some((result, rejection)))
 }
 
 /// Says why a node may have last copies that its preview cannot show, if so.

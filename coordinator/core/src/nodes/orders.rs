@@ -27,8 +27,7 @@ use crate::{
 };
 use microtome_proto::{
     Generation, MaterialId, NodeId, RunId, Timestamp,
-    calibration::PIXEL_SIZES_PARAMETER,
-    internal::{ARCHIVE_SOURCE_PREFIX, MEMORY_PARAMETER, Order, Package, Reserve, RunDetails},
+    internal::{ARCHIVE_SOURCE_PREFIX, Order, OrderedParameters, Package, Reserve, RunDetails},
     limits::ORDERS_MAX,
     run::RunState,
 };
@@ -153,15 +152,8 @@ fn run_order(view: &dyn StateReader, run: RunId, record: RunRecord) -> Result<Or
     let RunOptions { package, databases, input_folder, large_databases, task, memory_mb, .. } = record.options;
     let package = package.zip(installed).map(|(pipeline, of)| Package { pipeline, material: of.package });
     let particulars = RunDetails { package, databases, share, parts, held, input_folder, large_databases, layer, task };
-    let RunRecord { attempt, pipeline, inputs, mut parameters, pixel_sizes, .. } = record;
-    if !pixel_sizes.is_empty() && (parameters.is_object() || parameters.is_null()) {
-        parameters[PIXEL_SIZES_PARAMETER] = serde_json::json!(pixel_sizes);
-    }
-    if let Some(memory_mb) = memory_mb
-        && (parameters.is_object() || parameters.is_null())
-    {
-        parameters[MEMORY_PARAMETER] = memory_mb.into();
-    }
+    let RunRecord { attempt, pipeline, inputs, parameters, pixel_sizes, .. } = record;
+    let parameters = OrderedParameters { values: parameters, pixel_sizes, memory_mb };
     Ok(Order::Run { run, attempt, pipeline, inputs, parameters, particulars })
 }
 

@@ -61,7 +61,7 @@ fn record_spaces(txn: &mut StateTransaction<'_>) -> Result<(), StateError> {
         names.extend(entry?.1.spaces().cloned());
     }
     for entry in txn.scan_records::<IntakeRules>(&[], None) {
-        names.extend(entry?.1.base.spaces);
+        names.extend(entry?.1.spaces);
     }
     names.iter().try_for_each(|name| first_use::record(txn, name))
 }

@@ -10,9 +10,7 @@ use crate::{
     state::tables::is_default,
 };
 use microtome_proto::{
-    BatchId, Generation, MaterialId, PipelineId, RunId, ScheduleId, Timestamp,
-    batch::{CreateSchedule, FullCreateBatch},
-    material::Owner,
+    BatchId, Generation, MaterialId, PipelineId, RunId, ScheduleId, Timestamp, batch::CreateSchedule, material::Owner,
     token::Parent,
 };
 use serde::{Deserialize, Serialize};
@@ -71,7 +69,7 @@ pub enum PipelineCommand {
         /// The caller's `Idempotency-Key`.
         request: Option<String>,
         #[serde(rename = "wanted")]
-        definition: Box<CreateSchedule<FullCreateBatch>>,
+        definition: Box<CreateSchedule>,
         owner: Option<Owner>,
         /// The submitter's credential.
         #[serde(default, skip_serializing_if = "is_default")]

@@ -37,7 +37,7 @@ use microtome_proto::{
     Code, Generation, MaterialId, PipelineId, Timestamp, UserId,
     internal::VersionedManifest,
     material::{Owner, ReplicaState},
-    recovery::{DescriptionPart, FoundMaterial, VersionedDescription},
+    recovery::{DescriptionPart, FoundMaterial},
 };
 use std::collections::BTreeMap;
 
@@ -130,7 +130,7 @@ fn adopt_archived(
 fn adopt(
     txn: &mut StateTransaction<'_>,
     at: Timestamp,
-    found: &FoundMaterial<VersionedDescription>,
+    found: &FoundMaterial,
     packages: &BTreeMap<MaterialId, PipelineId>,
     archive: Option<ArchiveRecord>,
 ) -> Result<Adoption, ApplyError> {

@@ -20,7 +20,7 @@ pub enum RecoveryCommand {
         generation: Generation,
     },
     /// Creates materials from unknown replicas.
-    Adopt { materials: Vec<FoundMaterial<VersionedDescription>> },
+    Adopt { materials: Vec<FoundMaterial> },
     /// Takes what is newer in descriptions that were found beside copies with these hashes.
     MergeDescriptions { descriptions: Vec<(MaterialId, String, VersionedDescription)> },
     /// Records that a node has stored these versions of descriptions.

@@ -22,8 +22,7 @@ use crate::{
 };
 use microtome_proto::{
     CaseId, LastingId, TeamId, Timestamp,
-    material::StorageOptions,
-    portable_case::{CASE_ENTRY, PortableCase},
+    portable_case::PortableCase,
     recovery::{MaterialDescription, VersionedDescription},
 };
 use serde::{Deserialize, Serialize};
@@ -51,7 +50,7 @@ table!(
 
 impl DescribedCase {
     pub(super) fn of(description: &MaterialDescription) -> Option<Self> {
-        serde_json::from_str(description.terms.metadata.get(CASE_ENTRY)?).ok()
+        serde_json::from_str(description.embedded.case.as_ref()?).ok()
     }
 }
 
@@ -59,14 +58,14 @@ impl MaterialRecord {
     /// Returns what a node writes beside a new replica.
     pub fn first_description(&self, view: &dyn StateReader) -> Result<MaterialDescription, StateError> {
         let mut description = self.description();
-        add_case(view, &mut description.terms)?;
+        add_case(view, &mut description)?;
         Ok(description)
     }
 
     /// Returns what should stand beside each replica and archived copy.
     pub fn stored_description(&self, view: &dyn StateReader) -> Result<VersionedDescription, StateError> {
         let mut description = self.versioned_description();
-        add_case(view, &mut description.terms)?;
+        add_case(view, &mut description)?;
         Ok(description)
     }
 }
@@ -75,8 +74,8 @@ fn is_enabled(view: &dyn StateReader) -> Result<bool, StateError> {
     Ok(view.get_record::<Meta>(&())?.unwrap_or_default().protocol() >= since::DESCRIBED_CASES)
 }
 
-fn add_case(view: &dyn StateReader, terms: &mut StorageOptions) -> Result<(), StateError> {
-    if let Some(id) = &terms.case
+fn add_case(view: &dyn StateReader, description: &mut MaterialDescription) -> Result<(), StateError> {
+    if let Some(id) = &description.terms.case
         && let Some(case) = view.get_record::<Cases>(id)?
         && let Some(team) = view.get_record::<Teams>(&case.team)?
         && is_enabled(view)?
@@ -88,7 +87,7 @@ fn add_case(view: &dyn StateReader, terms: &mut StorageOptions) -> Result<(), St
             team_name: team.name,
             team_created_at: team.created_at,
         };
-        terms.metadata.insert(CASE_ENTRY.to_owned(), serde_json::json!(described).to_string());
+        description.embedded.case = Some(serde_json::json!(described).to_string());
     }
     Ok(())
 }

@@ -168,8 +168,8 @@ pub(crate) fn merge(
     // The hold changes first, because it decides whether the material may go to the trash.
     let held = MaterialRecord { hold, description_version: version.saturating_add(1), part_versions, ..before.clone() };
     store_material_alone(txn, at, id, Some(&before), held.clone())?;
-    let MaterialDescription { name, population, mut terms, .. } = description;
-    let lineage = Lineage::take_from_description(&mut terms).unwrap_or_else(|| held.spec.lineage.clone());
+    let MaterialDescription { name, population, terms, embedded, .. } = description;
+    let lineage = Lineage::from_description(&embedded).unwrap_or_else(|| held.spec.lineage.clone());
     let spec =
         MaterialSpec { name, population: population.clamp(1, POPULATION_MAX), terms, lineage, ..held.spec.clone() };
     let mut after = MaterialRecord {

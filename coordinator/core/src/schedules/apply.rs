@@ -23,7 +23,7 @@ use crate::{
 };
 use microtome_proto::{
     Code, ScheduleId, Timestamp, UserId,
-    batch::{BatchState, CreateSchedule, FullCreateBatch, Overlap},
+    batch::{BatchState, CreateSchedule, Overlap},
     limits::{BATCH_INPUTS_MAX, SCHEDULES_MAX},
     material::Owner,
     token::Parent,
@@ -33,7 +33,7 @@ pub(crate) fn create(
     txn: &mut StateTransaction<'_>,
     at: Timestamp,
     request: Option<&str>,
-    definition: &CreateSchedule<FullCreateBatch>,
+    definition: &CreateSchedule,
     owner: Option<&Owner>,
     parent: &Parent,
     next_at: Option<Timestamp>,

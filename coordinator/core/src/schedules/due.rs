@@ -20,7 +20,7 @@ use crate::{
 };
 use microtome_proto::{
     ScheduleId, Timestamp,
-    batch::{CreateSchedule, FullCreateBatch, Missed, Overlap},
+    batch::{CreateSchedule, Missed, Overlap},
     run::Destination,
 };
 use std::collections::BTreeSet;
@@ -75,10 +75,7 @@ pub fn next(record: &ScheduleRecord, at: Timestamp) -> Option<Timestamp> {
 ///
 /// # Errors
 /// Fails if the state cannot be read.
-pub fn find_cycle(
-    view: &dyn StateReader,
-    request: &CreateSchedule<FullCreateBatch>,
-) -> Result<Option<ScheduleId>, StateError> {
+pub fn find_cycle(view: &dyn StateReader, request: &CreateSchedule) -> Result<Option<ScheduleId>, StateError> {
     let all = view.scan_records::<Schedules>(&[], None).collect::<Result<Vec<_>, _>>()?;
     let (mut visited, mut next) = (BTreeSet::new(), vec![(None, request)]);
     while let Some((id, schedule)) = next.pop() {
@@ -95,11 +92,7 @@ pub fn find_cycle(
 }
 
 /// Returns whether a schedule is triggered by another one's completion or outputs.
-fn is_triggered_by(
-    request: &CreateSchedule<FullCreateBatch>,
-    other: Option<&ScheduleId>,
-    schedule: &CreateSchedule<FullCreateBatch>,
-) -> bool {
+fn is_triggered_by(request: &CreateSchedule, other: Option<&ScheduleId>, schedule: &CreateSchedule) -> bool {
     let arrives = |to: &Destination| {
         let key_prefix = to.key.split('{').next().unwrap_or_default();
         let prefix = &request.batch.prefix;
@@ -132,7 +125,7 @@ pub fn prepare(
     if let Err(reason) = pipeline.validate_parameters(view, &request.inputs, &request.parameters)? {
         return Ok(Err(reason));
     }
-    let memory_mb = request.added.memory_mb;
+    let memory_mb = request.memory_mb;
     if let Err(reason) = pipeline.check_memory(view, memory_mb)? {
         return Ok(Err(reason));
     }

@@ -4,12 +4,7 @@ use crate::state::{
     key_encoding,
     tables::{is_default, table},
 };
-use microtome_proto::{
-    BatchId, ScheduleId, Timestamp,
-    batch::{CreateSchedule, FullCreateBatch},
-    material::Owner,
-    token::Parent,
-};
+use microtome_proto::{BatchId, ScheduleId, Timestamp, batch::CreateSchedule, material::Owner, token::Parent};
 use serde::{Deserialize, Serialize};
 use std::ops::Not;
 use unicode_normalization::UnicodeNormalization as _;
@@ -18,7 +13,7 @@ use unicode_normalization::UnicodeNormalization as _;
 pub struct ScheduleRecord {
     /// The request that created the schedule.
     #[serde(rename = "wanted")]
-    pub definition: CreateSchedule<FullCreateBatch>,
+    pub definition: CreateSchedule,
     /// The creator, who also owns its batches. `None` for an administrator.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub owner: Option<Owner>,

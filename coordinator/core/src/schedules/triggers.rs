@@ -32,9 +32,8 @@ pub(crate) fn file_changed(
     file: &MaterialRecord,
 ) -> Result<(), ApplyError> {
     let Address { space: Some(space), key, .. } = file.arrival() else { return Ok(()) };
-    let is_match = |schedule: &ScheduleRecord| {
-        schedule.definition.batch.added.filter.is_some() && schedule.covers_key(key.as_deref())
-    };
+    let is_match =
+        |schedule: &ScheduleRecord| schedule.definition.batch.filter.is_some() && schedule.covers_key(key.as_deref());
     trigger(txn, at.plus_millis(ARRIVAL_DELAY_MS), Trigger::ArrivalIn(&space), &is_match)
 }
 

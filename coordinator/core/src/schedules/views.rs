@@ -7,22 +7,19 @@ use crate::{
     state::reader::{StateError, TableReader as _},
     view_context::ClusterSnapshot,
 };
-use microtome_proto::{
-    ScheduleId,
-    batch::{FullCreateBatch, FullSchedule, Schedule, ScheduleAdditions},
-};
+use microtome_proto::{ScheduleId, batch::Schedule};
 
 impl ClusterSnapshot<'_> {
     /// Lists schedules, oldest first. Administrators see all, others their own.
     ///
     /// # Errors
     /// Fails if the state cannot be read.
-    pub fn schedules(&self, caller: &Subject) -> Result<Vec<FullSchedule>, StateError> {
+    pub fn schedules(&self, caller: &Subject) -> Result<Vec<Schedule>, StateError> {
         let mut all = Vec::new();
         for entry in self.view.scan_records::<Schedules>(&[], None) {
             let (id, record) = entry?;
             if caller.may(self.view, Action::See, Resource::Schedule(&record))? {
-                all.push(self.full_schedule(id, record)?);
+                all.push(self.shown_schedule(id, record)?);
             }
         }
         Ok(all)
@@ -32,23 +29,23 @@ impl ClusterSnapshot<'_> {
     ///
     /// # Errors
     /// Fails if the state cannot be read.
-    pub fn schedule(&self, id: &ScheduleId) -> Result<Option<FullSchedule>, StateError> {
-        self.view.get_record::<Schedules>(id)?.map(|record| self.full_schedule(id.clone(), record)).transpose()
+    pub fn schedule(&self, id: &ScheduleId) -> Result<Option<Schedule>, StateError> {
+        self.view.get_record::<Schedules>(id)?.map(|record| self.shown_schedule(id.clone(), record)).transpose()
     }
 
-    fn full_schedule(&self, id: ScheduleId, record: ScheduleRecord) -> Result<FullSchedule, StateError> {
+    fn shown_schedule(&self, id: ScheduleId, record: ScheduleRecord) -> Result<Schedule, StateError> {
         let job = self.view.get_record::<JobRecords>(&Job::schedule(&id, &record.definition.name).key())?;
-        let mut added = ScheduleAdditions::default();
+        let mut stopped = None;
         if let Some(failure) = job.as_ref().and_then(|job| job.failure())
             && failure.severity != Severity::Hint
         {
-            added.stopped = Some(failure.reason.clone());
+            stopped = Some(failure.reason.clone());
         }
-        Ok(FullSchedule::new(present_schedule(id, record), added))
+        Ok(present_schedule(id, record, stopped))
     }
 }
 
-fn present_schedule(id: ScheduleId, record: ScheduleRecord) -> Schedule<FullCreateBatch> {
+fn present_schedule(id: ScheduleId, record: ScheduleRecord, stopped: Option<String>) -> Schedule {
     let definition = record.definition;
     let mut reasons = Vec::from_iter(record.reason);
     if record.skipped > 0 {
@@ -71,5 +68,6 @@ fn present_schedule(id: ScheduleId, record: ScheduleRecord) -> Schedule<FullCrea
         last_batch: record.last_batch,
         reason: if reasons.is_empty() { None } else { Some(reasons.join("; ")) },
         created_at: record.created_at,
+        stopped,
     }
 }

@@ -30,7 +30,7 @@ use microtome_proto::{
     intake::SLIDES_MAX,
     limits::CASE_PREVIEW_SLIDES_MAX,
     search::{CaseSearch, FoundCase, SearchPage},
-    worklist::{CaseOrder, CasePriority, FullWorklistCase, WorklistCase, WorklistCaseAdditions, WorklistQuery},
+    worklist::{CaseOrder, CasePriority, WorklistQuery},
 };
 use std::collections::BTreeMap;
 
@@ -157,7 +157,7 @@ pub fn present(
     caller: &Subject,
     reader: &str,
     found: &MatchingCase<'_>,
-) -> Result<Option<FullWorklistCase>, StateError> {
+) -> Result<Option<FoundCase>, StateError> {
     let is_readable = caller.may(snapshot.view, Action::Read, Resource::Case(found.id))?;
     let (true, Some(record), Some(case)) =
         (is_readable, snapshot.view.get_record::<Cases>(found.id)?, snapshot.case(found.id)?)
@@ -175,28 +175,26 @@ pub fn present(
             slides.push((id, slide));
         }
     }
-    let mut added = WorklistCaseAdditions::default();
-    added.may_describe = may_describe(snapshot.view, caller, found.id)?;
-    added.progress = progress::of_case(snapshot.view, found.id, &record, &slides, reader)?;
+    let may_describe = may_describe(snapshot.view, caller, found.id)?;
+    let mut progress = progress::of_case(snapshot.view, found.id, &record, &slides, reader)?;
     // What is beyond the limit must not pass as seen.
-    added.progress.unseen += found.slides.total - sequences.len() as u64;
-    let found = FoundCase {
+    progress.unseen += found.slides.total - sequences.len() as u64;
+    let slides = materials::present(snapshot, caller, &sequences[..sequences.len().min(CASE_PREVIEW_SLIDES_MAX)])?;
+    Ok(Some(FoundCase {
         case,
         state: record.state,
         creator: subject_name(snapshot.view, &record.created_by)?,
         active_at: found.active_at,
         read: is_read(snapshot.view, found.id, reader)?,
         slide_count: found.slides.total,
-        slides: materials::present(snapshot, caller, &sequences[..sequences.len().min(CASE_PREVIEW_SLIDES_MAX)])?,
-    };
-    let case = WorklistCase {
-        intake: intake_of(snapshot.view, &found.slides)?,
+        intake: intake_of(snapshot.view, &slides)?,
+        slides,
         expected_slides: record.expected_slides,
         complete: record.is_complete,
-        found,
         assignee: person(snapshot.view, record.assignee)?,
         priority: record.priority,
         has_notes,
-    };
-    Ok(Some(FullWorklistCase::new(case, added)))
+        progress,
+        may_describe,
+    }))
 }

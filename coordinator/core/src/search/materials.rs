@@ -17,7 +17,6 @@ use crate::{
 };
 use microtome_proto::{
     intake::Verdict,
-    material::FullMaterial,
     search::{FoundMaterial, MaterialKind, MaterialOrder, MaterialSearch, SearchPage},
 };
 use std::{collections::BTreeSet, iter};
@@ -115,7 +114,7 @@ pub fn present(
     snapshot: &ClusterSnapshot<'_>,
     caller: &Subject,
     sequences: &[u64],
-) -> Result<Vec<FoundMaterial<FullMaterial>>, StateError> {
+) -> Result<Vec<FoundMaterial>, StateError> {
     let mut found = Vec::with_capacity(sequences.len());
     for sequence in sequences {
         let Some(id) = &snapshot.view.get_record::<MaterialsByAge>(sequence)? else { continue };

@@ -12,7 +12,7 @@ use crate::{
 };
 use microtome_proto::{
     Code, Timestamp,
-    site::{FullSite, RoundResult, SITES_MAX, Site, SiteAdditions},
+    site::{RoundResult, SITES_MAX, Site},
 };
 
 pub(crate) fn apply(txn: &mut StateTransaction<'_>, at: Timestamp, command: &SiteCommand) -> ApplyResult {
@@ -21,16 +21,20 @@ pub(crate) fn apply(txn: &mut StateTransaction<'_>, at: Timestamp, command: &Sit
         SiteCommand::Register { id, settings } => {
             let (key, settings) = ((scope_key(&settings.link.scope), id.clone()), settings.clone());
             let site = match txn.get_record::<Sites>(&key)? {
-                Some(site) => FullSite::new(Site { settings, ..site.base }, site.added),
+                Some(site) => Site { settings, ..site },
                 None if all_sites(txn)?.len() >= SITES_MAX => {
                     let detail =
                         format!("there are {SITES_MAX} sites: remove some with 'microtome cluster sites --forget'");
                     return reject(Code::Conflict, detail);
                 }
-                None => FullSite::new(
-                    Site { id: id.clone(), settings, result: None, complete_at: None, accepted_restore: None },
-                    SiteAdditions::default(),
-                ),
+                None => Site {
+                    id: id.clone(),
+                    settings,
+                    result: None,
+                    complete_at: None,
+                    accepted_restore: None,
+                    finding: None,
+                },
             };
             txn.put::<Sites>(&key, &site)?;
         }
@@ -38,7 +42,7 @@ pub(crate) fn apply(txn: &mut StateTransaction<'_>, at: Timestamp, command: &Sit
             let key = (scope_key(&report.link.scope), id.clone());
             let Some(mut site) = txn.get_record::<Sites>(&key)? else { return unknown(id) };
             site.result = Some(report.result);
-            site.added.finding.clone_from(finding);
+            site.finding.clone_from(finding);
             site.accepted_restore = report.accepted_restore.or(site.accepted_restore);
             if report.result == RoundResult::Complete {
                 site.complete_at = Some(at.minus_millis(u64::from(report.took_s) * 1_000));
@@ -56,7 +60,7 @@ pub(crate) fn apply(txn: &mut StateTransaction<'_>, at: Timestamp, command: &Sit
         }
         SiteCommand::Forget { id } => {
             let Some(site) = all_sites(txn)?.into_iter().find(|site| site.id == *id) else { return unknown(id) };
-            txn.remove::<Sites>(&(scope_key(&site.settings.link.scope), site.base.id));
+            txn.remove::<Sites>(&(scope_key(&site.settings.link.scope), site.id));
         }
     }
     Ok(Outcome::Done)

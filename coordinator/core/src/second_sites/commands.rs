@@ -16,6 +16,7 @@ pub enum SiteCommand {
     },
     Report {
         id: String,
+        /// Without its finding, which the log stores beside it.
         report: SiteReport,
         #[serde(default, skip_serializing_if = "Option::is_none")]
         finding: Option<String>,

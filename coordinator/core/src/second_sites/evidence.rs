@@ -9,7 +9,7 @@ use crate::{
 use microtome_proto::{
     Timestamp,
     evidence::Evidence,
-    site::{FullSite, RoundResult, Site},
+    site::{RoundResult, Site},
     standby::OwnContents,
 };
 
@@ -57,8 +57,8 @@ pub(crate) fn evidence(view: &dyn StateReader, at: Timestamp) -> Result<Vec<Evid
     Ok(evidence)
 }
 
-fn of_site(site: FullSite, at: Timestamp) -> Evidence {
-    let Site { id, settings, result, complete_at, .. } = site.base;
+fn of_site(site: Site, at: Timestamp) -> Evidence {
+    let Site { id, settings, result, complete_at, .. } = site;
     let is_recent = complete_at.is_some_and(|then| at.millis_since(then) <= settings.max_delay_s * 1_000);
     let remedy = format!(
         "Check that 'microtome cluster replicate' runs, and read its output. If the other site was given up, run 'microtome \
@@ -66,7 +66,7 @@ fn of_site(site: FullSite, at: Timestamp) -> Evidence {
     );
     let check = Check::new(TOPIC, &id, complete_at);
     let summary = |finding| format!("The second site {finding} ({})", settings.link);
-    if let Some(finding) = site.added.finding {
+    if let Some(finding) = site.finding {
         if result == Some(RoundResult::Complete) && is_recent {
             return check.good(format!("{}: {finding}", summary("lacked nothing, but has later changes of its own")));
         }

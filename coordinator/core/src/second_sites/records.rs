@@ -12,12 +12,12 @@ use crate::{
 use microtome_proto::{
     copies::Tie,
     material::StorageOptions,
-    site::{FullSite, SiteScope},
+    site::{Site, SiteScope},
 };
 
 table!(
     /// Replications by [`scope_key`] and id.
-    Sites, b'7', (String, String) => FullSite,
+    Sites, b'7', (String, String) => Site,
     |key| key_encoding::texts(&key.0, &key.1),
     |bytes| key_encoding::take_texts(bytes),
     deleted_with: Nothing("it is removed on request"),
@@ -32,7 +32,7 @@ pub fn scope_key(scope: &SiteScope) -> String {
     }
 }
 
-pub fn all_sites<V: StateReader + ?Sized>(view: &V) -> Result<Vec<FullSite>, StateError> {
+pub fn all_sites<V: StateReader + ?Sized>(view: &V) -> Result<Vec<Site>, StateError> {
     view.scan_records::<Sites>(&[], None).map(|entry| Ok(entry?.1)).collect()
 }
 
@@ -44,7 +44,7 @@ pub(crate) fn keep_s<V: StateReader + ?Sized>(view: &V, place: &StorageOptions) 
     };
     let Some(scope) = scope else { return Ok(None) };
     view.scan_records::<Sites>(&key_encoding::text(&scope_key(&scope)), None).try_fold(None, |longest, entry| {
-        let settings = entry?.1.base.settings;
+        let settings = entry?.1.settings;
         Ok(longest.max(settings.link.is_target.then_some(settings.keep_s)))
     })
 }

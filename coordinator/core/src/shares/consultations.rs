@@ -17,12 +17,9 @@ use crate::{
     },
 };
 use microtome_proto::{
-    CaseId, Extended, Timestamp,
+    CaseId, Timestamp,
     annotation::AnnotationVersion,
-    consultation::{
-        Consultation, ConsultationAdditions, ConsultedSlide, ConsultedSlideAdditions, FullConsultation,
-        SentConsultation,
-    },
+    consultation::{Consultation, ConsultedSlide, SentConsultation},
     redaction::Redaction,
     share::ShareTarget,
 };
@@ -74,35 +71,30 @@ impl OpenConsultation {
         }
     }
 
-    pub fn show(&self, view: &dyn StateReader) -> Result<FullConsultation, StateError> {
+    pub fn show(&self, view: &dyn StateReader) -> Result<Consultation, StateError> {
         let mut name = "Consultation".to_owned();
         if self.share.hide != Redaction::Identifiers
             && let Some(case) = view.get_record::<Cases>(&self.case)?
         {
             name = case.name;
         }
-        let shown = Consultation {
+        // A file in a source can wait for hours until it is known as a slide.
+        let unread = files_of(view, &self.case, |file| {
+            file.source.is_some() && file.is_current_upload() && file.content.is_none()
+        })?;
+        Ok(Consultation {
             name,
             slides: self.slides(view)?,
             downloads: self.terms.downloads,
             annotates: self.terms.annotates,
             expires_at: self.share.record.expires_at,
-        };
-        let mut added = ConsultationAdditions::default();
-        added.question.clone_from(&self.terms.question);
-        added.opinions = self.opinions(view)?;
-        // A file in a source can wait for hours until it is known as a slide.
-        let unread = files_of(view, &self.case, |file| {
-            file.source.is_some() && file.is_current_upload() && file.content.is_none()
-        })?;
-        added.missing = progress::count_missing(view, &self.case)?.max(unread.len() as u64);
-        Ok(Extended::new(shown, added))
+            question: self.terms.question.clone(),
+            opinions: self.opinions(view)?,
+            missing: progress::count_missing(view, &self.case)?.max(unread.len() as u64),
+        })
     }
 
-    fn slides(
-        &self,
-        view: &dyn StateReader,
-    ) -> Result<Vec<Extended<ConsultedSlide, ConsultedSlideAdditions>>, StateError> {
+    fn slides(&self, view: &dyn StateReader) -> Result<Vec<ConsultedSlide>, StateError> {
         let mut found: Vec<_> =
             self.share.by_name(view)?.into_iter().filter(|(_, (_, record))| record.is_scan()).collect();
         found.sort_by_cached_key(|(_, (_, record))| record.spec.name.to_lowercase());
@@ -111,13 +103,14 @@ impl OpenConsultation {
         let mut slides = Vec::new();
         for (name, slide) in found {
             let intake = intakes.remove(slide.0.as_str()).unwrap_or_default();
-            let mut added = ConsultedSlideAdditions::default();
-            added.mismatch = intake.mismatch;
-
-            added.block = intake.added.block;
-            added.stain = intake.added.stain;
-            added.rescanned = rescanned.contains(&slide.0);
-            slides.push(Extended::new(ConsultedSlide { id: self.share.show(view, &slide)?.shown_id(), name }, added));
+            slides.push(ConsultedSlide {
+                id: self.share.show(view, &slide)?.shown_id(),
+                name,
+                mismatch: intake.mismatch,
+                block: intake.block,
+                stain: intake.stain,
+                rescanned: rescanned.contains(&slide.0),
+            });
         }
         Ok(slides)
     }

@@ -22,8 +22,9 @@ use microtome_proto::{
     MaterialId,
     limits::FILE_KEY_LEN_MAX,
     page::{Page, PageQuery},
-    space::{FilesQuery, FullSpace, Member, Space, SpaceAdditions, SpaceFile, SpaceFiles},
+    space::{FilesQuery, Member, Space, SpaceFile, SpaceFiles},
 };
+use std::collections::BTreeMap;
 
 /// Maximum number of spaces scanned per page. There are far fewer spaces than materials.
 const SPACES_MAX: usize = 20_000;
@@ -33,7 +34,7 @@ impl ClusterSnapshot<'_> {
     ///
     /// # Errors
     /// Fails if the state cannot be read.
-    pub fn space(&self, caller: &Subject, name: &str) -> Result<Option<FullSpace>, StateError> {
+    pub fn space(&self, caller: &Subject, name: &str) -> Result<Option<Space>, StateError> {
         let Ok(hidden) = decide(self.view, caller, Action::See, Resource::Space(name))? else { return Ok(None) };
         let key = name.to_owned();
         let totals = self.view.get_record::<SpaceTotals>(&key)?;
@@ -49,15 +50,23 @@ impl ClusterSnapshot<'_> {
             description.hide = description.hide.max(hidden);
         }
         let (created_at, materials, bytes) = (record.created_at, totals.replicas, totals.bytes);
-        let mut added = SpaceAdditions::default();
-        added.skips_trash = record.skips_trash;
+        let mut member_names = BTreeMap::new();
         for member in description.members.keys() {
             if let Some(name) = self.name_of_member(member)? {
-                added.member_names.insert(member.clone(), name);
+                member_names.insert(member.clone(), name);
             }
         }
-        added.hold = holds::views::summary(self.view, &CaseOrSpace::Space(key.clone()))?;
-        Ok(Some(FullSpace::new(Space { name: key, description, created_at, materials, bytes }, added)))
+        let hold = holds::views::summary(self.view, &CaseOrSpace::Space(key.clone()))?;
+        Ok(Some(Space {
+            name: key,
+            description,
+            created_at,
+            materials,
+            bytes,
+            hold,
+            skips_trash: record.skips_trash,
+            member_names,
+        }))
     }
 
     fn name_of_member(&self, member: &Member) -> Result<Option<String>, StateError> {
@@ -71,7 +80,7 @@ impl ClusterSnapshot<'_> {
     ///
     /// # Errors
     /// Fails if the state cannot be read or the query is invalid.
-    pub fn spaces_for(&self, caller: &Subject, query: &PageQuery) -> Result<Page<FullSpace>, PresentError> {
+    pub fn spaces_for(&self, caller: &Subject, query: &PageQuery) -> Result<Page<Space>, PresentError> {
         let (limit, after) = (pagination::limit(query.limit)?, pagination::after::<Spaces>(&[], query)?);
         let mut described = self.view.scan_keys::<Spaces>(&[], after.as_ref()).peekable();
         let mut used = self.view.scan_keys::<SpaceTotals>(&[], after.as_ref()).peekable();

@@ -21,7 +21,7 @@ use crate::{
 };
 use microtome_proto::{
     MaterialId, NodeId, Timestamp,
-    alert::AlertKind,
+    alert::{AlertKind, StoredAlert},
     material::ReplicaState,
     standby::{MissingFile, MissingFiles},
 };
@@ -53,9 +53,14 @@ impl ClusterSnapshot<'_> {
             }
         }
         for entry in self.view.scan_records::<ActiveAlerts>(&[], None) {
-            let alert = entry?.1;
-            let is_failed_disk = alert.kind == AlertKind::DiskUsage && alert.subject.starts_with("disk of ");
-            if is_failed_disk || alert.kind == AlertKind::DamagedReplicas {
+            let StoredAlert(alert) = entry?.1;
+            if matches!(
+                alert.kind,
+                AlertKind::DiskFailing
+                    | AlertKind::DamagedReplicas
+                    | AlertKind::ScrubOverdue
+                    | AlertKind::UnsignedDescriptions
+            ) {
                 page.faults.push(alert.summary);
             }
         }

@@ -41,11 +41,14 @@ fn check_with(
     coordinators: &[Coordinator],
 ) -> Vec<Alert> {
     let (healing, snapshot) = (world.healing(), world.snapshot());
-    let active = world.view.scan_records::<ActiveAlerts>(&[], None).map(Result::unwrap).collect();
+    let active = world
+        .view
+        .scan_records::<ActiveAlerts>(&[], None)
+        .map(Result::unwrap)
+        .map(|(key, stored)| (key, stored.0))
+        .collect();
     let (settings, statuses) = (&AlertSettings::default(), snapshot.statuses().unwrap());
-    let response = |server| {
-        (server, LastHealth { at: world.at(), is_current: true, report: report.clone(), calls: Default::default() })
-    };
+    let response = |server| (server, LastHealth { at: world.at(), is_current: true, report: report.clone() });
     let nodes = statuses.iter().filter(|(_, status)| status.is_up()).map(|(id, _)| format!("node {id}"));
     let health = &nodes.chain(coordinators.iter().map(|one| format!("coordinator {}", one.id))).map(response).collect();
     let inputs = AlertInputs {
@@ -204,11 +207,11 @@ fn a_hanging_disk_and_an_overdue_scrub_become_alerts_only_if_they_last() {
         ..HealthReport::default()
     };
     let heartbeat = NodeReport { scrub: Some(scrub), ..report(50 * GIB) };
-    for expected in [&[][..], &[], &["scrub of node n-1", "disk of node n-1"]] {
+    for expected in [&[][..], &[], &[("scrub", "node n-1"), ("disk", "node n-1")]] {
         world.now_ms += 60_000;
         world.beat_as(&node, heartbeat.clone());
-        let subjects: Vec<_> =
-            check_with(&mut world, delays, &health, &[]).into_iter().map(|alert| alert.subject).collect();
+        let alerts = check_with(&mut world, delays, &health, &[]);
+        let subjects: Vec<_> = alerts.iter().map(|alert| (alert.kind.topic(), alert.subject.as_str())).collect();
         assert_eq!(subjects, expected);
     }
 }
@@ -225,9 +228,9 @@ fn an_upload_whose_clone_is_about_to_start_is_no_problem() {
 fn unknown_files_are_a_problem_until_their_node_reports_none() {
     let mut world = TestCluster::new();
     let (node, delays) = (world.node("a", None), &mut AlertDelays::default());
-    for (unknown_copies, expected) in [(2, &["unknown files"][..]), (0, &[])] {
+    for (unknown_copies, expected) in [(2, &[AlertKind::UnknownFiles][..]), (0, &[])] {
         world.beat_as(&node, NodeReport { unknown_copies, ..report(50 * GIB) });
-        assert_eq!(check(&mut world, delays).into_iter().map(|alert| alert.subject).collect::<Vec<_>>(), expected);
+        assert_eq!(check(&mut world, delays).into_iter().map(|alert| alert.kind).collect::<Vec<_>>(), expected);
     }
 }
 

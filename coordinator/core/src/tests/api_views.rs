@@ -17,13 +17,13 @@ fn a_materials_state_follows_its_replicas_and_their_nodes() {
     let receiving = presented(&world);
     assert_eq!((receiving.state, receiving.population_live), (MaterialState::Receiving, 0));
     assert_eq!(receiving.upload_url, Some(format!("{}/v1/uploads/{m}", url("node-1"))));
-    assert_eq!((receiving.base.view, receiving.base.replicas[0].offset), (format!("/view/{m}"), None));
+    assert_eq!((receiving.view, receiving.replicas[0].offset), (format!("/view/{m}"), None));
     world.beat_receiving(&n[0], &m, generation, 3);
     assert_eq!(presented(&world).replicas[0].offset, Some(3));
     world.beat_receiving(&n[0], &m, Generation(generation.0 + 1), 4);
     assert_eq!(presented(&world).replicas[0].offset, None, "a different generation");
     world.verify(&m, &n[0], generation);
-    assert_eq!((presented(&world).state, presented(&world).base.upload_url), (MaterialState::Degraded, None));
+    assert_eq!((presented(&world).state, presented(&world).upload_url), (MaterialState::Degraded, None));
     world.add_replica(&m, &n[1]);
     assert_eq!((presented(&world).state, presented(&world).population_live), (MaterialState::Ready, 2));
     world.advance(3, &[&n[1]]);

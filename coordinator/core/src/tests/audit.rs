@@ -32,7 +32,7 @@ use crate::{
 };
 use microtome_proto::{
     ClusterId, Code, MaterialId, NodeId,
-    audit::{AuditSearch, ChainVerifier, ChainedEntry, Verification},
+    audit::{AuditFilter, ChainVerifier, ChainedEntry, Verification},
     internal::{AccessKind, DetailedAccess, InputFolder, MaterialAccess, SlidePart},
     limits::AUDIT_MAX,
     material::Owner,
@@ -51,14 +51,13 @@ pub(super) fn by(world: &mut TestCluster, name: &str, command: Command) -> Outco
 
 /// Returns the matching entries, newest first, from pages of two.
 pub(super) fn entries(world: &TestCluster, search: Value) -> Vec<ChainedEntry> {
-    let search: AuditSearch = from_value(search).unwrap();
+    let search: AuditFilter = from_value(search).unwrap();
     let filters = Arc::new(filters(world, &search));
     let (mut entries, mut cursor) = (Vec::new(), None);
     loop {
-        let page =
-            AuditPager::start(&world.view, &search.filter, Arc::clone(&filters), &PageQuery { limit: Some(2), cursor })
-                .unwrap()
-                .finish();
+        let page = AuditPager::start(&world.view, &search, Arc::clone(&filters), &PageQuery { limit: Some(2), cursor })
+            .unwrap()
+            .finish();
         entries.extend(page.items);
         cursor = page.next_cursor;
         if cursor.is_none() {
@@ -67,7 +66,7 @@ pub(super) fn entries(world: &TestCluster, search: Value) -> Vec<ChainedEntry> {
     }
 }
 
-pub(super) fn filters(world: &TestCluster, search: &AuditSearch) -> AuditFilters {
+pub(super) fn filters(world: &TestCluster, search: &AuditFilter) -> AuditFilters {
     let mut filters = AuditFilters::new(search);
     filters.look_up(&world.snapshot()).unwrap();
     if filters.has_names() {

@@ -19,7 +19,7 @@ use crate::{
 };
 use microtome_proto::{
     Code, MaterialId, NodeId, RunId, ScheduleId,
-    batch::{CreateBatch, CreateSchedule, FullCreateBatch, Missed, Overlap},
+    batch::{CreateBatch, CreateSchedule, Missed, Overlap},
     material::{Origin, StorageOptions},
     node::MACHINE_LABEL,
     page::PageQuery,
@@ -176,7 +176,7 @@ fn a_run_without_inputs_starts_immediately_on_any_node() {
     assert!(!world.may(&stranger, Action::See, Resource::Run(&world.run(&run))), "other users cannot see it");
 }
 
-pub(super) fn on_arrival(batch: CreateBatch) -> CreateSchedule<FullCreateBatch> {
+pub(super) fn on_arrival(batch: CreateBatch) -> CreateSchedule {
     CreateSchedule { cron: String::new(), on_arrival: true, ..every_minute(Overlap::Skip, Missed::Skip, batch) }
 }
 
@@ -260,9 +260,8 @@ fn schedule_cycles_are_detected() {
     let request =
         |space: &str, prefix: &str, to| on_arrival(CreateBatch { to, prefix: prefix.to_owned(), ..in_space(space) });
     let first = world.create_schedule(request("a", "", to("b", "in/{name}")));
-    let cycle = |world: &TestCluster, request: &CreateSchedule<FullCreateBatch>| {
-        schedules::due::find_cycle(&world.view, request).unwrap()
-    };
+    let cycle =
+        |world: &TestCluster, request: &CreateSchedule| schedules::due::find_cycle(&world.view, request).unwrap();
     assert_eq!(cycle(&world, &request("b", "", to("a", "{name}"))), Some(first.clone()));
     assert_eq!(cycle(&world, &request("b", "out/", to("a", "{name}"))), None, "its results go elsewhere in that space");
     assert_eq!(cycle(&world, &request("b", "in/", to("c", "{name}"))), None);

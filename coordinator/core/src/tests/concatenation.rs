@@ -50,7 +50,7 @@ fn parts_are_hidden_and_the_concatenation_is_listed() {
     let (mut world, n, parts, whole, generation) = pending_concatenation(1);
     let listed = |world: &TestCluster| {
         let page = world.snapshot().materials_for(&Subject::administrator(), &PageQuery::default()).unwrap();
-        page.items.into_iter().map(|material| material.base.id).collect::<Vec<_>>()
+        page.items.into_iter().map(|material| material.id).collect::<Vec<_>>()
     };
     let counted = |world: &TestCluster| {
         let overview = world.snapshot().overview().unwrap();
@@ -62,7 +62,7 @@ fn parts_are_hidden_and_the_concatenation_is_listed() {
     assert_eq!(world.rejected(create_run(None, ids(&[&parts[0]]))), Code::NotFound);
 
     let response = world.snapshot().material(&whole).unwrap().unwrap();
-    assert_eq!((response.state, response.size, response.base.upload_url), (MaterialState::Receiving, 15, None));
+    assert_eq!((response.state, response.size, response.upload_url), (MaterialState::Receiving, 15, None));
     assert_eq!(concat_orders(&world, &n[0]), [(whole.clone(), parts.to_vec())]);
     world.beat_receiving(&n[0], &whole, generation, 7);
     assert_eq!(concat_orders(&world, &n[0]).len(), 1, "the order repeats until it is fulfilled");

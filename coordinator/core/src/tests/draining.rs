@@ -230,11 +230,11 @@ fn removing_a_node_with_a_sole_replica_requires_force() {
         preview(&world.snapshot(), &n[0], Operation::Remove, options).unwrap().unwrap()
     };
     let (impact, rejection) = action(&world, false);
-    let departure = impact.result.departure.unwrap();
+    let departure = impact.departure.unwrap();
     assert_eq!((departure.held, departure.only_here), (amount(2, 12), amount(1, 7)));
     assert_eq!((departure.to_copy, departure.only_here_materials), (amount(1, 5), vec![only.clone()]));
     let rejection = rejection.unwrap();
-    assert_eq!((rejection.code, Some(&rejection.detail)), (Code::Conflict, impact.result.refusal.as_ref()));
+    assert_eq!((rejection.code, Some(&rejection.detail)), (Code::Conflict, impact.refusal.as_ref()));
     assert!(
         rejection.detail.contains("on no other node (1, 7 B in total)")
             && rejection.way_out.contains("microtome nodes drain n-1 --wait")
@@ -247,7 +247,7 @@ fn removing_a_node_with_a_sole_replica_requires_force() {
     assert_eq!(world.snapshot().material(&only).unwrap().unwrap().state, MaterialState::Unavailable);
     // Removing it again succeeds, but it cannot be uncordoned.
     let (again, rejection) = action(&world, false);
-    assert_eq!((again.result.changes, again.result.departure, rejection), (false, None, None));
+    assert_eq!((again.changes, again.departure, rejection), (false, None, None));
     let (_, rejection) =
         preview(&world.snapshot(), &n[0], Operation::Uncordon, OperationOptions::default()).unwrap().unwrap();
     assert_eq!(rejection.unwrap().code, Code::Gone);

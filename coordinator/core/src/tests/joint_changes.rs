@@ -42,14 +42,14 @@ fn a_name_means_the_team_that_had_it_first() {
     let leader = user(&mut world, "leader");
     let older = team(&mut world, &leader);
     let histology = team(&mut world, &leader);
-    let identity = world.snapshot().team(&histology).unwrap().unwrap().added.identity;
+    let identity = world.snapshot().team(&histology).unwrap().unwrap().identity;
     for (team, name) in [(&histology, "Histology"), (&histology, "Histopathology"), (&older, "Histology")] {
         world.advance(1, &[]);
         world.accept(Command::Account(AccountCommand::UpdateTeam { team: team.clone(), name: Some(name.to_owned()) }));
         assert_eq!(first_team_named(&world.view, "HISTOLOGY").unwrap().as_ref(), Some(&histology));
     }
-    assert_eq!(world.snapshot().team(&histology).unwrap().unwrap().added.identity, identity);
-    assert_ne!(world.snapshot().team(&older).unwrap().unwrap().added.identity, identity);
+    assert_eq!(world.snapshot().team(&histology).unwrap().unwrap().identity, identity);
+    assert_ne!(world.snapshot().team(&older).unwrap().unwrap().identity, identity);
 
     world.accept(Command::Account(AccountCommand::UpdateTeam { team: older, name: Some("Private".to_owned()) }));
     world.accept(Command::Account(AccountCommand::DeleteTeam { team: histology }));

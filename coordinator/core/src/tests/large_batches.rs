@@ -41,7 +41,7 @@ impl TestCluster {
     pub(super) fn scheduled_inputs(&self, caller: Subject, request: CreateBatch) -> Result<Vec<MaterialId>, String> {
         let mut selection = BatchSelection::new(
             caller,
-            request.clone().with_filter(None),
+            request.clone(),
             RunOptions::default(),
             &ResolvedPipeline::BuiltIn(request.pipeline.leak()),
         );

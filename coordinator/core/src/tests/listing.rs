@@ -153,7 +153,7 @@ fn uploads_to_a_former_team_do_not_crowd_out_others() {
     (0..2_100).for_each(|_| drop(add_material(&mut world, in_case.clone())));
     let page = |caller: &Subject| {
         let page = world.snapshot().materials_for(caller, &PageQuery { limit: Some(2), cursor: None }).unwrap();
-        (page.items.into_iter().map(|material| material.base.id).collect::<Vec<_>>(), page.next_cursor.is_some())
+        (page.items.into_iter().map(|material| material.id).collect::<Vec<_>>(), page.next_cursor.is_some())
     };
     assert_eq!(page(&caller), (vec![left], false));
     assert_eq!(page(&world.as_user(&bob)).0.len(), 2);

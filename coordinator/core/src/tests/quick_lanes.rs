@@ -6,11 +6,7 @@ use super::{
 };
 use crate::{command::Command, outcome::Outcome, runs::records::RunOptions};
 use microtome_proto::{
-    MaterialId, NodeId, RunId,
-    capacity::RunCapacity,
-    internal::{MEMORY_PARAMETER, Order},
-    node::NodeReport,
-    run::RunState,
+    MaterialId, NodeId, RunId, capacity::RunCapacity, internal::Order, node::NodeReport, run::RunState,
 };
 use serde_json::{Value, json};
 
@@ -80,7 +76,7 @@ fn more_memory_reaches_the_node_and_is_the_same_work() {
     world.plan_and_apply();
     let orders = world.orders(&node);
     let [Order::Run { run, parameters, .. }] = &orders[..] else { panic!("{orders:?}") };
-    assert_eq!(parameters[MEMORY_PARAMETER], 9_000);
+    assert_eq!(parameters.memory_mb, Some(9_000));
     world.finish(run);
     let repeated = world.start_batch(batch_over(&[&slide]));
     assert_eq!(world.batch(&repeated).runs.earlier, 1);

@@ -20,10 +20,10 @@ use crate::{
 use microtome_proto::{
     CaseId, Code, Generation, MaterialId, RunId, UserId,
     material::{Origin, Owner, ReplicaState::*, StorageOptions},
-    recovery::{FoundMaterial, VersionedDescription},
+    recovery::FoundMaterial,
 };
 
-pub(super) fn adopt(world: &mut TestCluster, found: &FoundMaterial<VersionedDescription>) -> Adoption {
+pub(super) fn adopt(world: &mut TestCluster, found: &FoundMaterial) -> Adoption {
     let generation = Generation(200);
     world.accept(Command::Recovery(RecoveryCommand::RaiseCounters { generation }));
     let materials = vec![found.clone()];
@@ -34,7 +34,7 @@ pub(super) fn adopt(world: &mut TestCluster, found: &FoundMaterial<VersionedDesc
 }
 
 /// Returns a material that is on a node but not in the state.
-fn unknown(world: &TestCluster, name: &str, node: &microtome_proto::NodeId) -> FoundMaterial<VersionedDescription> {
+fn unknown(world: &TestCluster, name: &str, node: &microtome_proto::NodeId) -> FoundMaterial {
     let id = MaterialId::from_random(world.at(), name.bytes().fold(0, |sum, byte| sum << 8 | u128::from(byte)));
     let generation = Generation(name.as_bytes()[0].into());
     let mut found = found_material(&inventory_entry(&id, generation, 5));

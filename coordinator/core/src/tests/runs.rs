@@ -136,7 +136,7 @@ fn a_run_goes_to_a_holder_and_to_another_one_when_that_dies() {
         attempt,
         pipeline: "tissue".to_owned(),
         inputs: vec![m],
-        parameters: serde_json::json!({}),
+        parameters: serde_json::json!({}).into(),
         particulars: RunDetails::default(),
     };
     assert_eq!(world.orders(&first), [order]);

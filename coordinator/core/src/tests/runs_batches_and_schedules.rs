@@ -24,7 +24,7 @@ use crate::{
 };
 use microtome_proto::{
     BatchId, Code, Generation, MaterialId, PipelineId, RunId, ScheduleId,
-    batch::{BatchState, CreateBatch, CreateSchedule, FullCreateBatch, Missed, Overlap, Tally},
+    batch::{BatchState, CreateBatch, CreateSchedule, Missed, Overlap, Tally},
     calibration::DETECTOR_VERSION,
     internal::{Order, RunBeat},
     node::NodeReport,
@@ -443,20 +443,20 @@ fn deleted_outputs_are_recomputed() {
     assert_eq!(world.batch(&again).runs.open(), 1);
 }
 
-pub(super) fn every_minute(overlap: Overlap, missed: Missed, batch: CreateBatch) -> CreateSchedule<FullCreateBatch> {
+pub(super) fn every_minute(overlap: Overlap, missed: Missed, batch: CreateBatch) -> CreateSchedule {
     CreateSchedule {
         name: "nightly".to_owned(),
         cron: "* * * * *".to_owned(),
         on_arrival: false,
         after: None,
-        batch: batch.with_filter(None),
+        batch,
         overlap,
         missed,
     }
 }
 
 impl TestCluster {
-    pub(super) fn create_schedule(&mut self, definition: CreateSchedule<FullCreateBatch>) -> ScheduleId {
+    pub(super) fn create_schedule(&mut self, definition: CreateSchedule) -> ScheduleId {
         let is_timed = !definition.cron.is_empty();
         let next_at = is_timed.then(|| cron::next(&definition.cron, self.at()).unwrap()).flatten();
         let command = PipelineCommand::Schedule {

@@ -294,20 +294,20 @@ fn lists_show_only_what_the_caller_may_read() {
     world.start_upload(create(5, 1, &n[0]));
     let ids = |subject: &Subject| {
         let page = world.snapshot().materials_for(subject, &PageQuery::default()).unwrap();
-        page.items.into_iter().map(|material| material.base.id).collect::<Vec<_>>()
+        page.items.into_iter().map(|material| material.id).collect::<Vec<_>>()
     };
     assert_eq!(ids(&member("lab")), [shared, own.clone()]);
     assert_eq!(ids(&Subject::administrator()).len(), 4);
     assert_eq!(ids(&Subject::anonymous()).len(), 0);
     let names = |subject: &Subject| {
         let page = world.snapshot().spaces_for(subject, &PageQuery::default()).unwrap();
-        page.items.into_iter().map(|space| space.base.name).collect::<Vec<_>>()
+        page.items.into_iter().map(|space| space.name).collect::<Vec<_>>()
     };
     assert_eq!(names(&member("lab")), ["lab", "public"]);
     assert_eq!(names(&Subject::administrator()), ["lab", "other", "public"]);
     assert!(names(&token_of(&lab()).within(Scope::Uploads)).is_empty());
     let page = world.snapshot().materials_in(&Subject::administrator(), "lab", &PageQuery::default()).unwrap();
-    assert_eq!(page.items.into_iter().map(|material| material.base.id).collect::<Vec<_>>(), [own]);
+    assert_eq!(page.items.into_iter().map(|material| material.id).collect::<Vec<_>>(), [own]);
 }
 
 #[test]

@@ -19,7 +19,7 @@ use microtome_proto::{
     material::{Condition, Origin, Owner, StorageOptions},
     node::{NodeReport, Scheduling},
     protocol::PROTOCOL,
-    recovery::{FoundMaterial, MaterialDescription, VersionedDescription},
+    recovery::{FoundMaterial, MaterialDescription},
     run::Progress,
 };
 use proptest::prelude::ProptestConfig;
@@ -220,7 +220,7 @@ pub(super) fn replica_gone(material: &MaterialId, node: &NodeId, generation: Gen
 }
 
 /// Builds a recovered material from an inventory entry.
-pub(super) fn found_material(held: &InventoryEntry) -> FoundMaterial<VersionedDescription> {
+pub(super) fn found_material(held: &InventoryEntry) -> FoundMaterial {
     let description = MaterialDescription {
         name: "slide.svs".to_owned(),
         media_type: "image/tiff".to_owned(),
@@ -230,6 +230,7 @@ pub(super) fn found_material(held: &InventoryEntry) -> FoundMaterial<VersionedDe
         terms: StorageOptions::default(),
         origin: None,
         package_of: None,
+        embedded: Default::default(),
     };
     let InventoryEntry { material, size, blake3, .. } = held.clone();
     FoundMaterial { material, size, blake3, description: description.into(), copies: Vec::new() }

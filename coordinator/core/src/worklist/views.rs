@@ -19,8 +19,6 @@ use crate::{
 use microtome_proto::{
     CaseId, TeamId, UserId,
     account::FoundUser,
-    intake::FullSlideIntake,
-    material::FullMaterial,
     note::{NOTICES_MAX, Note, NoteNotice},
     search::{FoundMaterial, SearchPage},
     space::{Member, SpaceRole},
@@ -144,8 +142,8 @@ pub fn with_progress(
     view: &dyn StateReader,
     subject: &Subject,
     reader: &str,
-    page: SearchPage<FoundMaterial<FullMaterial>>,
-) -> Result<MaterialsWithProgress<FullMaterial, FullSlideIntake>, StateError> {
+    page: SearchPage<FoundMaterial>,
+) -> Result<MaterialsWithProgress, StateError> {
     let (mut seen, mut annotated) = (Vec::new(), Vec::new());
     for id in page.items.iter().map(|found| &found.material.id) {
         seen.extend(view.get_record::<SlideReaders>(&(id.clone(), reader.to_owned()))?.map(|()| id.clone()));
@@ -155,7 +153,7 @@ pub fn with_progress(
             annotated.push(id.clone());
         }
     }
-    Ok(MaterialsWithProgress { intake: intake_of(view, &page.items)?, page, seen, annotated })
+    Ok(MaterialsWithProgress { intake: intake_of(view, &page.items)?, page, seen, annotated, notes: None })
 }
 
 /// A case from a rule or an information system has no person as its creator, so every member may describe it.

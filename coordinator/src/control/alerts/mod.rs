@@ -20,7 +20,6 @@ use crate::{
             delays::AlertDelays,
             disk_forecast::due_samples,
             records::ActiveAlerts,
-            topics::with_topic,
         },
         background::records::Job,
         cluster::records::Meta,
@@ -28,11 +27,7 @@ use crate::{
         state::reader::{StateError, TableReader as _},
     },
 };
-use microtome_proto::{
-    Problem, Timestamp,
-    alert::{Alerts, ExtendedAlert},
-    evidence::{AlertsWithEvidence, Evidence},
-};
+use microtome_proto::{Problem, Timestamp, alert::Alerts, evidence::Evidence};
 use microtome_server::{
     Auth,
     health::{FolderCheck, latency::DiskLatency},
@@ -119,7 +114,7 @@ impl AlertMonitor {
     }
 
     /// Gathers fresh evidence, and begins and ends the alerts that are due. Only the leader can.
-    pub(crate) async fn check(&self) -> Result<AlertsWithEvidence<ExtendedAlert>, Problem> {
+    pub(crate) async fn check(&self) -> Result<Alerts, Problem> {
         // A leader that has lost its majority hears no heartbeats, and would take all nodes for down.
         self.control.group.linearize_by_lease().await?;
         self.collect_health().await?;
@@ -154,7 +149,7 @@ impl AlertMonitor {
         if self.control.now_ms().saturating_sub(*checked_ms) <= RECENT_MS { evidence.clone() } else { Vec::new() }
     }
 
-    async fn evaluate(&self) -> Result<(AlertsWithEvidence<ExtendedAlert>, Vec<AlertCommand>), Problem> {
+    async fn evaluate(&self) -> Result<(Alerts, Vec<AlertCommand>), Problem> {
         let (control, settings) = (&self.control, &self.config.alerts);
         let PlannerStatus { healing, placement, .. } = control.planner_status().await?;
         let coordinators = control.coordinators();
@@ -167,7 +162,8 @@ impl AlertMonitor {
             state.delays = AlertDelays::default();
         }
         let evaluated = control.with_snapshot(|snapshot| {
-            let active = snapshot.view.scan_records::<ActiveAlerts>(&[], None).collect::<Result<_, _>>()?;
+            let stored = snapshot.view.scan_records::<ActiveAlerts>(&[], None);
+            let active = stored.map(|entry| entry.map(|(key, alert)| (key, alert.0))).collect::<Result<_, _>>()?;
             let (at, health) = (Timestamp::now(), &state.health);
             let inputs = AlertInputs {
                 snapshot: &snapshot,
@@ -190,8 +186,7 @@ impl AlertMonitor {
             commands.extend(unsaved);
             state.evidence = (snapshot.now_ms, evidence.clone());
             let backup_at = snapshot.view.get_record::<Meta>(&())?.and_then(|meta| meta.backup_at);
-            let items = items.into_iter().map(with_topic).collect();
-            Ok((AlertsWithEvidence { alerts: Alerts { items, recipients: to.len(), backup_at }, evidence }, commands))
+            Ok((Alerts { items, recipients: to.len(), backup_at, evidence }, commands))
         });
         evaluated.map_err(|error| unreadable(&error))
     }

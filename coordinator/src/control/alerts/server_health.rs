@@ -9,7 +9,7 @@ use crate::{
     },
 };
 use futures_util::{StreamExt as _, stream};
-use microtome_proto::{Extended, NodeId, Problem, Timestamp, internal::HealthReport, node::Availability};
+use microtome_proto::{NodeId, Problem, Timestamp, internal::HealthReport, node::Availability};
 use microtome_server::{Auth, Tls, health, health::latency::Access, tls::Peer};
 use std::{
     sync::Arc,
@@ -54,8 +54,8 @@ impl AlertMonitor {
         let applied = *group.applied().borrow();
         let fetch = |peer, url: Option<String>| async move {
             let request = group.peers().poll(peer, &format!("{}/internal/v1/health?applied={applied}", url?));
-            let Extended { base: report, added: calls, .. } = fetch_json(request.timeout(HEALTH_TIMEOUT)).await.ok()?;
-            Some(LastHealth { at: Timestamp::now(), is_current: true, report, calls })
+            let report = fetch_json(request.timeout(HEALTH_TIMEOUT)).await.ok()?;
+            Some(LastHealth { at: Timestamp::now(), is_current: true, report })
         };
         let ask = |(server, url): (String, Option<String>)| async move {
             let peer = if server.starts_with("coordinator ") { Peer::Coordinator } else { Peer::Server };

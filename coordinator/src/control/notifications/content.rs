@@ -12,7 +12,7 @@ use crate::core::{
     view_context::ClusterSnapshot,
     worklist::{records::Topic, views::name_if_allowed},
 };
-use microtome_proto::{MaterialId, Timestamp, event::Event, material::Owner, token::Parent};
+use microtome_proto::{MaterialId, Timestamp, batch::Batch, event::Event, material::Owner, token::Parent};
 
 const NAMED_INPUTS_MAX: usize = 10;
 
@@ -56,7 +56,9 @@ impl NotificationContent {
                 {
                     inputs.extend(view.get_record::<Runs>(&key?.1)?.into_iter().flat_map(|run| run.inputs));
                 }
-                Ok(Some(Self::Event(Event::Batch(Box::new(batch.base)), named(view, &submitter, &inputs)?)))
+                // A message has the outcome, and no details of the selection or the progress.
+                let batch = Batch { skipped: Default::default(), seconds_left: None, ..batch };
+                Ok(Some(Self::Event(Event::Batch(Box::new(batch)), named(view, &submitter, &inputs)?)))
             }
             other => Ok(Some(Self::Other(other.clone()))),
         }

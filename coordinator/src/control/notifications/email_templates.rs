@@ -222,6 +222,9 @@ mod tests {
                 schedule: None,
                 created_at: Timestamp::default(),
                 ended_at: None,
+                skipped: Default::default(),
+                seconds_left: None,
+                notes: Vec::new(),
             })),
             Vec::new(),
         )

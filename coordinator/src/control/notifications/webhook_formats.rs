@@ -1,10 +1,7 @@
 //! The request bodies of webhooks.
 
 use super::{NotificationContent, email_templates::Email};
-use crate::{
-    WebhookFormat,
-    core::{alerts::topics::with_topic, notifications::NotificationSubject},
-};
+use crate::{WebhookFormat, core::notifications::NotificationSubject};
 use reqwest::Url;
 use serde_json::{Value, json};
 
@@ -22,7 +19,8 @@ pub(super) fn body(format: WebhookFormat, content: &NotificationContent, rendere
                 NotificationContent::Other(subject) => json!(subject),
             };
             if let NotificationContent::Other(NotificationSubject::Alert { alert, .. }) = content {
-                body["id"]["alert"] = json!(with_topic(alert.clone()));
+                // The stored form lacks the topic.
+                body["id"]["alert"] = json!(alert);
             }
             body["text"] = slack_text.into();
             body

@@ -19,7 +19,7 @@ use crate::{
 use microtome_annotation::{ClassMember, member_of_class, region_of};
 use microtome_proto::{
     Code, MaterialId, Problem,
-    batch::FullCreateBatch,
+    batch::CreateBatch,
     limits::{BATCH_INPUTS_MAX, BATCH_LEN_MAX},
     run::CreateRun,
 };
@@ -50,7 +50,7 @@ impl ClassRegion {
     }
 
     /// The request with some area in the place of the class, so that it can be checked like any other.
-    pub(crate) fn example_batch(&self, batch: &FullCreateBatch) -> Result<FullCreateBatch, Problem> {
+    pub(crate) fn example_batch(&self, batch: &CreateBatch) -> Result<CreateBatch, Problem> {
         if batch.together || batch.group_size.is_some() {
             return Err(bad_run("regions of a class need runs with one slide each".to_owned()));
         }

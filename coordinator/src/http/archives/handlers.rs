@@ -23,7 +23,7 @@ use microtome_proto::{
     archive::{ArchiveState, ArchiveStatus, Preview},
     hold::PatchHold,
     internal::SlidePart,
-    material::FullMaterial,
+    material::Material,
 };
 use microtome_server::{
     ClientAddresses,
@@ -38,7 +38,7 @@ pub(super) async fn archive(
     client: ClientAddresses,
     Path(id): Path<MaterialId>,
     RequestActor(by): RequestActor,
-) -> Result<axum::Json<FullMaterial>, Problem> {
+) -> Result<axum::Json<Material>, Problem> {
     let record = app.require_record(&id).await?;
     let Some(policy) = policy_for(&app.config.archives, &record) else {
         let detail = format!("no archive is configured for {id}: add one under [archives] in cluster.toml");
@@ -54,7 +54,7 @@ pub(super) async fn unarchive(
     client: ClientAddresses,
     Path(id): Path<MaterialId>,
     RequestActor(by): RequestActor,
-) -> Result<axum::Json<FullMaterial>, Problem> {
+) -> Result<axum::Json<Material>, Problem> {
     app.group.linearize().await?;
     Ok(json_for(&client, app.start_restore(&id, by).await?))
 }
@@ -86,7 +86,7 @@ pub(super) async fn hold(
     reader: Reader,
     seen: Seen,
     Json(patch): Json<PatchHold>,
-) -> Result<axum::Json<FullMaterial>, Problem> {
+) -> Result<axum::Json<Material>, Problem> {
     if let Some(Some(reason)) = &patch.legal_hold {
         validate::name("legal_hold", reason)?;
     }
@@ -114,7 +114,7 @@ impl App {
     }
 
     /// Starts to restore a material, or cancels archiving. Otherwise writes nothing, because clients poll.
-    async fn start_restore(&self, id: &MaterialId, by: Option<Actor>) -> Result<FullMaterial, Problem> {
+    async fn start_restore(&self, id: &MaterialId, by: Option<Actor>) -> Result<Material, Problem> {
         let material = self.local_material(id)?;
         let state = material.archive.as_ref().map(|archive| archive.state);
         if !matches!(state, Some(ArchiveState::Archived | ArchiveState::Archiving)) {
@@ -128,7 +128,7 @@ impl App {
 
     /// Starts to restore a material that somebody wants to read, and returns the error for that request.
     pub(crate) async fn restore_for_reading(&self, id: &MaterialId) -> Problem {
-        match self.start_restore(id, None).await.map(|material| material.base.archive) {
+        match self.start_restore(id, None).await.map(|material| material.archive) {
             Ok(Some(ArchiveStatus { failing: true, .. })) => unreadable_archive(id),
             Ok(status) => {
                 let percent = status.and_then(|status| status.percent).unwrap_or(0);

@@ -21,7 +21,7 @@ use axum::{
 use microtome_proto::{
     MaterialId, Problem,
     account::Case,
-    material::{FullMaterial, StorageOptions},
+    material::{Material, StorageOptions},
     run::Run,
 };
 use std::{collections::BTreeSet, sync::Arc};
@@ -90,13 +90,13 @@ impl Reader {
         self.got(action, ids.into_iter().map(|id| (id, id.to_owned())));
     }
 
-    pub(in crate::http) fn got_file(&self, file: &FullMaterial) {
+    pub(in crate::http) fn got_file(&self, file: &Material) {
         if !file.terms.metadata.is_empty() {
             self.got_all(READ_ATTRIBUTES, [file.id.as_str()]);
         }
     }
 
-    pub(in crate::http) fn got_files<'a>(&self, files: impl IntoIterator<Item = &'a FullMaterial>) {
+    pub(in crate::http) fn got_files<'a>(&self, files: impl IntoIterator<Item = &'a Material>) {
         let described = files.into_iter().filter(|file| !file.terms.metadata.is_empty());
         self.got_attributes(described.map(|file| (&file.id, &file.terms)));
     }

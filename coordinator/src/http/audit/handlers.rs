@@ -21,8 +21,8 @@ use axum::{
 };
 use futures_util::{StreamExt as _, stream};
 use microtome_proto::{
-    Extended, MaterialId, NodeId, Problem, Timestamp,
-    audit::{AuditFormat, AuditHead, AuditPage, AuditSearch, ChainedEntry, ExportWriter},
+    MaterialId, NodeId, Problem, Timestamp,
+    audit::{AuditFilter, AuditFormat, AuditHead, AuditPage, ChainedEntry, ExportWriter},
     internal::{ACCESSES_PER_REPORT_MAX, AccessKind, DetailedAccess, DetailedAccessReport, MaterialAccess, SlidePart},
     page::{Page, PageQuery},
 };
@@ -31,7 +31,7 @@ use std::sync::Arc;
 
 pub(super) async fn list(
     State(app): Shared,
-    Query(search): Query<AuditSearch>,
+    Query(search): Query<AuditFilter>,
     Query(query): Query<PageQuery>,
 ) -> Result<axum::Json<AuditPage>, Problem> {
     app.record_all_reads().await?;
@@ -39,10 +39,11 @@ pub(super) async fn list(
     let (names, remarks) = app.survey(&search, query.cursor.is_none()).await?;
     if remarks.is_preparing {
         let next_cursor = Some(query.cursor.unwrap_or_else(AuditPager::first_cursor));
-        return Ok(axum::Json(Extended::new(Page { items: Vec::new(), next_cursor }, remarks)));
+        return Ok(axum::Json(AuditPage { items: Vec::new(), next_cursor, remarks }));
     }
-    let pager = app.read_local(|snapshot| AuditPager::start(snapshot.view, &search.filter, names, &query))?;
-    Ok(axum::Json(Extended::new(app.continue_in_files(pager).await?, remarks)))
+    let pager = app.read_local(|snapshot| AuditPager::start(snapshot.view, &search, names, &query))?;
+    let Page { items, next_cursor } = app.continue_in_files(pager).await?;
+    Ok(axum::Json(AuditPage { items, next_cursor, remarks }))
 }
 
 pub(super) async fn head(State(app): Shared) -> Result<axum::Json<AuditHead>, Problem> {
@@ -53,7 +54,7 @@ pub(super) async fn head(State(app): Shared) -> Result<axum::Json<AuditHead>, Pr
 pub(super) async fn export(
     State(app): Shared,
     Path(format): Path<AuditFormat>,
-    Query(search): Query<AuditSearch>,
+    Query(search): Query<AuditFilter>,
 ) -> Result<Response, Problem> {
     app.record_all_reads().await?;
     app.group.linearize().await?;
@@ -61,11 +62,11 @@ pub(super) async fn export(
     while remarks.is_preparing {
         (names, remarks) = app.survey(&search, false).await?;
     }
-    let writer = ExportWriter::new(format, search == AuditSearch::default());
+    let writer = ExportWriter::new(format, search == AuditFilter::default());
     let first_line = writer.header();
     let pages = stream::try_unfold(Some((writer, None)), move |next| {
         let app = Arc::clone(&app);
-        let filter = search.filter.clone();
+        let filter = search.clone();
         let names = Arc::clone(&names);
         async move {
             let Some((mut writer, cursor)) = next else { return Ok::<_, Problem>(None) };

@@ -14,7 +14,7 @@ use crate::{
         },
     },
 };
-use microtome_proto::audit::{AuditFormat, AuditSearch};
+use microtome_proto::audit::{AuditFilter, AuditFormat};
 
 pub(crate) fn api_tag() -> ApiTag {
     ApiTag {
@@ -24,7 +24,7 @@ pub(crate) fn api_tag() -> ApiTag {
             Operation::get("/v1/audit", "listAudit", "Lists the audit log, newest first")
                 .handler(Requires::Cluster(Action::Administer), Gives::Names, handlers::list)
                 .text("With a filter, a page can be short or empty although `next_cursor` leads to more entries.")
-                .with(Parameter::fields_of::<AuditSearch>())
+                .with(Parameter::fields_of::<AuditFilter>())
                 .with(page())
                 .returns(200, "A page.")
                 .links([next("listAudit")]),
@@ -36,7 +36,7 @@ pub(crate) fn api_tag() -> ApiTag {
                 .handler(Requires::Cluster(Action::Administer), Gives::Names, handlers::export)
                 .forwarding(Forwarding::Streaming)
                 .with([Parameter::path("format", "The file format.", SchemaRef::of::<AuditFormat>(), "csv")])
-                .with(Parameter::fields_of::<AuditSearch>())
+                .with(Parameter::fields_of::<AuditFilter>())
                 .returns_bytes(200, "The entries, newest first.", &["text/csv", "application/x-ndjson"]),
         ],
     }

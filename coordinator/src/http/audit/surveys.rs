@@ -16,7 +16,7 @@ use crate::{
 };
 use microtome_proto::{
     MaterialId, Problem,
-    audit::{AuditFilter, AuditRemarks, AuditSearch},
+    audit::{AuditFilter, AuditRemarks},
     limits::PAGE_ITEMS_MAX,
     node::{Availability, Lifecycle},
     page::PageQuery,
@@ -38,7 +38,7 @@ pub(crate) struct Surveys(Mutex<VecDeque<Survey>>);
 
 struct Survey {
     /// The search without its action and period.
-    names: AuditSearch,
+    names: AuditFilter,
     filters: Arc<AuditFilters>,
     /// The newest entry that is covered, or will be.
     newest: u64,
@@ -49,9 +49,8 @@ struct Survey {
 }
 
 impl Surveys {
-    fn take(&self, search: &AuditSearch) -> Survey {
-        let filter = AuditFilter { action: None, from: None, before: None, ..search.filter.clone() };
-        let names = AuditSearch::new(filter, search.case.clone());
+    fn take(&self, search: &AuditFilter) -> Survey {
+        let names = AuditFilter { action: None, from: None, before: None, ..search.clone() };
         let mut kept = self.0.lock();
         let position = kept.iter().position(|survey| survey.names == names);
         if let Some(survey) = position.and_then(|position| kept.remove(position)) {
@@ -71,7 +70,7 @@ impl App {
     /// Takes the next step. A search that `is_new` also covers the entries since the last one with these names.
     pub(super) async fn survey(
         &self,
-        search: &AuditSearch,
+        search: &AuditFilter,
         is_new: bool,
     ) -> Result<(Arc<AuditFilters>, AuditRemarks), Problem> {
         let mut remarks = AuditRemarks::default();
@@ -106,7 +105,7 @@ impl App {
     }
 
     async fn begin_pass(&self, survey: &mut Survey) -> Result<(), Problem> {
-        let files = match &survey.names.filter.object {
+        let files = match &survey.names.object {
             Some(name) => self.files_like(name.trim()).await?,
             None => Vec::new(),
         };

@@ -26,7 +26,7 @@ use crate::{
 use axum::{Extension, extract::State, http::HeaderMap};
 use microtome_proto::{
     BatchId, Code, Problem,
-    batch::{CreateBatch, FullBatch, FullCreateBatch, RetryQuery},
+    batch::{Batch, CreateBatch, RetryQuery},
     limits::FILE_KEY_LEN_MAX,
     page::{Page, PageQuery},
     run::Run,
@@ -41,7 +41,7 @@ pub(crate) async fn list(
     State(app): Shared,
     Extension(subject): Extension<Subject>,
     Query(query): Query<PageQuery>,
-) -> Result<axum::Json<Page<FullBatch>>, Problem> {
+) -> Result<axum::Json<Page<Batch>>, Problem> {
     app.read(|snapshot| snapshot.batches(&subject, &query)).await.map(axum::Json)
 }
 
@@ -49,7 +49,7 @@ pub(crate) async fn show(
     State(app): Shared,
     Extension(subject): Extension<Subject>,
     Path(id): Path<BatchId>,
-) -> Result<axum::Json<FullBatch>, Problem> {
+) -> Result<axum::Json<Batch>, Problem> {
     app.local_batch(&subject, &id).map(axum::Json)
 }
 
@@ -70,8 +70,8 @@ pub(crate) async fn create(
     Extension(caller): Extension<Caller>,
     RequestActor(by): RequestActor,
     headers: HeaderMap,
-    Json(mut params): Json<FullCreateBatch>,
-) -> Result<Created<FullBatch>, Problem> {
+    Json(mut params): Json<CreateBatch>,
+) -> Result<Created<Batch>, Problem> {
     app.use_original_ids(&mut params.inputs)?;
     submit(&app, &caller, by, &headers, params, Attempt::First).await
 }
@@ -83,12 +83,12 @@ pub(crate) async fn retry(
     Path(id): Path<BatchId>,
     Query(query): Query<RetryQuery>,
     headers: HeaderMap,
-) -> Result<Created<FullBatch>, Problem> {
+) -> Result<Created<Batch>, Problem> {
     let found = app
         .read_state(|view| view.get_record::<Batches>(&id)?.map(|batch| same_request(view, &id, batch)).transpose())?;
     let (mut params, backlog) =
         found.ok_or_else(|| no_batch(&id))?.map_err(|reason| Problem::new(Code::Conflict, reason))?;
-    params.added.memory_mb = query.memory_mb.or(params.added.memory_mb);
+    params.memory_mb = query.memory_mb.or(params.memory_mb);
     submit(&app, &caller, by, &headers, params, Attempt::Retry(backlog)).await
 }
 
@@ -97,7 +97,7 @@ pub(crate) async fn cancel(
     Extension(subject): Extension<Subject>,
     RequestActor(by): RequestActor,
     Path(id): Path<BatchId>,
-) -> Result<axum::Json<FullBatch>, Problem> {
+) -> Result<axum::Json<Batch>, Problem> {
     app.group
         .propose_by(by, Command::Pipeline(PipelineCommand::CancelBatch { batch: id.clone() }))
         .await?
@@ -122,7 +122,7 @@ impl App {
     pub(crate) fn check_batch(
         &self,
         caller: &Subject,
-        params: &FullCreateBatch,
+        params: &CreateBatch,
     ) -> Result<(ResolvedPipeline, RunOptions), Problem> {
         params.name.as_deref().map_or(Ok(()), |name| validate::name("name", name))?;
         check_priority(params.priority)?;
@@ -132,7 +132,7 @@ impl App {
         if params.prefix.len() > FILE_KEY_LEN_MAX {
             return Err(validate::bad_request(format!("a prefix is limited to {FILE_KEY_LEN_MAX} bytes")));
         }
-        let has_filter = params.added.filter.is_some();
+        let has_filter = params.filter.is_some();
         if has_filter && !params.inputs.is_empty() {
             return Err(validate::bad_request("'inputs' and 'filter' are mutually exclusive"));
         }
@@ -173,7 +173,7 @@ impl App {
                 format!("'{}' takes a whole folder: use a prefix instead of a filter", params.pipeline),
             ));
         }
-        let memory_mb = params.added.memory_mb;
+        let memory_mb = params.memory_mb;
         self.read_state(|view| pipeline.check_memory(view, memory_mb))?
             .map_err(|reason| Problem::new(Code::BadRun, reason))?;
         let options = RunOptions { priority: params.priority, to: params.to.clone(), memory_mb, ..options };
@@ -182,7 +182,7 @@ impl App {
         Ok((pipeline, options))
     }
 
-    pub(super) fn local_batch(&self, subject: &Subject, id: &BatchId) -> Result<FullBatch, Problem> {
+    pub(super) fn local_batch(&self, subject: &Subject, id: &BatchId) -> Result<Batch, Problem> {
         let found = self.read_local(|snapshot| snapshot.batch(subject, id))?;
         found.ok_or_else(|| no_batch(id))
     }

@@ -28,7 +28,7 @@ use axum::{
 };
 use microtome_proto::{
     Code, MaterialId, Problem, ScheduleId, Timestamp,
-    batch::{CreateSchedule, FullCreateBatch, FullSchedule, PatchSchedule},
+    batch::{CreateSchedule, PatchSchedule, Schedule},
     limits::BATCH_INPUTS_MAX,
     page::Page,
     selection::Selection,
@@ -42,12 +42,12 @@ use serde_json::json;
 pub(crate) async fn list(
     State(app): Shared,
     Extension(subject): Extension<Subject>,
-) -> Result<axum::Json<Page<FullSchedule>>, Problem> {
+) -> Result<axum::Json<Page<Schedule>>, Problem> {
     let items = app.read(|snapshot| snapshot.schedules(&subject)).await?;
     Ok(axum::Json(Page { items, next_cursor: None }))
 }
 
-pub(crate) async fn show(State(app): Shared, Path(id): Path<ScheduleId>) -> Result<axum::Json<FullSchedule>, Problem> {
+pub(crate) async fn show(State(app): Shared, Path(id): Path<ScheduleId>) -> Result<axum::Json<Schedule>, Problem> {
     app.local_schedule(&id).map(axum::Json)
 }
 
@@ -57,23 +57,23 @@ pub(crate) async fn create(
     Extension(subject): Extension<Subject>,
     RequestActor(by): RequestActor,
     headers: HeaderMap,
-    Json(mut params): Json<CreateSchedule<FullCreateBatch>>,
-) -> Result<Created<FullSchedule>, Problem> {
+    Json(mut params): Json<CreateSchedule>,
+) -> Result<Created<Schedule>, Problem> {
     validate::name("name", &params.name)?;
     let next_at = first_time(&params).map_err(validate::bad_request)?;
     if let Some(other) = &params.after {
         app.allowed_schedule(&subject, Action::See, other.as_str())?;
     }
-    params.batch.base = app.normalise_batch(&caller, params.batch.base)?;
+    params.batch = app.normalise_batch(&caller, params.batch)?;
     if params.batch.inputs.len() > BATCH_INPUTS_MAX {
         return Err(validate::bad_request(format!(
             "a schedule lists at most {BATCH_INPUTS_MAX} materials: use a filter"
         )));
     }
     app.check_batch(&subject, &params.batch)?;
-    if params.batch.added.filter.is_some() {
+    if params.batch.filter.is_some() {
         // Only now is somebody there to correct a misspelt column.
-        let selection = Selection::new(params.batch.space.clone(), None, params.batch.added.filter.clone());
+        let selection = Selection::new(params.batch.space.clone(), None, params.batch.filter.clone());
         let selector = Selector::new(&selection).map_err(list_problem)?;
         let selected = app.control.select(&subject, Action::Analyse, selector).await.map_err(list_problem)?;
         if let Some(name) = selected.compared_result() {
@@ -105,7 +105,7 @@ pub(crate) async fn update(
     RequestActor(by): RequestActor,
     Path(id): Path<ScheduleId>,
     Json(params): Json<PatchSchedule>,
-) -> Result<axum::Json<FullSchedule>, Problem> {
+) -> Result<axum::Json<Schedule>, Problem> {
     let record = app.allowed_schedule(&subject, Action::Change, id.as_str())?;
     if let Some(enabled) = params.enabled {
         let next_at = next(&record, Timestamp::now());
@@ -133,7 +133,7 @@ pub(crate) async fn run(
     Path(id): Path<ScheduleId>,
     Extension(caller): Extension<Caller>,
     headers: HeaderMap,
-) -> Result<axum::Json<FullSchedule>, Problem> {
+) -> Result<axum::Json<Schedule>, Problem> {
     let record = app.allowed_schedule(&subject, Action::Change, id.as_str())?;
     let (action, handled) = select_action(&app.control, &id, &record).await.map_err(|error| unreadable(&error))?;
     let (next_at, triggers) = (next(&record, Timestamp::now()), record.triggers);
@@ -172,14 +172,14 @@ impl App {
         })
     }
 
-    fn local_schedule(&self, id: &ScheduleId) -> Result<FullSchedule, Problem> {
+    fn local_schedule(&self, id: &ScheduleId) -> Result<Schedule, Problem> {
         self.read_local(|snapshot| snapshot.schedule(id))?.ok_or_else(|| no_schedule(id))
     }
 }
 
 /// Returns the first time at which a schedule fires. An `on_arrival` schedule fires immediately for the existing files.
 /// An `after` schedule has no fixed time.
-fn first_time(params: &CreateSchedule<FullCreateBatch>) -> Result<Option<Timestamp>, String> {
+fn first_time(params: &CreateSchedule) -> Result<Option<Timestamp>, String> {
     match (params.cron.is_empty(), params.on_arrival, params.after.is_some()) {
         (false, false, false) => match cron::first(&params.cron, Timestamp::now())? {
             None => Err(format!("'{}' never matches a date", params.cron)),

@@ -17,7 +17,7 @@ use crate::{
 use axum::http::{HeaderMap, StatusCode, header};
 use microtome_proto::{
     Code, Problem,
-    batch::{FullBatch, FullCreateBatch},
+    batch::{Batch, CreateBatch},
     search::MaterialKind,
 };
 use microtome_server::auth::Caller;
@@ -33,11 +33,11 @@ pub(super) async fn submit(
     caller: &Caller,
     by: Option<Actor>,
     headers: &HeaderMap,
-    mut params: FullCreateBatch,
+    params: CreateBatch,
     attempt: Attempt,
-) -> Result<Created<FullBatch>, Problem> {
+) -> Result<Created<Batch>, Problem> {
     let subject = app.subject(caller)?;
-    params.base = app.normalise_batch(caller, params.base)?;
+    let params = app.normalise_batch(caller, params)?;
     let request = validate::idempotency_key(headers)?;
     let class =
         ClassRegion::find(&app.resolve_pipeline(&subject, &params.pipeline)?.parameter_schema(), &params.parameters);
@@ -49,7 +49,7 @@ pub(super) async fn submit(
     let separate_outputs = if params.together { None } else { params.to.clone() };
     let inputs_per_run = params.group_size.unwrap_or(1).max(1);
     let first_inputs: Vec<_> = params.inputs.iter().step_by(inputs_per_run).cloned().collect();
-    let has_own_memory = params.added.memory_mb.is_some();
+    let has_own_memory = params.memory_mb.is_some();
     let mut selection = BatchSelection::new(subject.clone(), params, options, &pipeline);
     selection.backlog.class_parameter = class.as_ref().map(|class| class.parameter.clone());
     let is_retry = matches!(attempt, Attempt::Retry(_));
@@ -88,7 +88,7 @@ pub(super) async fn submit(
     };
     app.take_first_step(&batch).await;
     let mut body = app.local_batch(&subject, &batch)?;
-    body.added.notes = notes;
+    body.notes = notes;
     Ok((StatusCode::CREATED, [(header::LOCATION, format!("/v1/batches/{batch}"))], axum::Json(body)))
 }
 

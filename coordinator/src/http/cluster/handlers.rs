@@ -13,9 +13,9 @@ use crate::{
 use axum::{extract::State, http::StatusCode};
 use microtome_proto::{
     Code, CoordinatorId, Problem, Timestamp,
-    alert::ExtendedAlert,
+    alert::Alerts,
     cluster::{AddCoordinator, AuthMode, Bandwidth, Cluster, Coordinator},
-    evidence::{AlertsWithEvidence, Evidence},
+    evidence::Evidence,
     node_operation::{OperationOptions, RebalanceResult},
     trend::Trends,
 };
@@ -65,7 +65,7 @@ pub(crate) async fn show(State(app): Shared, client: ClientAddresses) -> Result<
     Ok(json_for(&client, cluster))
 }
 
-pub(crate) async fn alerts(State(app): Shared) -> Result<axum::Json<AlertsWithEvidence<ExtendedAlert>>, Problem> {
+pub(crate) async fn alerts(State(app): Shared) -> Result<axum::Json<Alerts>, Problem> {
     app.group.linearize().await?;
     app.alerts.check().await.map(axum::Json)
 }

@@ -18,7 +18,7 @@ use crate::{
 };
 use microtome_proto::{
     Code,
-    slide::{DicomInstanceList, FullSlideDescription, SlideFileList},
+    slide::{DicomInstanceList, SlideDescription, SlideFileList},
 };
 use serde_json::json;
 
@@ -165,7 +165,7 @@ fn slide(path: &'static str, id: &'static str, summary: &'static str) -> Operati
             "Whether to find the colour of the glass and the mask of the tissue.",
             SchemaRef::Inline(json!({ "type": "boolean" })),
         )])
-        .returns_json::<FullSlideDescription>(
+        .returns_json::<SlideDescription>(
             200,
             "Size, levels, tiles, resolution, channels, associated images, ICC profile.",
         )

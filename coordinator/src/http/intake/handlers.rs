@@ -24,7 +24,7 @@ use crate::{
 use axum::{Extension, extract::State, http::StatusCode};
 use microtome_proto::{
     CaseId, MaterialId, Problem, TeamId,
-    intake::{FileSlide, FullSlideIntake, LookupMatch, LookupQuery, Mismatch, MismatchQuery, SLIDES_MAX},
+    intake::{FileSlide, LookupMatch, LookupQuery, Mismatch, MismatchQuery, SLIDES_MAX, SlideIntake},
     limits::SEARCH_WORDS_MAX,
     search::{MaterialKind, MaterialSearch},
 };
@@ -112,10 +112,7 @@ pub(super) async fn mismatches(
     .await
 }
 
-pub(super) async fn slide(
-    State(app): Shared,
-    Path(id): Path<MaterialId>,
-) -> Result<axum::Json<FullSlideIntake>, Problem> {
+pub(super) async fn slide(State(app): Shared, Path(id): Path<MaterialId>) -> Result<axum::Json<SlideIntake>, Problem> {
     app.material(&id).await?;
     let mut found = app.read_state(|view| slide_intakes(view, [&id]))?;
     Ok(axum::Json(found.remove(id.as_str()).unwrap_or_default()))

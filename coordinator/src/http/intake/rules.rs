@@ -22,7 +22,7 @@ use crate::{
 use axum::{Extension, extract::State, http::StatusCode};
 use microtome_proto::{
     Code, Problem, TeamId,
-    intake::{ApplyRule, FullIntakeRule, FullPlannedFiling, RULE_ITEMS_MAX},
+    intake::{ApplyRule, IntakeRule, PlannedFiling, RULE_ITEMS_MAX},
 };
 use microtome_server::{
     auth::Caller,
@@ -30,7 +30,7 @@ use microtome_server::{
 };
 use std::sync::Arc;
 
-fn stored_rule(app: &App, team: &TeamId) -> Result<FullIntakeRule, Problem> {
+fn stored_rule(app: &App, team: &TeamId) -> Result<IntakeRule, Problem> {
     Ok(app.read_state(|view| view.get_record::<IntakeRules>(team))?.unwrap_or_default())
 }
 
@@ -38,7 +38,7 @@ pub(super) async fn rule(
     State(app): Shared,
     Extension(subject): Extension<Subject>,
     Path(team): Path<TeamId>,
-) -> Result<Versioned<FullIntakeRule>, Problem> {
+) -> Result<Versioned<IntakeRule>, Problem> {
     let version = app.version_header(&Edited::IntakeRule(team.clone()))?;
     let mut rule = stored_rule(&app, &team)?;
     // A webhook's address often has a secret in it.
@@ -48,16 +48,16 @@ pub(super) async fn rule(
     Ok((version, axum::Json(rule)))
 }
 
-/// Programs that do not know the later fields must not erase them.
-fn complete_and_check(rule: &mut FullIntakeRule, before: &FullIntakeRule) -> Result<(), Problem> {
-    keep_unless_given(&mut rule.added.barcodes, before.added.barcodes.as_ref());
-    keep_unless_given(&mut rule.added.ignored_sources, before.added.ignored_sources.as_ref());
-    rule.added.from_administrators = match rule.added.from_administrators {
-        None => before.added.from_administrators,
+/// A request that leaves out an optional field must not erase it.
+fn complete_and_check(rule: &mut IntakeRule, before: &IntakeRule) -> Result<(), Problem> {
+    keep_unless_given(&mut rule.barcodes, before.barcodes.as_ref());
+    keep_unless_given(&mut rule.ignored_sources, before.ignored_sources.as_ref());
+    rule.from_administrators = match rule.from_administrators {
+        None => before.from_administrators,
         Some(false) => None,
         on => on,
     };
-    let barcodes = rule.added.barcodes.as_deref().unwrap_or_default();
+    let barcodes = rule.barcodes.as_deref().unwrap_or_default();
     for barcode in barcodes {
         validate::name("a barcode", &barcode.text)?;
         validate::name("its number", &barcode.accession)?;
@@ -92,12 +92,12 @@ pub(super) async fn set_rule(
     RequestActor(by): RequestActor,
     Path(team): Path<TeamId>,
     seen: Seen,
-    Json(mut rule): Json<FullIntakeRule>,
+    Json(mut rule): Json<IntakeRule>,
 ) -> Result<StatusCode, Problem> {
     app.check_notify(&rule.notify)?;
     let before = stored_rule(&app, &team)?;
     complete_and_check(&mut rule, &before)?;
-    if rule.added.from_administrators > before.added.from_administrators {
+    if rule.from_administrators > before.from_administrators {
         app.require(&app.subject(&caller)?, Action::Administer, Resource::Cluster)?;
     }
     for space in rule.spaces.iter_mut().filter(|space| !before.spaces.contains(space)) {
@@ -118,8 +118,8 @@ pub(super) async fn preview(
     State(app): Shared,
     Extension(caller): Extension<Caller>,
     Path(team): Path<TeamId>,
-    Json(mut rule): Json<FullIntakeRule>,
-) -> Result<axum::Json<Vec<FullPlannedFiling>>, Problem> {
+    Json(mut rule): Json<IntakeRule>,
+) -> Result<axum::Json<Vec<PlannedFiling>>, Problem> {
     complete_and_check(&mut rule, &stored_rule(&app, &team)?)?;
     let preview = app.read_state(|view| Preview::new(view, &team, rule))?;
     let (candidates, preview) =
@@ -134,7 +134,7 @@ pub(super) async fn apply(
     RequestActor(by): RequestActor,
     Path(team): Path<TeamId>,
     Json(ApplyRule { material, .. }): Json<ApplyRule>,
-) -> Result<axum::Json<FullPlannedFiling>, Problem> {
+) -> Result<axum::Json<PlannedFiling>, Problem> {
     super::handlers::fileable(&app, &subject, &team, &material)?;
     let unread = || {
         Problem::new(
@@ -157,7 +157,7 @@ pub(super) async fn apply(
             filing(view, &reader, &material, &record)?,
         ))
     })?;
-    if planned.added.moves {
+    if planned.moves {
         app.group.propose_by(by, Command::Intake(IntakeCommand::File(Box::new(filing)))).await?.into_result()?;
     }
     Ok(axum::Json(planned))

@@ -21,11 +21,8 @@ use crate::{
 };
 use axum::extract::State;
 use microtome_proto::{
-    Code, Extended, Generation, NodeId, Problem, Timestamp,
-    internal::{
-        ChangeMark, HeartbeatResponse, MarkedHeartbeat, MarkedHeartbeatResponse, RevokedTokens,
-        node_credentials::{HeartbeatAdditions, NodeNews},
-    },
+    Code, Generation, NodeId, Problem, Timestamp,
+    internal::{ChangeMark, Heartbeat, HeartbeatResponse, RevokedTokens},
     limits::ORDERS_MAX,
 };
 use microtome_server::extract::{Json, Path};
@@ -37,9 +34,9 @@ const INCOMING_EVENTS_MAX: usize = 100;
 pub(in crate::http) async fn heartbeat(
     State(app): Shared,
     Path(id): Path<NodeId>,
-    Json(Extended { base: marked, added: news, .. }): Json<Extended<MarkedHeartbeat, NodeNews>>,
-) -> Result<axum::Json<Extended<MarkedHeartbeatResponse, HeartbeatAdditions>>, Problem> {
-    let MarkedHeartbeat { heartbeat: beat, last_change, compares_descriptions } = marked;
+    Json(mut beat): Json<Heartbeat>,
+) -> Result<axum::Json<HeartbeatResponse>, Problem> {
+    let news = std::mem::take(&mut beat.news);
     app.group.linearize_by_lease().await?;
     if app.group.peers().cluster().is_none() {
         app.control.await_registration();
@@ -53,7 +50,7 @@ pub(in crate::http) async fn heartbeat(
     if !app.control.observe(|observed| observed.admit_process(&id, beat.start.as_deref())) {
         return Err(identity_taken(&record.url));
     }
-    app.detect_rollback(&id, beat.applied, last_change).await?;
+    app.detect_rollback(&id, beat.applied, beat.last_change).await?;
     let now_ms = app.control.now_ms();
     let timing = *app.control.timing();
     let at = Timestamp::now();
@@ -66,7 +63,7 @@ pub(in crate::http) async fn heartbeat(
         observed.heartbeat(&id, now_ms, at, &beat, assigned, &timing);
         observed.set_pending_reads(&id, due);
         observed.set_news(&id, news);
-        if compares_descriptions {
+        if beat.compares_descriptions {
             observed.compares_descriptions(&id);
         }
     });
@@ -88,7 +85,7 @@ pub(in crate::http) async fn heartbeat(
     let (outdated_descriptions, last_change, awaits_review, bandwidth) = app.read_state(|view| {
         Ok((descriptions::outdated_on(view, &id)?, review::last_change(view)?, awaits_review(view)?, bandwidth(view)?))
     })?;
-    let response = HeartbeatResponse {
+    Ok(axum::Json(HeartbeatResponse {
         public: app.public_urls_of(&coordinators),
         coordinators,
         leader: app.group.id(),
@@ -99,13 +96,13 @@ pub(in crate::http) async fn heartbeat(
         revoked,
         applied: *app.group.applied().borrow(),
         outdated_descriptions,
-    };
-    let added = HeartbeatAdditions {
+        last_change,
+        awaits_review,
+        bandwidth,
         keys_digest: app.keys_digest(),
         is_standby: app.read_state(is_standby)?,
         urls: if wants_urls { Some(app.server_urls(&id)?) } else { None },
-    };
-    Ok(axum::Json(Extended::new(MarkedHeartbeatResponse { response, last_change, awaits_review, bandwidth }, added)))
+    }))
 }
 
 impl App {

@@ -23,11 +23,7 @@ use crate::{
 };
 use axum::extract::State;
 use microtome_calls::names;
-use microtome_proto::{
-    Code, Extended, NodeId, Problem,
-    internal::{HealthReport, calls::CallHealth},
-    node::Lifecycle,
-};
+use microtome_proto::{Code, NodeId, Problem, internal::HealthReport, node::Lifecycle};
 use microtome_server::extract::Query;
 use serde::Deserialize;
 
@@ -42,12 +38,9 @@ pub(super) struct HealthQuery {
 }
 
 /// `GET /internal/v1/health`.
-pub(super) async fn health(
-    State(app): Shared,
-    Query(query): Query<HealthQuery>,
-) -> axum::Json<Extended<HealthReport, CallHealth>> {
+pub(super) async fn health(State(app): Shared, Query(query): Query<HealthQuery>) -> axum::Json<HealthReport> {
     let report = app.alerts.own_health(&app.auth, &app.tls, query.applied).await;
-    axum::Json(Extended::new(report, CallHealth { troubled_names: names::troubled(), ..CallHealth::default() }))
+    axum::Json(HealthReport { troubled_names: names::troubled(), ..report })
 }
 
 impl App {

@@ -14,11 +14,11 @@ use crate::{
 };
 use microtome_calls::diagnose;
 use microtome_proto::{
-    Code, Extended, NodeId, Problem,
+    Code, NodeId, Problem,
     internal::{
         NodeIdentity, Register,
         calls::CallFailure,
-        node_credentials::{CredentialRequest, IdentityAdditions, key_hash},
+        node_credentials::{CredentialRequest, key_hash},
     },
     node::{Availability, Lifecycle},
 };
@@ -33,7 +33,7 @@ const RESPONSE_LEN_MAX: usize = 4 << 10;
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum ProbeResult {
     /// A node of this version.
-    Node(Extended<NodeIdentity, IdentityAdditions>),
+    Node(NodeIdentity),
     Failed(CallFailure),
     /// The probe was inconclusive, for the given reason.
     Unclear(&'static str),
@@ -59,8 +59,7 @@ impl App {
     ) -> Result<(), Problem> {
         let peer =
             if keys.is_some_and(|keys| keys.certificate_key.is_some()) { Peer::Unverified } else { Peer::Server };
-        let has_key =
-            |found: &IdentityAdditions| keys.is_none_or(|keys| found.key_hash == Some(key_hash(&keys.node_key.0)));
+        let has_key = |found: &NodeIdentity| keys.is_none_or(|keys| found.key_hash == Some(key_hash(&keys.node_key.0)));
         let Some(start) = &node.start else { return Ok(()) };
         let before = self.previous_address(node)?;
         let old_probe = async {
@@ -71,7 +70,7 @@ impl App {
         };
         let (now, at_old_address) = tokio::join!(self.probe_identity(peer, &node.url), old_probe);
         match &now {
-            ProbeResult::Node(probe) if probe.start == *start && has_key(&probe.added) => {}
+            ProbeResult::Node(probe) if probe.start == *start && has_key(probe) => {}
             ProbeResult::Node(probe) if probe.instance == node.instance => return Err(identity_taken(&node.url)),
             other => return Err(self.wrong_address(&node.url, other)),
         }
@@ -139,7 +138,7 @@ impl App {
 
     fn wrong_address(&self, url: &str, probe: &ProbeResult) -> Problem {
         let what = match probe {
-            ProbeResult::Node(Extended { base: NodeIdentity { node: Some(id), .. }, .. }) => {
+            ProbeResult::Node(NodeIdentity { node: Some(id), .. }) => {
                 format!("the node {id} responded")
             }
             ProbeResult::Node(_) => "another node responded".to_owned(),
@@ -154,7 +153,7 @@ impl App {
     /// Whether the node with this key answers at `url`.
     pub(super) async fn finds_node_at(&self, url: &str, key_hash: &str) -> bool {
         let probe = self.probe_identity(Peer::Unverified, url).await;
-        matches!(probe, ProbeResult::Node(found) if found.added.key_hash.as_deref() == Some(key_hash))
+        matches!(probe, ProbeResult::Node(found) if found.key_hash.as_deref() == Some(key_hash))
     }
 
     /// Requests the identity at an address. Sends no token, since the server is not trusted yet.
@@ -218,10 +217,11 @@ mod tests {
     #[test]
     fn an_identity_is_taken_over_only_if_its_process_is_gone() {
         let node = |instance: &str, start: &str| {
-            ProbeResult::Node(Extended::new(
-                NodeIdentity { instance: instance.to_owned(), start: start.to_owned(), node: None },
-                IdentityAdditions::default(),
-            ))
+            ProbeResult::Node(NodeIdentity {
+                instance: instance.to_owned(),
+                start: start.to_owned(),
+                ..NodeIdentity::default()
+            })
         };
         let unclear = ProbeResult::Failed(CallFailure::NoAnswer);
         for (probe, is_known, is_down, expected) in [

@@ -16,9 +16,7 @@ use crate::{
     },
 };
 use axum::{Extension, extract::State, http::StatusCode};
-use microtome_proto::{
-    Code, LastingId, MaterialId, Problem, arrival::FollowOriginal, material::FullMaterial, page::Page,
-};
+use microtome_proto::{Code, LastingId, MaterialId, Problem, arrival::FollowOriginal, material::Material, page::Page};
 use microtome_server::{
     ClientAddresses,
     extract::{Json, Path, Query},
@@ -59,7 +57,7 @@ async fn find(
     client: ClientAddresses,
     Extension(subject): Extension<Subject>,
     Query(query): Query<CopiesQuery>,
-) -> Result<axum::Json<Page<FullMaterial>>, Problem> {
+) -> Result<axum::Json<Page<Material>>, Problem> {
     let items = match query.identity {
         Some(identity) => {
             app.scan(move |snapshot| {

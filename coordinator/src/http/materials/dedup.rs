@@ -20,46 +20,41 @@ use crate::{
 use microtome_proto::{
     MaterialId, Problem, Timestamp,
     limits::SLIDE_PARTS_MAX,
-    material::{Condition, CreateMaterial, CreateMaterialAdditions, StorageOptions},
+    material::{Condition, CreateMaterial, StorageOptions},
     media_type::is_slide_archive,
     site::REPLICATED_FROM,
 };
 
 impl App {
     /// Validates what a request says about the file's past.
-    pub(crate) fn add_lineage(
-        &self,
-        params: &CreateMaterial,
-        added: CreateMaterialAdditions,
-        details: &mut UploadDetails,
-    ) -> Result<(), Problem> {
+    pub(crate) fn add_lineage(&self, params: &CreateMaterial, details: &mut UploadDetails) -> Result<(), Problem> {
         if params.origin.is_some() {
             return Ok(());
         }
-        if added.parts.len() > SLIDE_PARTS_MAX {
+        if params.parts.len() > SLIDE_PARTS_MAX {
             return Err(validate::bad_request(format!(
                 "parts has {} entries: at most {SLIDE_PARTS_MAX}",
-                added.parts.len()
+                params.parts.len()
             )));
         }
-        added.parts.iter().try_for_each(|part| validate::name("a part", part))?;
-        added.parts.iter().chain(&added.path).try_for_each(|path| validate::file_key(path))?;
-        details.lineage.identity = added.identity;
+        params.parts.iter().try_for_each(|part| validate::name("a part", part))?;
+        params.parts.iter().chain(&params.path).try_for_each(|path| validate::file_key(path))?;
+        details.lineage.identity = params.identity.clone();
         if params.media_type.as_deref().is_some_and(is_slide_archive) {
-            details.lineage.parts = added.parts;
+            details.lineage.parts.clone_from(&params.parts);
         }
-        if let Some(path) = added.path
+        if let Some(path) = &params.path
             && params.key.is_none()
         {
             if let Some(space) = &details.terms.space
                 && params.space.is_some()
             {
-                details.terms.key = Some(self.stored_key(space, &path)?);
+                details.terms.key = Some(self.stored_key(space, path)?);
             }
-            details.lineage.path = Some(nfc(&path));
+            details.lineage.path = Some(nfc(path));
         }
-        if let Some(id) = added.continues {
-            let id = self.read_state(|view| original_id(view, &id))?;
+        if let Some(id) = &params.continues {
+            let id = self.read_state(|view| original_id(view, id))?;
 
             if let Some(earlier) = self.read_state(|view| view.get_record::<Materials>(&id))?
                 && self.read_state(|view| may_continue(view, &id, &earlier, params, details))?

@@ -32,10 +32,10 @@ use axum::{
     response::{IntoResponse as _, Response},
 };
 use microtome_proto::{
-    Code, Extended, MaterialId, Problem,
+    Code, MaterialId, Problem,
     internal::S3Checksums,
     limits::METADATA_ENTRIES_MAX,
-    material::{CreateMaterial, CreateMaterialAdditions, FullMaterial, Owner, PatchMaterial, StorageOptions},
+    material::{CreateMaterial, Material, Owner, PatchMaterial, StorageOptions},
     media_type,
     page::{Page, PageQuery},
     selection::Selection,
@@ -85,7 +85,7 @@ pub(crate) async fn list(
     Extension(subject): Extension<Subject>,
     RawQuery(raw): RawQuery,
     Query(MaterialListQuery { space, limit, cursor }): Query<MaterialListQuery>,
-) -> Result<axum::Json<Page<FullMaterial>>, Problem> {
+) -> Result<axum::Json<Page<Material>>, Problem> {
     let query = PageQuery { limit, cursor };
     let metadata = metadata_filter(raw.as_deref().unwrap_or_default())?;
     app.group.linearize().await?;
@@ -134,7 +134,7 @@ pub(crate) async fn show(
     Extension(subject): Extension<Subject>,
     client: ClientAddresses,
     Path(id): Path<MaterialId>,
-) -> Result<Versioned<FullMaterial>, Problem> {
+) -> Result<Versioned<Material>, Problem> {
     app.group.linearize().await?;
     let version = app.version_header(&Edited::Material(id.clone()))?;
     let material = app.material_for(&subject, &id)?;
@@ -150,7 +150,7 @@ pub(crate) async fn create(
     client: ClientAddresses,
     RequestActor(by): RequestActor,
     headers: HeaderMap,
-    Json(Extended { base: params, added, .. }): Json<Extended<CreateMaterial, CreateMaterialAdditions>>,
+    Json(params): Json<CreateMaterial>,
 ) -> Result<Response, Problem> {
     let mut params = app.with_stored_names(&caller, params)?;
     app.require_result_or_series(&subject, &params)?;
@@ -171,7 +171,7 @@ pub(crate) async fn create(
     {
         details.lineage.via = Some(Via::Dicom(title.to_owned()));
     }
-    app.add_lineage(&params, added, &mut details)?;
+    app.add_lineage(&params, &mut details)?;
     let is_conditional = headers.contains_key(header::IF_MATCH) || headers.contains_key(header::IF_NONE_MATCH);
     if let Some(id) = app.find_existing(&subject, &params, is_conditional, &mut details).await? {
         let location = [(header::LOCATION, format!("/v1/materials/{id}"))];
@@ -197,7 +197,7 @@ pub(crate) async fn update(
     RequestActor(by): RequestActor,
     seen: Seen,
     Json(patch): Json<PatchMaterial>,
-) -> Result<axum::Json<FullMaterial>, Problem> {
+) -> Result<axum::Json<Material>, Problem> {
     patch.name.as_deref().map_or(Ok(()), |name| validate::name("name", name))?;
     patch.population.map_or(Ok(()), validate::population)?;
     validate::lifetime("expires_in_s", patch.expires_in_s.flatten())?;
@@ -216,23 +216,23 @@ pub(crate) async fn update(
 
 impl App {
     /// Returns a material, using a linearizable read.
-    pub(crate) async fn material(&self, id: &MaterialId) -> Result<FullMaterial, Problem> {
+    pub(crate) async fn material(&self, id: &MaterialId) -> Result<Material, Problem> {
         self.group.linearize().await?;
         self.local_material(id)
     }
 
     /// Returns a material from the local state. After the caller's own write this is up to date without another quorum
     /// round trip, because that write and all earlier ones have been applied here.
-    pub(crate) fn local_material(&self, id: &MaterialId) -> Result<FullMaterial, Problem> {
+    pub(crate) fn local_material(&self, id: &MaterialId) -> Result<Material, Problem> {
         self.material_for(&Subject::anonymous(), id)
     }
 
-    fn material_for(&self, caller: &Subject, id: &MaterialId) -> Result<FullMaterial, Problem> {
+    fn material_for(&self, caller: &Subject, id: &MaterialId) -> Result<Material, Problem> {
         let found = self.read_local(|snapshot| snapshot.material_for(caller, id))?;
         found.ok_or_else(|| Problem::new(Code::NotFound, format!("there is no material {id}")))
     }
 
-    fn material_for_sender(&self, sender: &Subject, id: &MaterialId) -> Result<FullMaterial, Problem> {
+    fn material_for_sender(&self, sender: &Subject, id: &MaterialId) -> Result<Material, Problem> {
         let found =
             self.read_local(|snapshot| snapshot.material_for_sender(sender, &original_id(snapshot.view, id)?))?;
         found.ok_or_else(|| Problem::new(Code::NotFound, format!("there is no material {id}")))
@@ -259,7 +259,7 @@ impl App {
         headers: &HeaderMap,
         params: CreateMaterial,
         details: UploadDetails,
-    ) -> Result<(FullMaterial, CreatedMaterial), Problem> {
+    ) -> Result<(Material, CreatedMaterial), Problem> {
         let mut spec = self.material_spec(&params, &details)?;
         let announced = params.blake3.as_deref().map(validate::blake3).transpose()?;
         let expected_blake3 = self.admit_lost_bytes(&mut spec)?.or(announced);
@@ -293,7 +293,7 @@ impl App {
         parts: Vec<MaterialId>,
         upload_concat_header: String,
         details: UploadDetails,
-    ) -> Result<FullMaterial, Problem> {
+    ) -> Result<Material, Problem> {
         let mut spec = self.material_spec(&params, &details)?;
         let announced = params.blake3.as_deref().map(validate::blake3).transpose()?;
         let expected_blake3 = self.admit_lost_bytes(&mut spec)?.or(announced);

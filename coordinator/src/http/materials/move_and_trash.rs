@@ -19,7 +19,7 @@ use crate::{
 use axum::{Extension, extract::State};
 use microtome_proto::{
     Code, MaterialId, Problem, Timestamp,
-    material::{FullMaterial, MoveMaterial},
+    material::{Material, MoveMaterial},
     run::ResultCounts,
 };
 use microtome_server::{
@@ -35,7 +35,7 @@ pub(super) async fn move_to_case(
     Extension(subject): Extension<Subject>,
     seen: Seen,
     Json(MoveMaterial { case }): Json<MoveMaterial>,
-) -> Result<axum::Json<FullMaterial>, Problem> {
+) -> Result<axum::Json<Material>, Problem> {
     if let Some(case) = &case {
         app.require(&subject, Action::Upload, Resource::Case(case))?;
     } else {
@@ -54,7 +54,7 @@ pub(super) async fn trash(
     client: ClientAddresses,
     Path(id): Path<MaterialId>,
     RequestActor(by): RequestActor,
-) -> Result<axum::Json<FullMaterial>, Problem> {
+) -> Result<axum::Json<Material>, Problem> {
     app.group.propose_by(by, Command::TrashMaterial { material: id.clone() }).await?.into_result()?;
     Ok(json_for(&client, app.local_material(&id)?))
 }
@@ -64,7 +64,7 @@ pub(super) async fn restore(
     client: ClientAddresses,
     Path(id): Path<MaterialId>,
     RequestActor(by): RequestActor,
-) -> Result<axum::Json<FullMaterial>, Problem> {
+) -> Result<axum::Json<Material>, Problem> {
     if let Some(record) = app.read_state(|view| view.get_record::<Materials>(&id))?
         && record.is_overwritten()
     {

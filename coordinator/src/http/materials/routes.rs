@@ -15,7 +15,7 @@ use crate::{
         },
     },
 };
-use microtome_proto::{Code, deletion::DeleteOptions, material::FullMaterial, token::IssuedToken};
+use microtome_proto::{Code, deletion::DeleteOptions, material::Material, token::IssuedToken};
 use serde_json::json;
 
 pub(crate) fn api_tag() -> ApiTag {
@@ -65,10 +65,10 @@ fn create() -> Operation {
         .with([idempotency_key()])
         .with(conditions())
         .example(json!({ "name": "slide.svs", "size": 0, "media_type": "image/tiff" }))
-        .returns_json::<FullMaterial>(201, "The new material.")
+        .returns_json::<Material>(201, "The new material.")
         .required_headers([location("The material.")])
         .links(links())
-        .returns_json::<FullMaterial>(200, "An existing material with the same idempotency key or the same content.")
+        .returns_json::<Material>(200, "An existing material with the same idempotency key or the same content.")
         .required_headers([location("The material.")])
         .errors(&[
             Code::NotFound,

@@ -8,9 +8,8 @@ use axum::extract::State;
 use microtome_proto::{
     Code, NodeId, Problem, Timestamp,
     node::{Candidate, Node},
-    node_operation::{Operation, OperationOptions},
+    node_operation::{NodeOperationResult, Operation, OperationOptions},
     page::{Page, PageQuery},
-    placement::NodeOperationReport,
 };
 use microtome_server::{
     ClientAddresses,
@@ -40,7 +39,7 @@ pub(crate) async fn operate(
     Path((id, action)): Path<(NodeId, String)>,
     Query(options): Query<OperationOptions>,
     RequestActor(by): RequestActor,
-) -> Result<axum::Json<NodeOperationReport>, Problem> {
+) -> Result<axum::Json<NodeOperationResult>, Problem> {
     let known = Operation::ALL.into_iter().find(|operation| operation.as_str() == action);
     let operation = known.ok_or_else(|| {
         let known = Operation::ALL.map(Operation::as_str).join(", ");
@@ -75,9 +74,9 @@ pub(crate) async fn operate(
     if let Some(rejection) = rejection {
         return Err(rejection);
     }
-    if report.result.changes {
+    if report.changes {
         app.group.propose_by(by, nodes::operations::command(&id, operation, options)).await?.into_result()?;
-        tracing::info!(node = %id, name = report.result.name, %operation, force = options.force, "node operation applied");
+        tracing::info!(node = %id, name = report.name, %operation, force = options.force, "node operation applied");
     }
     if operation == Operation::Remove {
         app.control.observe(|observed| observed.unsigned.forget(id.as_str()));

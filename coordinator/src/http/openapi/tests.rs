@@ -49,12 +49,12 @@ fn request_and_response_schemas_agree() {
     }
 }
 
-/// schemars numbers the second type of a name. That happens if one route has an `Extended` type and another its base.
+/// schemars numbers the second type of a name.
 #[test]
-fn no_route_leaves_out_added_fields() {
+fn no_two_types_share_a_name() {
     let document = document(&tags::all(), true);
     let schemas = document["components"]["schemas"].as_object().unwrap();
-    // Pages of all kinds have been released under one name.
+    // Pages of all kinds have one name.
     for name in schemas.keys().filter(|name| name.trim_end_matches(char::is_numeric) != "Page") {
         assert!(!schemas.contains_key(&format!("{name}2")), "the routes use two types that are named {name}");
     }

@@ -11,7 +11,7 @@ use axum::{Extension, extract::State};
 use microtome_proto::{
     Problem, Timestamp,
     hold::{ChangePlaceHold, PlaceHold},
-    material::FullMaterial,
+    material::Material,
     page::{Page, PageQuery},
 };
 use microtome_server::{
@@ -32,7 +32,7 @@ pub(super) async fn files(
     reader: Reader,
     client: ClientAddresses,
     Query(query): Query<PageQuery>,
-) -> Result<axum::Json<Page<FullMaterial>>, Problem> {
+) -> Result<axum::Json<Page<Material>>, Problem> {
     let page = app.read(|snapshot| views::files(&snapshot, Timestamp::now(), &query)).await?;
     reader.got_files(&page.items);
     Ok(json_for(&client, page))

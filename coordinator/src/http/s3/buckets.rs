@@ -17,7 +17,7 @@ use microtome_proto::{
     limits::PAGE_ITEMS_MAX,
     page::PageQuery,
     share::{ShareTarget, bucket_name},
-    space::FullPatchSpace,
+    space::PatchSpace,
 };
 
 impl<'a> Bucket<'a> {
@@ -68,5 +68,5 @@ pub(super) async fn list(app: &App, share: ValidShare) -> S3Result<Vec<S3Bucket>
 
 pub(super) async fn create(app: &App, share: &ValidShare, name: &str, by: Option<Actor>) -> S3Result<()> {
     app.require_in(&share.subject(), Action::Administer, name)?;
-    Ok(app.configure_space(name.to_owned(), FullPatchSpace::default(), true, Seen::default(), by).await.map(drop)?)
+    Ok(app.configure_space(name.to_owned(), PatchSpace::default(), true, Seen::default(), by).await.map(drop)?)
 }

@@ -88,6 +88,15 @@ impl Bucket<'_> {
             case: None,
         };
         let file = S3File { key, media_type: Some("application/x-directory".to_owned()), metadata: Default::default() };
-        Ok(S3Object { file, size: 0, etag: ETAG.to_owned(), checksum: None, shared })
+        Ok(S3Object {
+            file,
+            size: 0,
+            etag: ETAG.to_owned(),
+            checksum: None,
+            shared,
+            ticket: None,
+            offset: 0,
+            has_left: false,
+        })
     }
 }

@@ -20,12 +20,9 @@ use crate::{
 use axum::{Extension, extract::State};
 use futures_util::future::join_all;
 use microtome_proto::{
-    Code, Extended, MaterialId, NodeId, Problem, Timestamp,
+    Code, MaterialId, NodeId, Problem, Timestamp,
     account::Confidential,
-    internal::{
-        CombinedCalls, S3Call, S3Operation, S3Refusal, S3Upload,
-        node_credentials::{S3Proof, WithTicket},
-    },
+    internal::{CombinedCalls, S3Call, S3Operation, S3Refusal, S3Upload},
     token::{Pass, Transfer},
 };
 use microtome_server::extract;
@@ -55,7 +52,6 @@ impl From<RaftUnavailable> for S3Error {
     }
 }
 
-type ProvenCall = Extended<S3Call, S3Proof>;
 type S3Result<T> = Result<T, S3Error>;
 
 /// A key pair that is used in one space.
@@ -70,7 +66,7 @@ struct Bucket<'a> {
 pub(super) async fn execute(
     State(app): Shared,
     Extension(subject): Extension<Subject>,
-    extract::Json(call): extract::Json<ProvenCall>,
+    extract::Json(call): extract::Json<S3Call>,
 ) -> Result<axum::Json<Result<Value, S3Refusal>>, Problem> {
     result_of(&app, subject.node(), call).await.map(axum::Json)
 }
@@ -79,12 +75,12 @@ pub(super) async fn execute(
 pub(super) async fn execute_combined(
     State(app): Shared,
     Extension(subject): Extension<Subject>,
-    extract::Json(CombinedCalls { calls }): extract::Json<CombinedCalls<ProvenCall>>,
+    extract::Json(CombinedCalls { calls }): extract::Json<CombinedCalls<S3Call>>,
 ) -> axum::Json<Vec<Result<Result<Value, S3Refusal>, Problem>>> {
     axum::Json(join_all(calls.into_iter().map(|call| result_of(&app, subject.node(), call))).await)
 }
 
-async fn result_of(app: &App, node: Option<&NodeId>, call: ProvenCall) -> Result<Result<Value, S3Refusal>, Problem> {
+async fn result_of(app: &App, node: Option<&NodeId>, call: S3Call) -> Result<Result<Value, S3Refusal>, Problem> {
     match Box::pin(dispatch(app, node, call)).await {
         Ok(value) => Ok(Ok(value)),
         Err(S3Error::Refusal(refusal)) => Ok(Err(refusal)),
@@ -92,13 +88,13 @@ async fn result_of(app: &App, node: Option<&NodeId>, call: ProvenCall) -> Result
     }
 }
 
-async fn dispatch(app: &App, node: Option<&NodeId>, call: ProvenCall) -> S3Result<Value> {
-    let S3Call { share, address, bucket, operation } = call.base;
+async fn dispatch(app: &App, node: Option<&NodeId>, call: S3Call) -> S3Result<Value> {
+    let S3Call { share, address, bucket, operation, proof } = call;
     app.group.linearize_by_lease().await?;
     let share = app.read_state(|view| ValidShare::find(view, &share, None, Timestamp::now()))?;
     let share = share.ok_or(S3Refusal::InvalidAccessKeyId)?;
     if let Some(node) = node {
-        Box::pin(node_proofs::check(app, node, &share, &operation, call.added)).await?;
+        Box::pin(node_proofs::check(app, node, &share, &operation, proof)).await?;
     }
     if operation == S3Operation::SecretKey {
         return json(share.record.s3_secret_key());
@@ -115,9 +111,7 @@ async fn dispatch(app: &App, node: Option<&NodeId>, call: ProvenCall) -> S3Resul
             transfer,
         })?)))
     };
-    let with_ticket = |upload: S3Upload| {
-        json(Extended::new(&upload, WithTicket { ticket: ticket(&upload.material, Transfer::Send)? }))
-    };
+    let with_ticket = |upload: S3Upload| json(S3Upload { ticket: ticket(&upload.material, Transfer::Send)?, ..upload });
     match operation {
         S3Operation::SecretKey | S3Operation::HeadBucket => json(open().map(drop)?),
         S3Operation::ListBuckets => json(buckets::list(app, share).await?),
@@ -132,7 +126,7 @@ async fn dispatch(app: &App, node: Option<&NodeId>, call: ProvenCall) -> S3Resul
         S3Operation::Find { key, restore } => {
             let mut object = open()?.read(&key, restore).await?;
             if restore {
-                object.added.ticket = ticket(&object.shared.material, Transfer::FetchShared(object.shared.hide))?;
+                object.ticket = ticket(&object.shared.material, Transfer::FetchShared(object.shared.hide))?;
             }
             json(object)
         }

@@ -101,7 +101,6 @@ impl Bucket<'_> {
             .app
             .concatenate(&HeaderMap::from_iter(key), params, parts, format!("final;{upload}"), details)
             .await?
-            .base
             .id)
     }
 

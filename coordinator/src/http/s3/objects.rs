@@ -22,8 +22,8 @@ use crate::{
 };
 use axum::http::HeaderMap;
 use microtome_proto::{
-    Code, Extended, MaterialId, Problem,
-    internal::{S3Checksums, S3Condition, S3File, S3Listing, S3Object, S3ObjectAdditions, S3Refusal, S3Upload},
+    Code, MaterialId, Problem,
+    internal::{S3Checksums, S3Condition, S3File, S3Listing, S3Object, S3Refusal, S3Upload},
     material::{Condition, CreateMaterial},
     redaction::Redaction,
 };
@@ -79,10 +79,9 @@ impl Bucket<'_> {
         Ok(listing)
     }
 
-    pub(super) async fn read(&self, key: &str, restore: bool) -> S3Result<Extended<S3Object, S3ObjectAdditions>> {
-        let whole = |object| Ok(Extended::new(object, S3ObjectAdditions::default()));
+    pub(super) async fn read(&self, key: &str, restore: bool) -> S3Result<S3Object> {
         if let Some(marker) = self.find_marker(key)? {
-            return whole(marker);
+            return Ok(marker);
         }
         let Some(found) = self.find(key)? else {
             // Only the requests that read the bytes ask for a restore.
@@ -92,10 +91,7 @@ impl Bucket<'_> {
                     format!("'{key}' has arrived, and has been moved out of the space"),
                 )
                 .into()),
-                Some(departed) => Ok(Extended::new(
-                    self.object(key.to_owned(), &departed)?,
-                    S3ObjectAdditions { ticket: Default::default(), offset: 0, has_left: true },
-                )),
+                Some(departed) => Ok(S3Object { has_left: true, ..self.object(key.to_owned(), &departed)? }),
                 None => Ok(self.find_part(key).await?.ok_or(S3Refusal::NoSuchKey)?),
             };
         };
@@ -112,7 +108,7 @@ impl Bucket<'_> {
         if restore && found.1.is_only_in_archive() {
             return Err(redacted_errors::redact(self.app.restore_for_reading(&found.0).await, &object.shared).into());
         }
-        whole(object)
+        Ok(object)
     }
 
     fn find(&self, key: &str) -> Result<Option<Found>, Problem> {
@@ -139,7 +135,16 @@ impl Bucket<'_> {
             self.app.reads.add_new(&by, READ_ATTRIBUTES, [(id.as_str(), place_of(id, &record.spec.terms))]);
         }
         let checksum = checksums.and_then(|checksums| checksums.header.clone());
-        Ok(S3Object { file, size: record.size, etag: etag(checksums, &shared.etag), checksum, shared })
+        Ok(S3Object {
+            file,
+            size: record.size,
+            etag: etag(checksums, &shared.etag),
+            checksum,
+            shared,
+            ticket: None,
+            offset: 0,
+            has_left: false,
+        })
     }
 
     /// Deleting a key that does not exist succeeds.
@@ -185,7 +190,7 @@ impl Bucket<'_> {
 
     pub(super) async fn start_upload(&self, params: CreateMaterial, details: UploadDetails) -> S3Result<S3Upload> {
         let (material, _) = Box::pin(self.app.create(&HeaderMap::new(), params, details)).await?;
-        Ok(S3Upload { url: upload_url(&material)?, material: material.base.id })
+        Ok(S3Upload { url: upload_url(&material)?, material: material.id, ticket: None })
     }
 
     /// Validates and authorises a new object.

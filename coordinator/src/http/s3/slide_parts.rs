@@ -3,9 +3,9 @@
 use super::{Bucket, S3Result, objects::ListedRange};
 use crate::{control::node_calls::fetch_json, core::shares::file_tree::Found};
 use microtome_proto::{
-    Extended, MaterialId, Problem,
+    MaterialId, Problem,
     arrival::{own_path, part_paths},
-    internal::{S3Listing, S3Object, S3ObjectAdditions},
+    internal::{S3Listing, S3Object},
 };
 use parking_lot::Mutex;
 use std::{
@@ -23,16 +23,13 @@ type SlideFiles = Arc<BTreeMap<String, Range<u64>>>;
 static RECENT: Mutex<VecDeque<(MaterialId, SlideFiles)>> = Mutex::new(VecDeque::new());
 
 impl Bucket<'_> {
-    pub(super) async fn find_part(&self, key: &str) -> S3Result<Option<Extended<S3Object, S3ObjectAdditions>>> {
+    pub(super) async fn find_part(&self, key: &str) -> S3Result<Option<S3Object>> {
         let Some((slide, path)) = self.app.read_state(|view| self.share.slide_with_part(view, key))? else {
             return Ok(None);
         };
         let files = self.files_of(&slide).await?;
         let Some(bytes) = files.get(&path) else { return Ok(None) };
-        Ok(Some(Extended::new(
-            self.part(key.to_owned(), &slide, bytes)?,
-            S3ObjectAdditions { ticket: Default::default(), offset: bytes.start, has_left: false },
-        )))
+        Ok(Some(S3Object { offset: bytes.start, ..self.part(key.to_owned(), &slide, bytes)? }))
     }
 
     /// Adds up to `count` files or folders of a slide to a page, if the prefix leads into that slide.

@@ -14,12 +14,10 @@ use crate::{
 };
 use axum::{Extension, extract::State};
 use microtome_proto::{
-    Extended, Problem,
-    intake::FullSlideIntake,
-    material::FullMaterial,
-    search::{CaseSearch, MaterialKind, MaterialSearch, SearchPage},
-    selection::{SearchAdditions, Selection},
-    worklist::{FullWorklistCase, MaterialsWithProgress, VerdictQuery, WorklistQuery},
+    Problem,
+    search::{CaseSearch, FoundCase, MaterialKind, MaterialSearch, SearchPage},
+    selection::Selection,
+    worklist::{MaterialsWithProgress, VerdictQuery, WorklistQuery},
 };
 use microtome_server::{ClientAddresses, auth::Caller, extract::Query};
 use std::sync::Arc;
@@ -32,8 +30,8 @@ pub(super) async fn materials(
     Query(search): Query<MaterialSearch>,
     Query(VerdictQuery { verdict }): Query<VerdictQuery>,
     Query(selection): Query<Selection>,
-) -> Result<axum::Json<Extended<MaterialsWithProgress<FullMaterial, FullSlideIntake>, SearchAdditions>>, Problem> {
-    let mut added = SearchAdditions::default();
+) -> Result<axum::Json<MaterialsWithProgress>, Problem> {
+    let mut notes = None;
     let mut sequences = None;
     if selection != Selection::default() {
         let among = match (search.trashed, search.kind) {
@@ -43,7 +41,7 @@ pub(super) async fn materials(
         };
         let selected = app.select(&caller, selection, among).await?;
         sequences = Some(selected.files.iter().map(|file| file.sequence).collect());
-        added.notes = Some(selected.notes);
+        notes = Some(selected.notes);
     }
     let recorded_name = app.recorded_name(&caller)?;
     let page = with_index(app, &caller, move |app, subject, index| {
@@ -61,7 +59,7 @@ pub(super) async fn materials(
     });
     let found = page.await?;
     reader.got_files(found.page.items.iter().map(|found| &found.material));
-    Ok(axum::Json(Extended::new(json_for(&client, found).0, added)))
+    Ok(json_for(&client, MaterialsWithProgress { notes, ..found }))
 }
 
 pub(super) async fn cases(
@@ -71,7 +69,7 @@ pub(super) async fn cases(
     client: ClientAddresses,
     Query(search): Query<CaseSearch>,
     Query(mut work): Query<WorklistQuery>,
-) -> Result<axum::Json<SearchPage<FullWorklistCase>>, Problem> {
+) -> Result<axum::Json<SearchPage<FoundCase>>, Problem> {
     if let Some(name) = work.assignee.as_ref().filter(|name| !name.is_empty()) {
         validate::name("assignee", name)?;
     }
@@ -98,8 +96,8 @@ pub(super) async fn cases(
         Ok(SearchPage { items, total: found.total, next_cursor: found.next_cursor })
     });
     let page = page.await?;
-    reader.got_cases(page.items.iter().map(|case| &case.found.case.base));
-    reader.got_files(page.items.iter().flat_map(|case| &case.found.slides).map(|slide| &slide.material));
+    reader.got_cases(page.items.iter().map(|case| &case.case));
+    reader.got_files(page.items.iter().flat_map(|case| &case.slides).map(|slide| &slide.material));
     Ok(json_for(&client, page))
 }
 

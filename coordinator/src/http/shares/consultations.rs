@@ -42,12 +42,12 @@ use axum::{
     http::{StatusCode, request::Parts},
 };
 use microtome_proto::{
-    CaseId, Code, Extended, MaterialId, Problem, ShareId, Timestamp,
+    CaseId, Code, MaterialId, Problem, ShareId, Timestamp,
     account::Confidential,
     annotation::{AnnotationPage, ChangedAnnotations},
     consultation::{
-        CONSULTATION_S_MAX, ConsultationKey, CreatedConsultation, FullConsultation, FullCreateConsultation,
-        GuestAnnotations, GuestOpinion, OPINIONS_MAX, SentConsultation, UnlockConsultation,
+        CONSULTATION_S_MAX, Consultation, ConsultationKey, CreateConsultation, CreatedConsultation, GuestAnnotations,
+        GuestOpinion, OPINIONS_MAX, SentConsultation, UnlockConsultation,
     },
     internal::SharedPath,
     limits::PASSWORD_LEN_MAX,
@@ -113,7 +113,7 @@ async fn create(
     Extension(caller): Extension<Caller>,
     RequestActor(by): RequestActor,
     Path(case): Path<CaseId>,
-    Json(Extended { base: new, added, .. }): Json<FullCreateConsultation>,
+    Json(new): Json<CreateConsultation>,
 ) -> Result<(StatusCode, axum::Json<CreatedConsultation>), Problem> {
     if !(1..=CONSULTATION_S_MAX).contains(&new.expires_in_s) {
         return Err(validate::bad_request(format!(
@@ -122,7 +122,7 @@ async fn create(
         )));
     }
     new.label.as_deref().map(|label| validate::name("label", label)).transpose()?;
-    added.question.as_deref().map(|text| validate::prose("a question", text)).transpose()?;
+    new.question.as_deref().map(|text| validate::prose("a question", text)).transpose()?;
     let passcode = match new.passcode.as_ref().map(|code| code.0.trim()) {
         Some(code) if (PASSCODE_LEN_MIN..=PASSWORD_LEN_MAX).contains(&code.len()) => {
             Some(app.passwords.hash(code).await?)
@@ -143,8 +143,8 @@ async fn create(
         passcode,
         downloads: new.downloads,
         annotates: new.annotates,
-        question: added.question,
-        comments: added.comments,
+        question: new.question,
+        comments: new.comments,
     };
     let mut record = ShareRecord {
         is_guest_link: true,
@@ -205,7 +205,7 @@ async fn show(
     State(app): Shared,
     parts: Parts,
     Json(ConsultationKey { key }): Json<ConsultationKey>,
-) -> Result<axum::Json<FullConsultation>, Problem> {
+) -> Result<axum::Json<Consultation>, Problem> {
     let open = valid(&app, &key).await?;
     app.record_use(&open.share).await?;
     guest_reader(&app, &parts, &open).await.got_all(READ_CASE, [open.case.as_str()]);

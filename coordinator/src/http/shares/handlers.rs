@@ -25,11 +25,11 @@ use axum::{
     http::{HeaderMap, StatusCode},
 };
 use microtome_proto::{
-    Code, Extended, Problem, ShareId, Timestamp,
+    Code, Problem, ShareId, Timestamp,
     account::Confidential,
     page::Page,
     redaction::Redaction,
-    share::{CreateShare, CreateShareAdditions, CreatedShare, S3Access, Share, ShareTarget},
+    share::{CreateShare, CreatedShare, S3Access, Share, ShareTarget},
 };
 use microtome_server::{
     auth::Caller,
@@ -51,10 +51,9 @@ pub(super) async fn create(
     Extension(subject): Extension<Subject>,
     RequestActor(by): RequestActor,
     headers: HeaderMap,
-    Json(asked): Json<Extended<CreateShare, CreateShareAdditions>>,
+    Json(asked): Json<CreateShare>,
 ) -> Result<(StatusCode, axum::Json<CreatedShare>), Problem> {
-    let CreateShare { mut target, expires_in_s, label, hide, s3 } = asked.base;
-    let attributes = asked.added.attributes;
+    let CreateShare { mut target, expires_in_s, label, hide, s3, attributes } = asked;
     validate::lifetime("expires_in_s", Some(expires_in_s))?;
     label.as_deref().map(|label| validate::name("label", label)).transpose()?;
     if let ShareTarget::Material(id) = &mut target {

@@ -15,10 +15,10 @@ use crate::{
 };
 use axum::{Extension, extract::State, http::StatusCode};
 use microtome_proto::{
-    Extended, Problem,
+    Problem,
     limits::PAGE_ITEMS_MAX,
     page::Page,
-    site::{FullSite, SiteAdditions, SiteLink, SiteReport, SiteScope, SiteSettings},
+    site::{Site, SiteLink, SiteReport, SiteScope, SiteSettings},
     standby::{Conflict, WHOLE_CLUSTER},
 };
 use microtome_server::{
@@ -29,7 +29,7 @@ use serde_json::json;
 
 const FINDING_CHARS_MAX: usize = 500;
 
-pub(super) async fn list(State(app): Shared) -> Result<axum::Json<Page<FullSite>>, Problem> {
+pub(super) async fn list(State(app): Shared) -> Result<axum::Json<Page<Site>>, Problem> {
     Ok(axum::Json(Page { items: app.read(|snapshot| all_sites(snapshot.view)).await?, next_cursor: None }))
 }
 
@@ -39,7 +39,7 @@ pub(super) async fn register(
     Extension(subject): Extension<Subject>,
     RequestActor(by): RequestActor,
     Json(mut settings): Json<SiteSettings>,
-) -> Result<axum::Json<FullSite>, Problem> {
+) -> Result<axum::Json<Site>, Problem> {
     validate::lifetime("keep_s", Some(settings.keep_s))?;
     validate::lifetime("max_delay_s", Some(settings.max_delay_s))?;
     let id = allowed_id(&app, &caller, &subject, &mut settings.link).await?;
@@ -56,10 +56,10 @@ pub(super) async fn report(
     Extension(caller): Extension<Caller>,
     Extension(subject): Extension<Subject>,
     RequestActor(by): RequestActor,
-    Json(Extended { base: mut report, added, .. }): Json<Extended<SiteReport, SiteAdditions>>,
+    Json(mut report): Json<SiteReport>,
 ) -> Result<StatusCode, Problem> {
     let finding =
-        added.finding.map(|text| text.replace(char::is_control, " ").chars().take(FINDING_CHARS_MAX).collect());
+        report.finding.take().map(|text| text.replace(char::is_control, " ").chars().take(FINDING_CHARS_MAX).collect());
     let id = allowed_id(&app, &caller, &subject, &mut report.link).await?;
     app.group.propose_by(by, Command::Site(SiteCommand::Report { id, report, finding })).await?.into_result()?;
     Ok(StatusCode::NO_CONTENT)

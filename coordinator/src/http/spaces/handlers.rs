@@ -29,9 +29,9 @@ use axum::{
     response::{IntoResponse as _, Response},
 };
 use microtome_proto::{
-    Code, Extended, Problem,
+    Code, Problem,
     page::{Page, PageQuery},
-    space::{ArrivalNotice, FullPatchSpace, FullSpace},
+    space::{ArrivalNotice, PatchSpace, Space},
 };
 use microtome_server::{
     ClientAddresses,
@@ -44,7 +44,7 @@ pub(crate) async fn list(
     State(app): Shared,
     Extension(subject): Extension<Subject>,
     Query(query): Query<PageQuery>,
-) -> Result<axum::Json<Page<FullSpace>>, Problem> {
+) -> Result<axum::Json<Page<Space>>, Problem> {
     app.group.linearize().await?;
     app.read_local(|snapshot| snapshot.spaces_for(&subject, &query)).map(axum::Json)
 }
@@ -54,7 +54,7 @@ pub(crate) async fn show(
     Extension(caller): Extension<Caller>,
     Extension(subject): Extension<Subject>,
     Path(name): Path<String>,
-) -> Result<Versioned<FullSpace>, Problem> {
+) -> Result<Versioned<Space>, Problem> {
     app.group.linearize().await?;
     let name = app.stored_space(&caller, &name)?;
     let mut version = HeaderMap::new();
@@ -71,7 +71,7 @@ pub(crate) async fn put(
     Path(name): Path<String>,
     RequestActor(by): RequestActor,
     seen: Seen,
-    Json(description): Json<FullPatchSpace>,
+    Json(description): Json<PatchSpace>,
 ) -> Result<Response, Problem> {
     app.group.linearize().await?;
     let name = app.stored_space(&caller, &name)?;
@@ -89,12 +89,11 @@ pub(crate) async fn patch(
     Path(name): Path<String>,
     RequestActor(by): RequestActor,
     seen: Seen,
-    Json(patch): Json<FullPatchSpace>,
-) -> Result<axum::Json<FullSpace>, Problem> {
+    Json(patch): Json<PatchSpace>,
+) -> Result<axum::Json<Space>, Problem> {
     app.group.linearize().await?;
     let name = app.stored_space(&caller, &name)?;
-    let is_of_members = patch.is_of_members() && patch.added.skips_trash.is_none();
-    if !is_of_members && !app.may(&subject, Action::Administer, Resource::Space(&name))? {
+    if !patch.is_of_members() && !app.may(&subject, Action::Administer, Resource::Space(&name))? {
         return Err(forbidden(
             "only administrators of the cluster can change settings of a space other than its members",
         ));
@@ -161,26 +160,27 @@ impl App {
     pub(in crate::http) async fn configure_space(
         &self,
         name: String,
-        patch: FullPatchSpace,
+        mut patch: PatchSpace,
         replace: bool,
         seen: Seen,
         by: Option<Actor>,
-    ) -> Result<FullSpace, Problem> {
-        let Extended { base: mut patch, added, .. } = patch;
+    ) -> Result<Space, Problem> {
+        // It has a command of its own.
+        let skips_trash = patch.skips_trash.take();
         if let Some(addresses) = &mut patch.former_addresses {
             migrated_url_redirects::check(addresses)?;
         }
         validate::lifetime("expires_in_s", patch.expires_in_s.flatten())?;
         validate::lifetime("idle_expires_in_s", patch.idle_expires_in_s.flatten())?;
         let mut commands = vec![Command::Space(SpaceCommand::Configure { space: name.clone(), patch, replace })];
-        if let Some(skips) = added.skips_trash {
+        if let Some(skips) = skips_trash {
             commands.push(Command::Space(SpaceCommand::SkipTrash { space: name.clone(), skips }));
         }
         self.propose_edit(by, Edited::Space(name.clone()), seen, commands).await?;
         self.space(&Subject::administrator(), &name)
     }
 
-    fn space(&self, subject: &Subject, name: &str) -> Result<FullSpace, Problem> {
+    fn space(&self, subject: &Subject, name: &str) -> Result<Space, Problem> {
         self.read_local(|snapshot| snapshot.space(subject, name))?.ok_or_else(|| no_space(name))
     }
 }

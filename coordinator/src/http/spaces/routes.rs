@@ -17,7 +17,7 @@ use crate::{
 use microtome_proto::{
     Code,
     limits::{FILE_KEY_LEN_MAX, FILE_KEY_PATTERN, NAME_LEN_MAX, NAME_PATTERN},
-    space::FullSpace,
+    space::Space,
 };
 use serde_json::{Value, json};
 
@@ -108,9 +108,9 @@ fn put() -> Operation {
         .text("Omitted fields are reset to their defaults. For cluster administrators.")
         .with([space()])
         .example(json!({ "members": { "user:u-2": "manager" }, "quota_bytes": 1_000_000_000 }))
-        .returns_json::<FullSpace>(201, "The new space.")
+        .returns_json::<Space>(201, "The new space.")
         .links(links())
-        .returns_json::<FullSpace>(200, "The updated space.")
+        .returns_json::<Space>(200, "The updated space.")
         .links(links())
 }
 

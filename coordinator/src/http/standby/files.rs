@@ -2,7 +2,7 @@
 
 use crate::http::{Shared, response_url_rewriting::json_for};
 use axum::extract::State;
-use microtome_proto::{MaterialId, Problem, material::FullMaterial, standby::MissingFiles};
+use microtome_proto::{MaterialId, Problem, material::Material, standby::MissingFiles};
 use microtome_server::{
     ClientAddresses,
     extract::{Path, Query},
@@ -27,7 +27,7 @@ pub(super) async fn refill(
     State(app): Shared,
     client: ClientAddresses,
     Path(id): Path<MaterialId>,
-) -> Result<axum::Json<FullMaterial>, Problem> {
+) -> Result<axum::Json<Material>, Problem> {
     app.group.linearize().await?;
     let upload = Box::pin(app.control.refill(&id)).await?;
     let mut material = app.local_material(upload.as_ref().unwrap_or(&id))?;

@@ -21,9 +21,9 @@ use axum::{
     http::{HeaderMap, StatusCode, header},
 };
 use microtome_proto::{
-    CaseId, Code, Extended, Problem, TeamId,
-    account::{CaseState, CreateCase, CreateCaseAdditions, FullCase, PatchCase, PatchCaseStatus},
-    material::FullMaterial,
+    CaseId, Code, Problem, TeamId,
+    account::{Case, CaseState, CreateCase, PatchCase, PatchCaseStatus},
+    material::Material,
     page::{Page, PageQuery},
 };
 use microtome_server::{
@@ -47,7 +47,7 @@ pub(crate) async fn list(
     reader: Reader,
     Extension(subject): Extension<Subject>,
     Query(CaseListQuery { team, limit, cursor }): Query<CaseListQuery>,
-) -> Result<axum::Json<Page<FullCase>>, Problem> {
+) -> Result<axum::Json<Page<Case>>, Problem> {
     let query = PageQuery { limit, cursor };
     let page = match team {
         Some(team) => {
@@ -57,7 +57,7 @@ pub(crate) async fn list(
         }
         None => app.read(|snapshot| snapshot.cases(&subject, &query)).await?,
     };
-    reader.got_cases(page.items.iter().map(|case| &case.base));
+    reader.got_cases(&page.items);
     Ok(axum::Json(page))
 }
 
@@ -67,8 +67,8 @@ pub(crate) async fn create(
     Extension(subject): Extension<Subject>,
     RequestActor(by): RequestActor,
     headers: HeaderMap,
-    Json(Extended { base: params, added, .. }): Json<Extended<CreateCase, CreateCaseAdditions>>,
-) -> Result<Created<FullCase>, Problem> {
+    Json(params): Json<CreateCase>,
+) -> Result<Created<Case>, Problem> {
     validate::name("name", &params.name)?;
     validate::description(&params.description)?;
     validate::lifetime("expires_in_s", params.expires_in_s)?;
@@ -76,7 +76,7 @@ pub(crate) async fn create(
     app.group.linearize().await?;
     app.require(&subject, Action::Upload, Resource::Team(&params.team))?;
     let command = AccountCommand::CreateCase(NewCase {
-        identity: added.identity,
+        identity: params.identity,
         request: validate::idempotency_key(&headers)?,
         team: params.team,
         name: params.name,
@@ -95,10 +95,10 @@ pub(crate) async fn show(
     State(app): Shared,
     reader: Reader,
     Path(id): Path<CaseId>,
-) -> Result<Versioned<FullCase>, Problem> {
+) -> Result<Versioned<Case>, Problem> {
     let version = app.version_header(&Edited::Case(id.clone()))?;
     let case = app.local_case(&id)?;
-    reader.got_cases([&case.base]);
+    reader.got_cases([&case]);
     Ok((version, axum::Json(case)))
 }
 
@@ -109,7 +109,7 @@ pub(crate) async fn materials(
     client: ClientAddresses,
     Path(id): Path<CaseId>,
     Query(query): Query<PageQuery>,
-) -> Result<axum::Json<Page<FullMaterial>>, Problem> {
+) -> Result<axum::Json<Page<Material>>, Problem> {
     let page = app.read_local(|snapshot| snapshot.materials_of_case(&subject, &id, &query))?;
     reader.got_files(&page.items);
     Ok(json_for(&client, page))
@@ -122,7 +122,7 @@ pub(crate) async fn update(
     Path(id): Path<CaseId>,
     seen: Seen,
     Json(patch): Json<PatchCase>,
-) -> Result<axum::Json<FullCase>, Problem> {
+) -> Result<axum::Json<Case>, Problem> {
     let only_describes =
         matches!(patch, PatchCase { name: None, description: Some(_), expires_in_s: None, idle_expires_in_s: None });
     if !only_describes || !app.read_state(|view| may_describe(view, &subject, &id))? {
@@ -157,7 +157,7 @@ pub(crate) async fn set_status(
 }
 
 impl App {
-    fn local_case(&self, id: &CaseId) -> Result<FullCase, Problem> {
+    fn local_case(&self, id: &CaseId) -> Result<Case, Problem> {
         self.read_local(|snapshot| snapshot.case(id))?.ok_or_else(|| no_case(id))
     }
 }

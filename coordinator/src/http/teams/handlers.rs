@@ -24,7 +24,7 @@ use axum::{
 };
 use microtome_proto::{
     Code, Problem, TeamId, UserId,
-    account::{CreateTeam, FullTeam, PatchTeam, PutMember},
+    account::{CreateTeam, PatchTeam, PutMember, Team},
     page::{Page, PageQuery},
 };
 use microtome_server::{
@@ -36,7 +36,7 @@ pub(crate) async fn list(
     State(app): Shared,
     Extension(subject): Extension<Subject>,
     Query(query): Query<PageQuery>,
-) -> Result<axum::Json<Page<FullTeam>>, Problem> {
+) -> Result<axum::Json<Page<Team>>, Problem> {
     app.read(|snapshot| snapshot.teams(&subject, &query)).await.map(axum::Json)
 }
 
@@ -47,7 +47,7 @@ pub(crate) async fn create(
     RequestActor(by): RequestActor,
     headers: HeaderMap,
     Json(params): Json<CreateTeam>,
-) -> Result<Created<FullTeam>, Problem> {
+) -> Result<Created<Team>, Problem> {
     validate::name("name", &params.name)?;
     app.group.linearize().await?;
     let own = app.account_of(&caller)?;
@@ -74,7 +74,7 @@ pub(crate) async fn create(
     Ok((StatusCode::CREATED, [(header::LOCATION, format!("/v1/teams/{}", team.id))], axum::Json(team)))
 }
 
-pub(crate) async fn show(State(app): Shared, Path(id): Path<TeamId>) -> Result<Versioned<FullTeam>, Problem> {
+pub(crate) async fn show(State(app): Shared, Path(id): Path<TeamId>) -> Result<Versioned<Team>, Problem> {
     let version = app.version_header(&Edited::Team(id.clone()))?;
     Ok((version, axum::Json(app.local_team(&id)?)))
 }
@@ -86,7 +86,7 @@ pub(crate) async fn update(
     Path(id): Path<TeamId>,
     seen: Seen,
     Json(patch): Json<PatchTeam>,
-) -> Result<axum::Json<FullTeam>, Problem> {
+) -> Result<axum::Json<Team>, Problem> {
     patch.name.as_deref().map_or(Ok(()), |name| validate::name("name", name))?;
     let command = AccountCommand::UpdateTeam { team: id.clone(), name: patch.name };
     app.propose_edit(by, Edited::Team(id.clone()), seen, vec![Command::Account(command)]).await?;
@@ -110,7 +110,7 @@ pub(crate) async fn set_member(
     RequestActor(by): RequestActor,
     Path((id, user)): Path<(TeamId, String)>,
     Json(params): Json<PutMember>,
-) -> Result<axum::Json<FullTeam>, Problem> {
+) -> Result<axum::Json<Team>, Problem> {
     let user = app.user_named(&user)?;
     let command = AccountCommand::SetMember { team: id.clone(), user, role: params.role };
     app.group.propose_by(by, Command::Account(command)).await?.into_result()?;
@@ -140,7 +140,7 @@ impl App {
         found.ok_or_else(|| Problem::new(Code::NotFound, format!("there is no user '{label}'")))
     }
 
-    fn local_team(&self, id: &TeamId) -> Result<FullTeam, Problem> {
+    fn local_team(&self, id: &TeamId) -> Result<Team, Problem> {
         self.read_local(|snapshot| snapshot.team(id))?.ok_or_else(|| no_team(id))
     }
 }

@@ -27,8 +27,8 @@ use axum::{
 use microtome_proto::{
     Code, InvitationId, Problem, TeamId, Timestamp,
     account::{
-        AcceptInvitation, Confidential, CreateInvitation, CreatedInvitation, FoundUser, FullTeam, INVITATION_S,
-        INVITATION_S_MAX, Invitation, TeamRole,
+        AcceptInvitation, Confidential, CreateInvitation, CreatedInvitation, FoundUser, INVITATION_S, INVITATION_S_MAX,
+        Invitation, Team, TeamRole,
     },
     page::{Page, PageQuery},
 };
@@ -163,7 +163,7 @@ pub(crate) async fn accept(
     Extension(caller): Extension<Caller>,
     RequestActor(by): RequestActor,
     Json(params): Json<AcceptInvitation>,
-) -> Result<axum::Json<FullTeam>, Problem> {
+) -> Result<axum::Json<Team>, Problem> {
     let invalid = || Problem::new(Code::NotFound, "this is not a valid invitation token: make sure to copy all of it");
     let pass = InvitationToken::parse(&params.token.0).ok_or_else(invalid)?;
     app.group.linearize().await?;

@@ -1,7 +1,7 @@
 //! `/v1/uploads`: tus 1.0 upload creation. `Location` points to the node that receives the data. Data sent with the
 //! creation request is streamed to that node.
 
-use super::metadata::{parse_additions, parse_metadata, text};
+use super::metadata::{parse_metadata, text};
 use crate::http::{
     App, Shared,
     access::RequestActor,
@@ -153,7 +153,7 @@ pub(crate) async fn create(State(app): Shared, request: Parts) -> Result<Respons
                 by,
                 ..upload_details(&request, caller)
             };
-            app.add_lineage(&params, parse_additions(headers), &mut details)?;
+            app.add_lineage(&params, &mut details)?;
             app.create(headers, params, details).await?
         }
         Some((_, Ok(Concat::Partial))) => {

@@ -2,11 +2,7 @@
 
 use crate::http::validate::{bad_request, digits};
 use axum::http::HeaderMap;
-use microtome_proto::{
-    Problem,
-    material::{CreateMaterial, CreateMaterialAdditions},
-    tus,
-};
+use microtome_proto::{Problem, material::CreateMaterial, tus};
 
 /// The header's text in the API description.
 pub(super) const DESCRIPTION: &str = "Pairs of a key and a base64 value, separated by commas: `filename`, `filetype`, \
@@ -74,18 +70,14 @@ pub(super) fn parse_metadata(headers: &HeaderMap, size: u64) -> Result<CreateMat
         zone: value("zone"),
         label: value("label").filter(|label| label.contains('=')),
         origin: None,
+        identity: None,
+        continues: None,
+        // These keys have a prefix, because programs send `path` as metadata of their own.
+        path: metadata.get("microtome_path").cloned(),
+        parts: value("microtome_parts").unwrap_or_default().lines().map(str::to_owned).collect(),
         metadata: {
             metadata.retain(|key, _| !RESERVED_KEYS.contains(&key.as_str()));
             metadata
         },
     })
-}
-
-/// These keys have a prefix, because programs have been sending `path` as metadata of their own.
-pub(super) fn parse_additions(headers: &HeaderMap) -> CreateMaterialAdditions {
-    let mut metadata = tus::parse_metadata(text(headers, tus::METADATA).unwrap_or_default()).unwrap_or_default();
-    let mut added = CreateMaterialAdditions::default();
-    added.path = metadata.remove("microtome_path");
-    added.parts = metadata.remove("microtome_parts").unwrap_or_default().lines().map(str::to_owned).collect();
-    added
 }

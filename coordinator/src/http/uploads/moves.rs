@@ -56,5 +56,5 @@ pub(crate) async fn move_upload(
         UploadPlace::Awaited => StatusCode::ACCEPTED,
         UploadPlace::Moved => StatusCode::CREATED,
     };
-    Ok((status, [(header::LOCATION, upload_url(&app.local_material(&id)?.base)?)]).into_response())
+    Ok((status, [(header::LOCATION, upload_url(&app.local_material(&id)?)?)]).into_response())
 }

@@ -21,7 +21,7 @@ use axum::{
 use bytes::Bytes;
 use microtome_proto::{
     Code, Problem,
-    slide::{FullSlideDescription, IccProfile, SlideAdditions},
+    slide::{IccProfile, SlideDescription},
 };
 use microtome_server::extract::{Path, Query};
 use microtome_slide::{Selection, icc};
@@ -56,7 +56,7 @@ pub(super) async fn describe(
     id: &str,
     selection: &Selection,
     params: DescriptionParams,
-) -> Result<FullSlideDescription, ImageRequestError> {
+) -> Result<SlideDescription, ImageRequestError> {
     let blob = require_replica(node, id)?;
     let slide = open_slide(node, &blob, selection).await?;
     let mut info = slide_info::describe(&slide.slide, selection, &blob.manifest().replica.material, &blob.name());
@@ -74,19 +74,18 @@ pub(super) async fn describe(
             selection.image.map(|image| format!("?image={image}")).unwrap_or_default()
         ),
     });
-    let mut added = SlideAdditions::default();
-    added.corrected_mpp = slide.slide.given_mpp();
+    info.corrected_mpp = slide.slide.given_mpp();
     if params.calibration {
-        added.calibration = Some(check_read(&blob, node.pixels.calibration(&slide).await)?);
+        info.calibration = Some(check_read(&blob, node.pixels.calibration(&slide).await)?);
     }
     if params.holes {
-        added.holes = match node.pixels.holes(&slide).await {
+        info.holes = match node.pixels.holes(&slide).await {
             // The tiles of a damaged table fail by themselves.
             Err(problem) if problem.code == Code::DamagedSlide => Vec::new(),
             holes => check_read(&blob, holes)?,
         };
     }
-    Ok(FullSlideDescription::new(info, added))
+    Ok(info)
 }
 
 pub(super) async fn icc_profile(

@@ -144,9 +144,9 @@ impl S3 for Operations {
             && **key == input.key
             && condition.is_none()
             && let Ok(object) = session.find(input.key.clone(), false, conditions.clone()).await
-            && object.added.has_left
+            && object.has_left
         {
-            return copied(object.base.etag);
+            return copied(object.etag);
         }
         let (source, content) = session.copy_source(input.copy_source, None, conditions).await?;
         let file = if input

@@ -12,8 +12,8 @@ use axum::{
 use futures_util::stream;
 use microtome_client::Client;
 use microtome_proto::{
-    Code, Extended, Problem,
-    internal::{AccessKind, S3Object, S3ObjectAdditions, S3Operation, SharedMaterial},
+    Code, Problem,
+    internal::{AccessKind, S3Object, S3Operation, SharedMaterial},
     media_type,
 };
 use microtome_server::redacted_errors::redact;
@@ -33,9 +33,9 @@ pub(super) type Preconditions = (Option<ETagCondition>, Option<ETagCondition>, O
 impl Session {
     pub(super) async fn get(&self, input: GetObjectInput) -> S3Result<S3Response<GetObjectOutput>> {
         let conditions = (input.if_match, input.if_none_match, input.if_modified_since, input.if_unmodified_since);
-        let Extended { base: object, added, .. } = self.find(input.key, true, conditions).await?;
+        let object = self.find(input.key, true, conditions).await?;
         let (range, content_range) = select(&object, input.range, input.part_number)?;
-        let body = s3s::Body::http_body_unsync(self.body(&object.shared, added, range.clone()).await?);
+        let body = s3s::Body::http_body_unsync(self.body(&object, range.clone()).await?);
         // Clients would compare the checksum of the whole object with a part.
         let checksum = object.checksum.filter(|_| input.checksum_mode.is_some() && content_range.is_none());
         let (metadata, missing_meta) = header_metadata(object.file.metadata);
@@ -60,7 +60,7 @@ impl Session {
 
     pub(super) async fn head(&self, input: HeadObjectInput) -> S3Result<S3Response<HeadObjectOutput>> {
         let conditions = (input.if_match, input.if_none_match, input.if_modified_since, input.if_unmodified_since);
-        let object = self.find(input.key, false, conditions).await?.base;
+        let object = self.find(input.key, false, conditions).await?;
         let (range, content_range) = select(&object, input.range, input.part_number)?;
         let checksum = object.checksum.filter(|_| input.checksum_mode.is_some() && content_range.is_none());
         let (metadata, missing_meta) = header_metadata(object.file.metadata);
@@ -78,13 +78,8 @@ impl Session {
         Ok(S3Response::with_headers(output, checksums::to_headers(checksum)))
     }
 
-    pub(super) async fn find(
-        &self,
-        key: String,
-        restore: bool,
-        conditions: Preconditions,
-    ) -> S3Result<Extended<S3Object, S3ObjectAdditions>> {
-        let object: Extended<S3Object, _> = self.call(S3Operation::Find { key, restore }).await?;
+    pub(super) async fn find(&self, key: String, restore: bool, conditions: Preconditions) -> S3Result<S3Object> {
+        let object: S3Object = self.call(S3Operation::Find { key, restore }).await?;
         let (if_match, if_none_match, modified_since, unmodified_since) = conditions;
         let matches = |condition: ETagCondition| condition.as_etag().is_none_or(|etag| etag.value() == object.etag);
         let is_newer = |since: Timestamp| time(object.shared.created_at) > since;
@@ -103,17 +98,13 @@ impl Session {
     }
 
     /// Streams a range of an object, for as long as the key pair works.
-    pub(super) async fn body(
-        &self,
-        shared: &SharedMaterial,
-        added: S3ObjectAdditions,
-        range: Range<u64>,
-    ) -> S3Result<Body> {
-        let range = added.offset + range.start..added.offset + range.end;
+    pub(super) async fn body(&self, object: &S3Object, range: Range<u64>) -> S3Result<Body> {
+        let shared = &object.shared;
+        let range = object.offset + range.start..object.offset + range.end;
         if range.is_empty() {
             return Ok(Body::empty());
         }
-        let client = self.node.store.client_with(added.ticket);
+        let client = self.node.store.client_with(object.ticket.clone());
         let body = match Box::pin(self.quickest_body(&client, shared, &range)).await {
             Err(problem) if problem.code == Code::Unavailable => {
                 self.remote_body(&client, shared, range, problem).await

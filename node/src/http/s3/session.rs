@@ -3,11 +3,11 @@
 use crate::node::Node;
 use axum::http::{Extensions, HeaderName, HeaderValue, StatusCode};
 use microtome_proto::{
-    Code, Extended, Problem, ShareId, Timestamp,
+    Code, Problem, ShareId, Timestamp,
     account::Confidential,
     internal::{
         S3Call, S3Operation, S3Refusal, S3Upload,
-        node_credentials::{S3Proof, SignedRequest, WithTicket, key_hash},
+        node_credentials::{S3Proof, SignedRequest, key_hash},
     },
 };
 use microtome_server::ClientIp;
@@ -84,16 +84,16 @@ impl Session {
 
     pub(super) async fn call<T: DeserializeOwned>(&self, operation: S3Operation) -> S3Result<T> {
         let call = self.call_for(operation);
-        self.node.store.client.with_deadline(CALL_TIMEOUT).proven_s3(&call).await.map_err(error)?.map_err(refusal)
+        self.node.store.client.with_deadline(CALL_TIMEOUT).s3(&call).await.map_err(error)?.map_err(refusal)
     }
 
     /// Like [`Self::call`], in one request with other new uploads.
-    pub(super) async fn create_upload(&self, operation: S3Operation) -> S3Result<Extended<S3Upload, WithTicket>> {
+    pub(super) async fn create_upload(&self, operation: S3Operation) -> S3Result<S3Upload> {
         let (call, client) = (self.call_for(operation), &self.node.store.client.with_deadline(CALL_TIMEOUT));
-        let alone = async { client.proven_s3(&call).await.map_err(Problem::from) };
+        let alone = async { client.s3(&call).await.map_err(Problem::from) };
         let combined = |calls: Vec<_>| async move {
             let count = calls.len();
-            match client.proven_s3_combined(calls).await.map_err(Problem::from) {
+            match client.s3_combined(calls).await.map_err(Problem::from) {
                 Err(problem) if problem.code == Code::TooLarge => None,
                 results => Some(results.unwrap_or_else(|problem| vec![Err(problem); count])),
             }
@@ -101,12 +101,9 @@ impl Session {
         self.node.s3_upload_combiner.call(call.clone(), alone, combined).await.map_err(error)?.map_err(refusal)
     }
 
-    fn call_for(&self, operation: S3Operation) -> Extended<S3Call, S3Proof> {
+    fn call_for(&self, operation: S3Operation) -> S3Call {
         let address = self.client.get().map(|ClientIp(ip)| ip.to_string()).unwrap_or_default();
-        Extended::new(
-            S3Call { share: self.share.clone(), address, bucket: self.bucket.clone(), operation },
-            self.proof.clone(),
-        )
+        S3Call { share: self.share.clone(), address, bucket: self.bucket.clone(), operation, proof: self.proof.clone() }
     }
 }
 

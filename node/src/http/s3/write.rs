@@ -9,9 +9,9 @@ use crate::transfers::upload::{AppendParams, DeclaredChecksum, UploadBody};
 use bytes::Bytes;
 use futures_util::{StreamExt as _, stream};
 use microtome_proto::{
-    Extended, MaterialId,
+    MaterialId,
     account::Confidential,
-    internal::{S3Checksums, S3Condition, S3File, S3Object, S3Operation, S3Upload, node_credentials::WithTicket},
+    internal::{S3Checksums, S3Condition, S3File, S3Object, S3Operation, S3Upload},
     limits::SMALL_UPLOAD_MAX,
     media_type,
 };
@@ -111,7 +111,7 @@ impl Session {
             return self.store_small(create, content).await;
         }
         let (sender, mut receiver) = mpsc::channel(QUEUE_LEN);
-        let Extended { base: S3Upload { material, url }, added: WithTicket { ticket }, .. } = self.call(create).await?;
+        let S3Upload { material, url, ticket } = self.call(create).await?;
         let client = self.node.store.client_with(ticket);
         let chunks = stream::poll_fn(move |context| receiver.poll_recv(context)).map(Ok::<_, io::Error>);
         let forward = async {
@@ -148,8 +148,7 @@ impl Session {
         if let S3Operation::CreateUpload { checksums, .. } = &mut create {
             *checksums = Some(verified.clone());
         }
-        let Extended { base: S3Upload { material, url }, added: WithTicket { ticket }, .. } =
-            self.create_upload(create).await?;
+        let S3Upload { material, url, ticket } = self.create_upload(create).await?;
         // An empty upload is complete as soon as it is created.
         if body.is_empty() || !self.upload(&material, &url, ticket, body).await? {
             self.wait(&material).await?;
@@ -207,17 +206,16 @@ impl Session {
         };
         let mut session = self.clone();
         session.bucket = bucket.into();
-        let Extended { base: object, added, .. } =
-            session.find(key.into(), true, conditions).await.map_err(|error| match error.code() {
-                s3s::S3ErrorCode::NotModified => s3_error!(PreconditionFailed, "the source has not been replaced"),
-                _ => error,
-            })?;
+        let object = session.find(key.into(), true, conditions).await.map_err(|error| match error.code() {
+            s3s::S3ErrorCode::NotModified => s3_error!(PreconditionFailed, "the source has not been replaced"),
+            _ => error,
+        })?;
         // Unlike a download, a copy does not tell that its range was cut.
         if matches!(range, Some(RangeHeader::Int { last: Some(last), .. }) if last >= object.size) {
             return Err(s3_error!(InvalidRange, "the source has only {} bytes", object.size));
         }
         let (range, _) = select(&object, range, None)?;
-        let body = s3s::Body::http_body_unsync(session.body(&object.shared, added, range.clone()).await?);
+        let body = s3s::Body::http_body_unsync(session.body(&object, range.clone()).await?);
         Ok((object, Content { body, size: range.end - range.start, verifier: Verifier::default(), is_copy: true }))
     }
 }

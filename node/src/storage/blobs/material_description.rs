@@ -7,8 +7,7 @@ use microtome_proto::{
     calibration::corrected_pixel_size,
     internal::InventoryEntry,
     material::StorageOptions,
-    portable_case::CASE_ENTRY,
-    recovery::{LINEAGE_ENTRY, MaterialDescription, UnknownCopy, VersionedDescription},
+    recovery::{MaterialDescription, UnknownCopy, VersionedDescription},
 };
 
 /// A description and its fingerprint, which is reported in the inventory.
@@ -46,11 +45,8 @@ impl Blob {
     pub(crate) fn storage_options(&self) -> StorageOptions {
         let mut terms =
             self.described.read().as_ref().map(|described| described.description.terms.clone()).unwrap_or_default();
-        terms.metadata.remove(LINEAGE_ENTRY);
-        terms.metadata.remove(CASE_ENTRY);
         // A pipeline could copy them into outputs, which links give out.
         terms.metadata.retain(|name, _| !name.starts_with(ATTACHED_MARK));
-        terms.metadata.remove(microtome_proto::recovery::SIGNATURE_ENTRY);
         terms
     }
 
@@ -70,7 +66,7 @@ impl Blob {
     }
 
     /// Returns the replica's entry in the recovery listing.
-    pub(crate) fn recovery_entry(&self) -> UnknownCopy<VersionedDescription> {
+    pub(crate) fn recovery_entry(&self) -> UnknownCopy {
         let Manifest { replica: super::ReplicaSpec { name, media_type, owner, .. }, created_at, .. } = &self.manifest;
         let from_manifest = || MaterialDescription {
             name: name.clone(),
@@ -81,6 +77,7 @@ impl Blob {
             terms: StorageOptions::default(),
             origin: None,
             package_of: None,
+            embedded: Default::default(),
         };
         UnknownCopy {
             held: self.inventory_entry(),

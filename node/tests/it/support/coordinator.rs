@@ -218,6 +218,12 @@ async fn heartbeat(State(fake): Fake, Json(beat): Json<Heartbeat>) -> Json<Heart
         revoked: None,
         applied: 0,
         outdated_descriptions: Vec::new(),
+        last_change: None,
+        awaits_review: false,
+        bandwidth: Default::default(),
+        keys_digest: None,
+        is_standby: false,
+        urls: None,
     })
 }
 

@@ -44,7 +44,7 @@ pub fn tissue(run: u64, attempt: u64, inputs: &[&MaterialId]) -> Order {
         attempt: Generation(attempt),
         pipeline: "tissue".to_owned(),
         inputs: inputs.iter().map(|&id| id.clone()).collect(),
-        parameters: serde_json::json!({}),
+        parameters: serde_json::json!({}).into(),
         particulars: RunDetails::default(),
     }
 }
@@ -130,6 +130,18 @@ async fn create(State(fake): Fake, headers: HeaderMap, Json(request): Json<Creat
         upload_url: (!known).then(|| format!("{node}/v1/uploads/{id}")),
         view: format!("/view/{id}"),
         id,
+        identity: None,
+        arrival: None,
+        parts: Vec::new(),
+        continues: None,
+        completed_by: None,
+        predecessors: Vec::new(),
+        is_moved: false,
+        placed_at: None,
+        attached: Vec::new(),
+        source: None,
+        own_hold: None,
+        deletion: None,
     };
     (StatusCode::CREATED, Json(created)).into_response()
 }

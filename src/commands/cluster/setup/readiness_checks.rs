@@ -9,7 +9,7 @@ use microtome_proto::{
     Code,
     admission::{Admits, CreateAdmissionKey},
     cluster::{AddCoordinator, Coordinator},
-    internal::node_credentials::{IdentityAdditions, Standing},
+    internal::{NodeIdentity, node_credentials::Standing},
     node::{Availability, Lifecycle},
     node_operation::OperationOptions,
     page::PageQuery,
@@ -117,7 +117,7 @@ async fn admit_node(config: &Path, machine: &Machine, invitation: Option<&Invita
     let mut has_new_key = false;
     let mut told = None;
     loop {
-        let identity: IdentityAdditions = client.get(&url).send().await?.json().await?;
+        let identity: NodeIdentity = client.get(&url).send().await?.json().await?;
         if identity.standing == Standing::Registered {
             return Ok(());
         }

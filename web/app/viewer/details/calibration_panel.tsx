@@ -76,11 +76,11 @@ function Surfaces({ pane, slide, found }: Props & { found: SlideCalibration }): 
   );
 }
 
-/** A node of an earlier version gives no fat. */
 function layersOf({ mask, fat }: SlideCalibration): [SurfaceMask, typeof SURFACES][] {
-  const layers: [SurfaceMask, typeof SURFACES][] = [[mask, SURFACES]];
-  if (fat) layers.push([fat, FAT]);
-  return layers;
+  return [
+    [mask, SURFACES],
+    [fat, FAT],
+  ];
 }
 
 /** The picture has the slide's proportions, because the viewer fits only its width. */

@@ -7,10 +7,7 @@ use crate::transfer::{
     replicate::{AT_TARGET, ReplicateOptions, status::counted},
 };
 use anyhow::Context as _;
-use microtome_proto::{
-    Code,
-    standby::{OwnContents, PageOptions, StandBy, StandbyState},
-};
+use microtome_proto::standby::{OwnContents, PageOptions, StandBy, StandbyState};
 use reqwest::Url;
 
 /// The two clusters, and what they said of themselves at the start.
@@ -30,8 +27,8 @@ impl<'a> Pair<'a> {
                 );
             }
         }
-        let at_source = state_of(source).await?;
-        let at_target = state_of(target).await.context(AT_TARGET)?;
+        let at_source = source.client.standby_state().await?;
+        let at_target = target.client.standby_state().await.context(AT_TARGET)?;
         if at_source.cluster == at_target.cluster {
             let message =
                 "the source and the target are one cluster, or were restored from one: check --server and --to";
@@ -80,15 +77,6 @@ impl<'a> Pair<'a> {
             }
         }
         Ok(())
-    }
-}
-
-async fn state_of(cluster: &Context) -> anyhow::Result<StandbyState> {
-    match cluster.client.standby_state().await {
-        Err(error) if error.code() == Some(Code::NotFound) => {
-            Err(Refused("the cluster is too old for --all: upgrade it".to_owned()).into())
-        }
-        state => Ok(state?),
     }
 }
 

@@ -10,18 +10,18 @@ use super::{
 };
 use microtome_proto::{
     case_number::number_key,
-    intake::{BarcodeExample, FullIntakeRule, IntakeSource, NameExample},
+    intake::{BarcodeExample, IntakeRule, IntakeSource, NameExample},
 };
 
 /// Examples that the rule had before stay, so that it can still be changed.
 ///
 /// # Errors
 /// Says what is wrong, and what to give instead.
-pub fn check_new_examples(rule: &FullIntakeRule, before: &FullIntakeRule) -> Result<(), String> {
+pub fn check_new_examples(rule: &IntakeRule, before: &IntakeRule) -> Result<(), String> {
     for example in rule.examples.iter().filter(|example| !before.examples.contains(example)) {
         check_name(&NumberPattern::new(example)?)?;
     }
-    rule.added.barcodes.iter().flatten().try_for_each(check_barcode)?;
+    rule.barcodes.iter().flatten().try_for_each(check_barcode)?;
     let known = misreadings(before);
     match misreadings(rule).into_iter().find(|message| !known.contains(message)) {
         Some(message) => Err(message),
@@ -30,12 +30,12 @@ pub fn check_new_examples(rule: &FullIntakeRule, before: &FullIntakeRule) -> Res
 }
 
 /// Says which of its own examples a rule would not file.
-fn misreadings(rule: &FullIntakeRule) -> Vec<String> {
+fn misreadings(rule: &IntakeRule) -> Vec<String> {
     let reader = NumberReader::new(rule);
     let is_usable =
         |example: &&NameExample| NumberPattern::new(example).is_ok_and(|pattern| check_name(&pattern).is_ok());
     let names = rule.examples.iter().filter(is_usable).map(|it| (IntakeSource::Name, &it.text, &it.accession));
-    let barcodes = rule.added.barcodes.iter().flatten().map(|it| (IntakeSource::Label, &it.text, &it.accession));
+    let barcodes = rule.barcodes.iter().flatten().map(|it| (IntakeSource::Label, &it.text, &it.accession));
     let mut messages = Vec::new();
     for (source, text, accession) in names.chain(barcodes) {
         let readings = reader.read(source, stem(text));

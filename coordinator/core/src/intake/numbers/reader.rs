@@ -7,7 +7,7 @@ use super::{
 };
 use microtome_proto::{
     case_number::number_key,
-    intake::{BarcodeExample, FullIntakeRule, IntakeSource, NameExample, NumberReading, NumberSource},
+    intake::{BarcodeExample, IntakeRule, IntakeSource, NameExample, NumberReading, NumberSource},
 };
 use std::ops::Range;
 
@@ -35,12 +35,12 @@ pub struct Reading {
 
 impl Reading {
     pub(crate) const fn new(source: IntakeSource, accession: String, fit: Fit) -> Self {
-        // Released clients know only these four.
+        // The API names only the medium of a source.
         let kind = match source {
             IntakeSource::Name | IntakeSource::Folder => NumberSource::Name,
             IntakeSource::Label => NumberSource::Label,
             IntakeSource::Metadata => NumberSource::Metadata,
-            _ => NumberSource::Dicom,
+            IntakeSource::Accession | IntakeSource::Container | IntakeSource::Patient => NumberSource::Dicom,
         };
         let number = NumberReading { source: kind, accession, part: None, block: None, stain: None };
         Self { number, source, fit, span: 0..0, barcode: None }
@@ -64,8 +64,8 @@ pub(super) fn number_of(barcode: &BarcodeExample) -> NameExample {
 }
 
 impl NumberReader {
-    pub fn new(rule: &FullIntakeRule) -> Self {
-        let barcodes = rule.added.barcodes.iter().flatten();
+    pub fn new(rule: &IntakeRule) -> Self {
+        let barcodes = rule.barcodes.iter().flatten();
         let mut examples = rule.examples.clone();
         if examples.is_empty() {
             examples.extend(barcodes.clone().map(number_of));

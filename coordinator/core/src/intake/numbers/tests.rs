@@ -1,9 +1,9 @@
 use super::{Fit, NumberReader, check_new_examples};
-use microtome_proto::intake::{FullIntakeRule, IntakeSource};
+use microtome_proto::intake::{IntakeRule, IntakeSource};
 use serde_json::{from_value, json};
 
 /// Brackets mark the number of an example. A barcode has its number after `=`.
-fn rule(examples: &str) -> FullIntakeRule {
+fn rule(examples: &str) -> IntakeRule {
     let mut names = Vec::new();
     let mut barcodes = Vec::new();
     for example in examples.split(", ") {
@@ -21,7 +21,7 @@ fn rule(examples: &str) -> FullIntakeRule {
 /// A question mark follows each number that is not sure.
 fn check(source: IntakeSource, examples: &str, expected: &[(&str, &str)]) {
     let rule = rule(examples);
-    check_new_examples(&rule, &FullIntakeRule::default()).unwrap();
+    check_new_examples(&rule, &IntakeRule::default()).unwrap();
     for (text, numbers) in expected {
         let readings = NumberReader::new(&rule).read(source, text).into_iter();
         let found: Vec<_> =
@@ -138,7 +138,7 @@ fn an_ambiguous_example_is_refused_with_two_names() {
         ("[20261201].svs", "after its date"),
         ("[S26-0123]4", "only a part"),
     ] {
-        let message = check_new_examples(&rule(examples), &FullIntakeRule::default()).unwrap_err();
+        let message = check_new_examples(&rule(examples), &IntakeRule::default()).unwrap_err();
         assert!(message.contains(names), "{message}");
     }
 }

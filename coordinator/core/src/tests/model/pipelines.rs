@@ -99,8 +99,7 @@ impl Model {
                     batch: CreateBatch {
                         space: Some(format!("space {}", c % 2)),
                         ..CreateBatch::of("tissue", vec![material])
-                    }
-                    .with_filter(None),
+                    },
                     overlap: [Overlap::Skip, Overlap::Queue, Overlap::Replace][usize::from(b % 3)],
                     missed: Missed::Skip,
                 }),

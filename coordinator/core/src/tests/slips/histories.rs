@@ -73,7 +73,7 @@ impl Lab {
                 self.world.apply(Command::Space(SpaceCommand::RemoveFile { space, key, material: file }));
             }
             (2, _) => {
-                let number = self.world.snapshot().case(&case).unwrap().unwrap().base.name;
+                let number = self.world.snapshot().case(&case).unwrap().unwrap().name;
                 self.world.apply(delete_case(&case));
                 self.world.apply(create_case(&self.team, &number, ""));
             }

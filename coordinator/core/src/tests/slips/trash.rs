@@ -57,7 +57,7 @@ fn a_case_returns_with_its_slides_and_notes_but_not_with_what_was_deleted_before
     let [earlier, slide] = [(); 2].map(|()| lab.upload_to_case());
     let topic = Topic::Case(lab.case.clone());
     lab.add_note(topic.clone());
-    let number = lab.world.snapshot().case(&lab.case).unwrap().unwrap().base.name;
+    let number = lab.world.snapshot().case(&lab.case).unwrap().unwrap().name;
     lab.world.accept(delete(&earlier));
     lab.world.accept(delete_case(&lab.case));
     lab.wait(DAY_MS);
@@ -145,7 +145,7 @@ fn the_oldest_deleted_files_give_way_to_a_repair() {
 fn the_audit_log_names_a_case_that_is_purged() {
     let mut lab = Lab::new();
     let materials = vec![lab.upload_to_case()];
-    let number = lab.world.snapshot().case(&lab.case).unwrap().unwrap().base.name;
+    let number = lab.world.snapshot().case(&lab.case).unwrap().unwrap().name;
     lab.world.accept(delete_case(&lab.case));
     lab.wait(0);
     lab.world.accept(Command::Deletion(DeletionCommand::Purge { case: Some(lab.case.clone()), materials }));

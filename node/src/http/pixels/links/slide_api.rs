@@ -34,8 +34,8 @@ pub(super) async fn respond(context: LinkRequest<'_>, rest: &str) -> Result<Resp
     match rest.split_once('/').unwrap_or((rest, "")) {
         ("slide", "") => {
             let Query(params) = Query::from_request_parts(parts, &()).await?;
-            let mut description = info::describe(node, id, &selection, params).await?;
-            description.base = describe(context, description.base, &selection);
+            let description = info::describe(node, id, &selection, params).await?;
+            let description = describe(context, description, &selection);
             Ok(([(header::CACHE_CONTROL, "no-store")], Json(description)).into_response())
         }
         ("icc", "") => info::profile(node, id, &selection, headers).await,
