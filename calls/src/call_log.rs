@@ -3,7 +3,10 @@
 //! A real call that fails only makes a server suspect. A test call then decides, on a new connection, because a firewall
 //! often spares those that are open.
 
-use crate::{diagnose, names::Resolver};
+use crate::{
+    clients::{self, Caller},
+    diagnose,
+};
 use microtome_proto::{
     internal::{
         NodeIdentity,
@@ -44,13 +47,9 @@ const IDENTITY_LEN_MAX: usize = 4 << 10;
 pub fn test_caller(mut tls: rustls::ClientConfig) -> reqwest::Result<reqwest::Client> {
     tls.resumption = rustls::client::Resumption::disabled();
     let padding = HeaderValue::from_bytes(PADDING).map(|value| (HeaderName::from_static("microtome-padding"), value));
-    reqwest::Client::builder()
+    clients::inside(Caller::Server)
         .default_headers(HeaderMap::from_iter(padding))
         .tls_backend_preconfigured(tls)
-        .dns_resolver(Resolver)
-        .http1_only()
-        .no_proxy()
-        .redirect(reqwest::redirect::Policy::none())
         .pool_max_idle_per_host(0)
         .build()
 }

@@ -3,7 +3,7 @@
 use crate::names::{self, LookupFailed};
 use microtome_proto::internal::calls::CallFailure;
 use rustls::CertificateError;
-use std::{error::Error, io};
+use std::{error::Error, io, iter};
 
 /// Says why a request got no response.
 pub fn diagnose(error: &reqwest::Error) -> CallFailure {
@@ -26,6 +26,11 @@ pub fn diagnose(error: &reqwest::Error) -> CallFailure {
         return CallFailure::NoAnswer;
     }
     CallFailure::WrongAnswer("the connection ends without a valid response".to_owned())
+}
+
+/// Returns the innermost error, such as "connection refused". The outer ones only say that the request has failed.
+pub fn root_cause<'a>(error: &'a (dyn Error + 'static)) -> &'a (dyn Error + 'static) {
+    iter::successors(Some(error), |&error| error.source()).last().unwrap_or(error)
 }
 
 fn recognise(cause: &(dyn Error + 'static)) -> Option<CallFailure> {

@@ -2,18 +2,23 @@
 
 use crate::{
     ClientError, TlsConfig,
+    error::cause,
     saved_clusters::{self, SavedCluster},
     server_addresses::{self, ServerList},
     tls,
     ways::Ways,
 };
-use microtome_calls::{CallLog, diagnose, end_forgotten_connections, names::Resolver};
+use microtome_calls::{
+    CallLog,
+    clients::{self, Caller},
+    diagnose, end_forgotten_connections, proxies,
+};
 use microtome_proto::{
     internal::{calls::CallFailure, relay},
     proxy,
 };
 use reqwest::{
-    Url,
+    Response, Url,
     header::{HeaderMap, HeaderName, HeaderValue},
 };
 use std::{
@@ -52,6 +57,7 @@ pub(crate) struct ClientShared {
     pub(crate) servers: ServerList,
     pub(crate) token: TokenSource,
     http: Result<reqwest::Client, String>,
+    caller: Caller,
     /// Whether every request uses TLS.
     requires_tls: bool,
     /// `None` on a server, which reaches the others directly.
@@ -86,22 +92,21 @@ impl Client {
                 *server = format!("https://{}", server.trim());
             }
         }
+        let caller = tls.caller;
         let (config, always, is_server) = tls.into_parts();
         let servers = ServerList::new(servers);
         let urls = servers.in_order();
         let requires_tls = always || (!urls.is_empty() && urls.iter().all(|server| server.starts_with("https://")));
-        let http = config.clone().and_then(|config| {
-            let builder = http_builder(config, is_server);
+        let http = config.and_then(|config| {
+            let builder = http_builder(config, caller, is_server);
             // A server sends only small requests to the coordinators.
             http_client(if is_server { end_forgotten_connections(builder) } else { builder })
         });
         let ways = match &http {
-            Ok(direct) if !is_server => {
-                Some(Ways::new(direct.clone(), || http_builder(config.ok()?, false).build().ok()))
-            }
+            Ok(http) if !is_server => Some(Ways::new(http.clone())),
             _ => None,
         };
-        let shared = ClientShared { servers, token, http, requires_tls, ways, memory: None };
+        let shared = ClientShared { servers, token, http, caller, requires_tls, ways, memory: None };
         Self {
             shared: Arc::new(shared),
             deadline: DEADLINE,
@@ -169,12 +174,38 @@ impl Client {
         }
     }
 
-    /// Returns why this computer cannot call a server directly, if so. Sends no token.
+    /// Returns why this computer cannot call a server without the relay, if so. Sends no token.
     #[doc(hidden)]
     pub async fn try_direct_call(&self, server: &str) -> Option<CallFailure> {
         let url = self.address(&format!("{server}/healthz")).ok()?;
-        let request = self.shared.http.as_ref().ok()?.get(url).timeout(CONNECT_TIMEOUT);
-        request.send().await.err().map(|error| diagnose(&error))
+        let request = self.shared.http.as_ref().ok()?.get(url.clone()).timeout(CONNECT_TIMEOUT);
+        let failure = match request.send().await {
+            Ok(response) => return self.answer_of_proxy(&response).map(CallFailure::WrongAnswer),
+            Err(error) => diagnose(&error),
+        };
+        let note = self.proxy_note(&url);
+        Some(if note.is_empty() { failure } else { CallFailure::WrongAnswer(format!("{failure}{note}")) })
+    }
+
+    /// Returns what the cause of a failed request ends with. It is empty unless the request has taken a proxy.
+    pub(crate) fn proxy_note(&self, url: &Url) -> String {
+        match self.shared.caller {
+            Caller::Server => String::new(),
+            Caller::User => proxies::note(url),
+        }
+    }
+
+    /// Says why a request has got no response, with the proxy that it has taken.
+    pub(crate) fn failure_cause(&self, error: &reqwest::Error) -> String {
+        format!("{}{}", cause(error), error.url().map(|url| self.proxy_note(url)).unwrap_or_default())
+    }
+
+    /// Describes a response that the environment's proxy has given instead of the server.
+    pub(crate) fn answer_of_proxy(&self, response: &Response) -> Option<String> {
+        match self.shared.caller {
+            Caller::Server => None,
+            Caller::User => proxies::own_answer(response.url(), response.status(), response.headers()),
+        }
     }
 
     pub(crate) fn is_listed(&self, url: &Url) -> bool {
@@ -253,7 +284,10 @@ impl Client {
     #[must_use]
     pub fn with_nodes_apart(&self, tls: rustls::ClientConfig) -> Self {
         Self {
-            to_nodes: Some(ToNodes { http: http_client(http_builder(tls, true)), token: Arc::new(|| None) }),
+            to_nodes: Some(ToNodes {
+                http: http_client(http_builder(tls, Caller::Server, true)),
+                token: Arc::new(|| None),
+            }),
             ..self.clone()
         }
     }
@@ -282,7 +316,6 @@ impl Client {
             servers: self.servers().join(", "),
             cause: format!("cannot create an HTTP client: {cause}"),
         })?;
-        let http = self.shared.ways.as_ref().map_or(http, |ways| ways.http_for(&url));
         let mut request = http.request(method, url);
         if self.shared.memory.as_ref().is_some_and(|memory| !memory.coordinators.is_completed()) {
             request = request.header(relay::COORDINATORS, "?");
@@ -301,20 +334,15 @@ impl fmt::Debug for Client {
 }
 
 fn http_client(builder: reqwest::ClientBuilder) -> Result<reqwest::Client, String> {
-    builder.no_proxy().build().map_err(|error| error.to_string())
+    builder.build().map_err(|error| error.to_string())
 }
 
-/// Disables redirects, because [`crate::transport`] follows them and keeps the token.
-fn http_builder(tls: rustls::ClientConfig, is_server: bool) -> reqwest::ClientBuilder {
+fn http_builder(tls: rustls::ClientConfig, caller: Caller, is_server: bool) -> reqwest::ClientBuilder {
     let addresses = HeaderValue::from_static(if is_server { proxy::INTERNAL } else { relay::DIRECT });
-    reqwest::Client::builder()
+    clients::inside(caller)
         .tls_backend_preconfigured(tls)
-        .dns_resolver(Resolver)
-        .http1_only()
-        .redirect(reqwest::redirect::Policy::none())
         .connect_timeout(CONNECT_TIMEOUT)
         .pool_idle_timeout(IDLE_TIMEOUT)
         .tcp_keepalive(Duration::from_secs(15))
         .default_headers(HeaderMap::from_iter([(HeaderName::from_static(proxy::ADDRESSES), addresses)]))
-        .user_agent(concat!("microtome/", env!("CARGO_PKG_VERSION")))
 }

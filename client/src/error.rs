@@ -1,7 +1,7 @@
 //! Client errors. Each message names the server or file and suggests a remedy.
 
 use crate::{server_addresses::port_hint, upload_source::WrongHash};
-use microtome_calls::diagnose;
+use microtome_calls::{diagnose, proxies::NOTE_START, root_cause};
 use microtome_proto::{Code, Problem, internal::calls::CallFailure};
 use std::{io, path::Path};
 
@@ -12,10 +12,7 @@ pub enum ClientError {
     #[error("{}: {} ({}). {}", .0.title, .0.detail.trim_end_matches('.'), .0.code, .0.way_out)]
     Problem(Problem),
     /// No server responded before the deadline.
-    #[error(
-        "no response from {servers}: {cause}{}. {}, or specify a running one with --server or MICROTOME_SERVER",
-        port_hint(.servers), reach_remedy(.cause)
-    )]
+    #[error("no response from {servers}: {}", with_advice(.cause, &reach_advice(.servers, .cause)))]
     Unreachable {
         /// The addresses that were tried.
         servers: String,
@@ -30,7 +27,7 @@ pub enum ClientError {
     Address(String),
     /// A server's certificate could not be verified.
     #[error(
-        "the certificate of {server} is not trusted: {cause}. {}", trust_remedy(.cause)
+        "the certificate of {server} is not trusted: {}", with_advice(.cause, &format!(". {}", trust_remedy(.cause)))
     )]
     Untrusted {
         /// The server.
@@ -53,7 +50,10 @@ pub enum ClientError {
         url: String,
     },
     /// The upload made no progress within the time limit.
-    #[error("the upload to {url} stopped at byte {offset}: {cause}. Fix the cause and repeat the command to resume")]
+    #[error(
+        "the upload to {url} stopped at byte {offset}: {}",
+        with_advice(.cause, ". Fix the cause and repeat the command to resume")
+    )]
     UploadStopped {
         /// The upload's address.
         url: String,
@@ -96,8 +96,8 @@ pub enum ClientError {
     },
     /// A server sent a response that this version does not understand.
     #[error(
-        "unexpected response from {server}: {what}. Check the address, and that client and server have the same \
-         version"
+        "unexpected response from {server}: {}",
+        with_advice(.what, ". Check the address, and that client and server have the same version")
     )]
     Protocol {
         /// The server.
@@ -136,6 +136,21 @@ impl From<ClientError> for Problem {
     }
 }
 
+/// A note about a proxy stays at the end, so that its line can be copied.
+fn with_advice(cause: &str, advice: &str) -> String {
+    let (what, note) = cause.split_at(cause.find(NOTE_START).unwrap_or(cause.len()));
+    format!("{what}{advice}{note}")
+}
+
+fn reach_advice(servers: &str, cause: &str) -> String {
+    // The usual remedies would be about the wrong machine.
+    if cause.contains(NOTE_START) {
+        return port_hint(servers);
+    }
+    let remedy = reach_remedy(cause);
+    format!("{}. {remedy}, or specify a running one with --server or MICROTOME_SERVER", port_hint(servers))
+}
+
 fn reach_remedy(cause: &str) -> &'static str {
     if cause.contains("lookup") {
         "Check the name, and this computer's name servers"
@@ -156,22 +171,13 @@ fn trust_remedy(cause: &str) -> &'static str {
     }
 }
 
-/// Returns the innermost cause. The outer errors only say that the request failed.
-pub(crate) fn innermost(error: &reqwest::Error) -> &(dyn std::error::Error + 'static) {
-    let mut inner: &(dyn std::error::Error + 'static) = error;
-    while let Some(next) = inner.source() {
-        inner = next;
-    }
-    inner
-}
-
 /// The system trust store is empty.
 #[derive(Debug, thiserror::Error)]
 #[error("this machine has no CA certificates")]
 pub(crate) struct NoAuthorities;
 
-/// Returns a TLS error if the request failed because of TLS.
-pub(crate) fn tls_error(server: &str, error: &reqwest::Error) -> Option<ClientError> {
+/// Returns a TLS error if the request failed because of TLS. Its cause ends with `proxy_note`.
+pub(crate) fn tls_error(server: &str, error: &reqwest::Error, proxy_note: &str) -> Option<ClientError> {
     let mut next: Option<&(dyn std::error::Error + 'static)> = Some(error);
     while let Some(inner) = next {
         // `io::Error::source` skips the wrapped error.
@@ -181,10 +187,14 @@ pub(crate) fn tls_error(server: &str, error: &reqwest::Error) -> Option<ClientEr
         }
         match inner.downcast_ref::<rustls::Error>() {
             Some(rustls::Error::InvalidCertificate(reason)) => {
-                return Some(ClientError::Untrusted { server: server.to_owned(), cause: reason.to_string() });
+                return Some(ClientError::Untrusted {
+                    server: server.to_owned(),
+                    cause: format!("{reason}{proxy_note}"),
+                });
             }
             Some(rustls::Error::InvalidMessage(_)) => {
-                let cause = "the server does not use TLS (use http:// for an unencrypted connection)".to_owned();
+                let cause =
+                    format!("the server does not use TLS (use http:// for an unencrypted connection){proxy_note}");
                 return Some(ClientError::Unreachable { servers: server.to_owned(), cause });
             }
             _ => next = inner.source(),
@@ -198,12 +208,32 @@ pub(crate) fn cause(error: &reqwest::Error) -> String {
     if diagnose(error) == CallFailure::Lookup {
         return CallFailure::Lookup.to_string();
     }
-    if error.is_timeout() { "timed out".to_owned() } else { innermost(error).to_string() }
+    if error.is_timeout() {
+        return "timed out".to_owned();
+    }
+    let cause = root_cause(error).to_string();
+    // hyper keeps the type of this error, and the proxy's status, to itself.
+    if cause.starts_with("tunnel error") {
+        return format!(
+            "the proxy refuses ({cause}). Check its user and password, and that it allows CONNECT to this port"
+        );
+    }
+    cause
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_failure_behind_a_proxy_ends_with_the_line_to_set() {
+        let note = format!("{NOTE_START}http://proxy:3128. If lab is in your own network, set NO_PROXY=lab");
+        let cause = format!("timed out{note}");
+        let unreachable = ClientError::Unreachable { servers: "https://lab:7400".to_owned(), cause: cause.clone() };
+        assert_eq!(unreachable.to_string(), format!("no response from https://lab:7400: timed out{note}"));
+        let stopped = ClientError::UploadStopped { url: String::new(), offset: 0, cause };
+        assert!(stopped.to_string().ends_with(&format!("repeat the command to resume{note}")), "{stopped}");
+    }
 
     #[test]
     fn a_problem_is_formatted_with_its_remedy() {

@@ -1,9 +1,10 @@
 //! Recognises error responses from a reverse proxy and names the proxy setting that fixes them.
 
+use microtome_calls::redirects::is_from_cluster;
 use microtome_proto::{Code, Problem};
 use reqwest::{
     StatusCode,
-    header::{ACCESS_CONTROL_EXPOSE_HEADERS, CONTENT_DISPOSITION, CONTENT_TYPE, HeaderMap, LOCATION, SERVER},
+    header::{CONTENT_DISPOSITION, CONTENT_TYPE, HeaderMap, LOCATION, SERVER},
 };
 
 /// Maximum number of characters quoted from the `Server` header.
@@ -41,8 +42,8 @@ pub(crate) fn to_problem(server: &str, status: StatusCode, headers: &HeaderMap, 
 /// Describes a sign-on page, or a redirect to one. Its status must not be taken for the cluster's.
 pub(crate) fn foreign_answer(status: StatusCode, headers: &HeaderMap) -> Option<String> {
     let text = |name| headers.get(name).and_then(|value| value.to_str().ok()).unwrap_or_default().to_ascii_lowercase();
-    // Every response of the cluster has it, also a stored HTML file.
-    if text(ACCESS_CONTROL_EXPOSE_HEADERS).contains("microtome") {
+    // It may be a stored HTML file.
+    if is_from_cluster(headers) {
         return None;
     }
     if matches!(status.as_u16(), 301..=303) {

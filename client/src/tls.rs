@@ -1,6 +1,7 @@
 //! TLS settings: the trusted certificate authorities, and whether TLS is required.
 
 use crate::{ClientError, error};
+use microtome_calls::clients::Caller;
 use rustls::{
     CertificateError, ClientConfig, DigitallySignedStruct, Error, OtherError, RootCertStore, SignatureScheme,
     client::{
@@ -27,6 +28,8 @@ pub struct TlsConfig {
     always: bool,
     /// Whether the caller is a server of the cluster, which is given internal addresses.
     is_server: bool,
+    /// Decides whether requests take the environment's proxy.
+    pub(crate) caller: Caller,
     /// Whether the user has named an authority, and so expects TLS at an address without a scheme.
     pub(crate) has_authority: bool,
 }
@@ -75,7 +78,14 @@ impl TlsConfig {
 
     /// Settings for requests between servers. With `always`, TLS is used even for `http://` URLs.
     pub fn of_server(config: ClientConfig, always: bool) -> Self {
-        Self { config: Ok(config), always, is_server: true, has_authority: false }
+        Self { config: Ok(config), always, is_server: true, caller: Caller::Server, has_authority: false }
+    }
+
+    /// For a command that calls the server that it runs: requests take no proxy.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn beside_server(self) -> Self {
+        Self { caller: Caller::Server, ..self }
     }
 
     fn with_verifier(verifier: Arc<dyn ServerCertVerifier>) -> Self {
@@ -83,7 +93,7 @@ impl TlsConfig {
         let config = config.map_err(|error| error.to_string());
         let config =
             config.map(|config| config.dangerous().with_custom_certificate_verifier(verifier).with_no_client_auth());
-        Self { config, always: false, is_server: false, has_authority: false }
+        Self { config, always: false, is_server: false, caller: Caller::User, has_authority: false }
     }
 
     pub(crate) fn into_parts(self) -> (Result<ClientConfig, String>, bool, bool) {

@@ -4,14 +4,13 @@
 
 use crate::{
     ByteStream, Client, ClientError,
-    backoff::Backoff,
-    error::{cause, innermost, tls_error},
+    error::{cause, tls_error},
     file_body::FileBody,
-    proxy_errors,
+    proxy_errors, tls,
 };
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
-use microtome_calls::{diagnose, names::LookupFailed};
+use microtome_calls::{diagnose, names::LookupFailed, redirects::stays_in_cluster, retry_delay, root_cause};
 use microtome_proto::{
     Code, Problem,
     internal::calls::CallFailure,
@@ -33,6 +32,8 @@ use std::{
 const REDIRECTS_MAX: usize = 5;
 /// Time limit for receiving the response headers in one attempt.
 const HEADER_TIMEOUT: Duration = Duration::from_secs(15);
+const RETRY_DELAY_MIN: Duration = Duration::from_millis(100);
+const RETRY_DELAY_MAX: Duration = Duration::from_secs(3);
 /// Upper limit for a retry delay requested by a server.
 const RETRY_AFTER_MAX: Duration = Duration::from_secs(10);
 /// Maximum size of a buffered response, in bytes.
@@ -78,7 +79,8 @@ impl CallResponse {
 struct FailedAttempt {
     error: ClientError,
     retryable: bool,
-    /// The name has no address, the connection was refused or the TLS handshake failed, so the request was never sent.
+    /// The name has no address, the server or the proxy has refused, or the TLS handshake failed, so the request never
+    /// arrived.
     refused: bool,
     /// Retry delay requested by the server.
     wait: Duration,
@@ -173,6 +175,11 @@ pub(crate) fn segment(value: impl Display) -> String {
     percent_encoded(&value.to_string())
 }
 
+/// Returns the pause before a retry. It is partly random, so that clients do not return in lockstep.
+pub(crate) fn retry_pause(earlier_failures: u32) -> Duration {
+    retry_delay(RETRY_DELAY_MIN, RETRY_DELAY_MAX, earlier_failures).mul_f64(rand::rng().random_range(0.5..1.0))
+}
+
 impl Client {
     /// Sends `call` until it succeeds, fails permanently or reaches the deadline.
     pub(crate) async fn send(&self, call: &Call) -> Result<CallResponse, ClientError> {
@@ -192,7 +199,7 @@ impl Client {
 
     async fn send_unboxed(&self, call: &Call, maybe_applied: &mut u32) -> Result<CallResponse, ClientError> {
         let start = Instant::now();
-        let mut backoff = Backoff::new();
+        let mut failed_rounds = 0;
         let mut internal_failures = 0;
         let mut last: Option<FailedAttempt> = None;
         loop {
@@ -229,7 +236,8 @@ impl Client {
             let Some(last_failure) = last.take() else {
                 return Err(ClientError::Address(String::new()));
             };
-            let wait = backoff.next().max(last_failure.wait);
+            let wait = retry_pause(failed_rounds).max(last_failure.wait);
+            failed_rounds += 1;
             let limit = if all_refused { self.refused_max } else { self.deadline };
             if call.once || start.elapsed() + wait >= limit {
                 return Err(final_error(last_failure.error, &round));
@@ -272,10 +280,8 @@ impl Client {
             url.query_pairs_mut().extend_pairs(&call.query);
         }
         let mut is_redirected = false;
-        let mut may_change_proxy = true;
         for _ in 0..=REDIRECTS_MAX {
             url = self.reachable(url).await;
-            // Servers only redirect within the cluster, so the token is forwarded.
             let mut request = self.request(call.method.clone(), url.clone()).map_err(FailedAttempt::permanent)?;
             request = request.headers(call.headers.clone());
             if let Some(parent) = (self.trace_parent)() {
@@ -297,28 +303,25 @@ impl Client {
             let response = match head {
                 Ok(Ok(response)) => response,
                 Ok(Err(error)) => {
-                    let mut failure = FailedAttempt::connection(&origin, &error, !is_redirected);
-                    if error.is_connect()
-                        && std::mem::take(&mut may_change_proxy)
-                        && self.change_proxy(&url, &mut failure.error).await
-                    {
-                        continue;
-                    }
-                    return Err(failure);
+                    return Err(FailedAttempt::connection(&origin, &error, !is_redirected, &self.proxy_note(&url)));
                 }
                 Err(_) => {
                     return Err(FailedAttempt {
                         hit_deadline: time_left < HEADER_TIMEOUT,
-                        ..FailedAttempt::timed_out(&origin)
+                        ..FailedAttempt::timed_out(&origin, &self.proxy_note(&url))
                     });
                 }
             };
+            if let Some(answer) = self.answer_of_proxy(&response) {
+                self.forget_way(&origin);
+                return Err(FailedAttempt::at_proxy(&origin, response.status(), answer, !is_redirected));
+            }
             if call.at.is_none() {
                 self.note_response(server, if is_redirected { &origin } else { server }, response.headers());
             }
             let status = response.status();
             if let Some(what) = proxy_errors::foreign_answer(status, response.headers()) {
-                return Err(FailedAttempt::permanent(ClientError::protocol(&origin, what)));
+                return Err(FailedAttempt::permanent(ClientError::protocol(&origin, what + &self.proxy_note(&url))));
             }
             if status.is_success() {
                 return read(call, origin, response, time_left).await;
@@ -332,22 +335,6 @@ impl Client {
         let error = ClientError::protocol(server, format!("more than {REDIRECTS_MAX} redirects for {}", call.path));
         Err(FailedAttempt { retryable: true, ..FailedAttempt::permanent(error) })
     }
-}
-
-impl Client {
-    /// Returns whether there is another way to a server of the list. Otherwise adds to `error` why the proxy is none.
-    async fn change_proxy(&self, url: &Url, error: &mut ClientError) -> bool {
-        if let Some(ways) = &self.shared.ways
-            && let ClientError::Unreachable { cause, .. } = error
-            && self.is_listed(url)
-        {
-            match Box::pin(ways.change_proxy(url)).await {
-                Ok(has_changed) => return has_changed,
-                Err(reason) => *cause = format!("{cause} ({reason})"),
-            }
-        }
-        false
-    }
 
     /// Returns the redirect target, or `None` unless the response is a method-preserving redirect.
     pub(crate) fn redirect(&self, from: &Url, response: &Response) -> Option<Result<Url, ClientError>> {
@@ -355,8 +342,23 @@ impl Client {
             return None;
         }
         let location = response.headers().get(reqwest::header::LOCATION)?.to_str().ok()?;
-        let target = from.join(location).map_err(|_| ClientError::Address(location.chars().take(200).collect()));
-        Some(target.and_then(|target| self.address(target.as_str())))
+        Some(self.redirect_target(from, location, response.headers()))
+    }
+
+    /// The target gets the token and the body, so it must be part of the cluster, and no less encrypted.
+    fn redirect_target(&self, from: &Url, location: &str, headers: &HeaderMap) -> Result<Url, ClientError> {
+        let named = from.join(location).map_err(|_| ClientError::Address(location.chars().take(200).collect()))?;
+        let target = self.address(&tls::address(named.as_str(), from.scheme() == "https"))?;
+        if stays_in_cluster(from, &target, headers) || self.is_listed(&target) {
+            return Ok(target);
+        }
+        let what = format!(
+            "a redirect to {}{:.200}, which is not part of the cluster and gets no request{}",
+            origin(&named),
+            named.path(),
+            self.proxy_note(from)
+        );
+        Err(ClientError::protocol(&origin(from), what))
     }
 }
 
@@ -372,7 +374,7 @@ async fn read(
     }
     match tokio::time::timeout(time_left.max(HEADER_TIMEOUT), read_body(&server, response)).await {
         Ok(body) => body.map(|body| CallResponse { server, status, headers, body, stream: None }),
-        Err(_) => Err(FailedAttempt::timed_out(&server)),
+        Err(_) => Err(FailedAttempt::timed_out(&server, "")),
     }
 }
 
@@ -386,7 +388,7 @@ async fn read_body(server: &str, mut response: Response) -> Result<Bytes, Failed
                 return Err(FailedAttempt::permanent(ClientError::protocol(server, message)));
             }
             Ok(None) => return Ok(all.into()),
-            Err(error) => return Err(FailedAttempt::connection(server, &error, false)),
+            Err(error) => return Err(FailedAttempt::connection(server, &error, false, "")),
         }
     }
 }
@@ -397,7 +399,7 @@ async fn read_failure(server: &str, status: StatusCode, mut response: Response) 
     let body = match tokio::time::timeout(HEADER_TIMEOUT, read_body(server, response)).await {
         Ok(Ok(body)) => body,
         Ok(Err(failure)) => return failure,
-        Err(_) => return FailedAttempt::timed_out(server),
+        Err(_) => return FailedAttempt::timed_out(server, ""),
     };
     match parse_problem(status, &headers, &body, server) {
         Some(problem) => FailedAttempt {
@@ -465,13 +467,15 @@ impl FailedAttempt {
         Self { error, retryable: false, refused: false, wait: Duration::ZERO, hit_deadline: false }
     }
 
-    fn connection(server: &str, error: &reqwest::Error, first_hop: bool) -> Self {
-        if let Some(failure) = tls_error(server, error) {
+    fn connection(server: &str, error: &reqwest::Error, first_hop: bool, proxy_note: &str) -> Self {
+        if let Some(failure) = tls_error(server, error, proxy_note) {
             return Self { retryable: true, refused: first_hop, ..Self::permanent(failure) };
         }
-        let refused = innermost(error).is::<LookupFailed>() || diagnose(error) == CallFailure::Refused;
+        let has_proxy_refused = !proxy_note.is_empty() && error.is_connect() && !error.is_timeout();
+        let refused =
+            has_proxy_refused || root_cause(error).is::<LookupFailed>() || diagnose(error) == CallFailure::Refused;
         Self {
-            error: ClientError::Unreachable { servers: server.to_owned(), cause: cause(error) },
+            error: ClientError::Unreachable { servers: server.to_owned(), cause: cause(error) + proxy_note },
             retryable: !error.is_builder(),
             refused: refused && first_hop,
             wait: Duration::ZERO,
@@ -479,15 +483,32 @@ impl FailedAttempt {
         }
     }
 
-    fn timed_out(server: &str) -> Self {
-        let error = ClientError::Unreachable { servers: server.to_owned(), cause: "the request timed out".to_owned() };
+    fn at_proxy(server: &str, status: StatusCode, answer: String, first_hop: bool) -> Self {
+        let may_have_arrived = matches!(status, StatusCode::BAD_GATEWAY | StatusCode::GATEWAY_TIMEOUT);
+        let error = ClientError::Unreachable { servers: server.to_owned(), cause: answer };
+        Self { retryable: true, refused: first_hop && !may_have_arrived, ..Self::permanent(error) }
+    }
+
+    fn timed_out(server: &str, proxy_note: &str) -> Self {
+        let cause = format!("the request timed out{proxy_note}");
+        let error = ClientError::Unreachable { servers: server.to_owned(), cause };
         Self { retryable: true, ..Self::permanent(error) }
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use super::*;
     use crate::generated_requests;
+
+    #[test]
+    fn a_redirect_from_https_stays_encrypted_even_if_another_server_is_not() {
+        let client = Client::new(vec!["https://a.invalid".to_owned(), "http://b.invalid".to_owned()], None);
+        let from = Url::parse("https://a.invalid/v1/me").unwrap();
+        let headers = HeaderMap::from_iter([(HeaderName::from_static("microtome-relay"), "/relay".parse().unwrap())]);
+        let target = client.redirect_target(&from, "http://node.invalid:7500/v1/me", &headers).unwrap();
+        assert_eq!(target.as_str(), "https://node.invalid:7500/v1/me");
+    }
 
     #[test]
     fn a_path_parameter_is_encoded_as_one_segment() {

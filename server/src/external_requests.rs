@@ -6,10 +6,11 @@
 use crate::tls::files::machine_roots;
 use axum::http::{StatusCode, Uri, header};
 use http_body_util::{BodyExt as _, Limited};
+use microtome_calls::{clients, proxies, root_cause};
 use microtome_proto::token::{JWKS_LEN_MAX, KeysAt};
-use reqwest::{Client, redirect::Policy};
+use reqwest::{Client, Url};
 use rustls::{ClientConfig, RootCertStore, crypto::aws_lc_rs};
-use std::{error::Error, iter, net::IpAddr, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 
 /// Fetches a provider's key set.
 pub(crate) async fn get(url: &str, timeout: Duration) -> Result<Vec<u8>, String> {
@@ -74,8 +75,15 @@ async fn send_with_timeout(
     // Keep the query out of errors, because it may contain a secret.
     let url = url.split('?').next().unwrap_or_default();
     match tokio::time::timeout(timeout, send(uri, payload)).await {
-        Ok(response) => response.map_err(|error| format!("{url}: {}", root_cause(&*error))),
-        Err(_) => Err(format!("{url}: no complete response within {} s", timeout.as_secs_f32())),
+        Ok(response) => response.map_err(|error| format!("{url}: {}{}", root_cause(&*error), proxy_note(url))),
+        Err(_) => Err(format!("{url}: no complete response within {} s{}", timeout.as_secs_f32(), proxy_note(url))),
+    }
+}
+
+fn proxy_note(url: &str) -> String {
+    match Url::parse(url) {
+        Ok(url) if url.scheme() == "https" => proxies::note(&url),
+        _ => String::new(),
     }
 }
 
@@ -114,15 +122,9 @@ async fn client(uri: &Uri) -> Result<Client, axum::BoxError> {
         .with_safe_default_protocol_versions()?
         .with_root_certificates(roots)
         .with_no_client_auth();
-    let builder = Client::builder().tls_backend_preconfigured(tls).redirect(Policy::none());
-    // Plain HTTP is for services in the same network, which a proxy for the internet does not reach.
-    let host = uri.host().unwrap_or_default().trim_matches(['[', ']']);
-    let is_local = host == "localhost" || host.parse().is_ok_and(|address: IpAddr| address.is_loopback());
-    let builder = if is_local || uri.scheme_str() == Some("http") { builder.no_proxy() } else { builder };
-    Ok(builder.user_agent(concat!("microtome/", env!("CARGO_PKG_VERSION"))).build()?)
-}
-
-/// Returns the innermost error, such as "connection refused".
-pub fn root_cause<'a>(error: &'a (dyn Error + 'static)) -> &'a dyn Error {
-    iter::successors(Some(error), |&error| error.source()).last().unwrap_or(error)
+    let builder = clients::outside().tls_backend_preconfigured(tls);
+    // Plain HTTP is for services in the same network. A proxy could also answer for them, and its 403 would reject an
+    // upload as the verdict of a check does.
+    let builder = if uri.scheme_str() == Some("http") { builder.no_proxy() } else { builder };
+    Ok(builder.build()?)
 }

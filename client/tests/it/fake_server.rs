@@ -140,9 +140,10 @@ impl FakeRequest {
         self.respond(code.status(), &[], &serde_json::to_vec(&problem).unwrap());
     }
 
+    /// Redirects as a server of the cluster does.
     pub(crate) fn redirect(self, to: &str) {
         let location = format!("{to}{}", self.path);
-        self.respond(307, &[("location", &location)], b"");
+        self.respond(307, &[("location", &location), ("access-control-expose-headers", "microtome-tile")], b"");
     }
 }
 

@@ -83,6 +83,31 @@ async fn a_redirect_keeps_method_body_token_and_key() {
 }
 
 #[tokio::test]
+async fn a_sign_on_server_gets_no_request_even_if_the_redirect_keeps_the_path() {
+    let sign_on = FakeServer::start(respond_with_material);
+    for (status, path) in [(307, "/login?next="), (307, ""), (308, "")] {
+        let target = format!("{}{path}", sign_on.url);
+        let proxy = FakeServer::start(move |mut request| {
+            request.body(usize::MAX);
+            let location = format!("{target}{}", request.path);
+            request.respond(status, &[("location", &location)], b"");
+        });
+        let error = cluster(&[&proxy.url]).create_run(&tissue()).await.unwrap_err().to_string();
+        assert!(error.contains(&sign_on.url) && error.contains("not part of the cluster"), "{error}");
+    }
+    assert!(sign_on.requests().is_empty(), "{:?}", sign_on.requests());
+}
+
+#[tokio::test]
+async fn anything_may_redirect_to_a_server_that_the_user_has_named() {
+    let named = FakeServer::start(respond_with_material);
+    let location = format!("{}/moved", named.url);
+    let balancer = FakeServer::start(move |request| request.respond(307, &[("location", &location)], b""));
+    cluster(&[&balancer.url, &named.url]).material(&id()).await.unwrap();
+    assert_eq!(named.requests(), ["GET /moved"]);
+}
+
+#[tokio::test]
 async fn a_redirect_loop_fails() {
     let fake = FakeServer::start(|request| {
         let here = format!("http://{}", request.header("host"));

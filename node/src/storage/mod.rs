@@ -1,6 +1,7 @@
-//! The data folders: complete and incomplete replicas with their hashes, and free space. It makes no requests.
+//! The data folders: complete and incomplete replicas with their hashes, and free space. It never calls the cluster.
 
 pub(crate) mod blobs;
+mod bucket_http;
 pub(crate) mod data_folders;
 pub(crate) mod disk;
 pub(crate) mod disk_set;

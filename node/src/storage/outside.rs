@@ -1,9 +1,10 @@
 //! Folders and buckets outside the nodes, for archives and sources.
 
+use super::bucket_http::BucketConnector;
 use microtome_client::transfer::import::s3::S3Credentials;
 use microtome_proto::text;
 use object_store::{
-    BackoffConfig, ClientOptions, RetryConfig,
+    BackoffConfig, RetryConfig,
     aws::{AmazonS3, AmazonS3Builder, Checksum},
 };
 use std::{
@@ -13,7 +14,6 @@ use std::{
     time::Duration,
 };
 
-const REQUEST_TIMEOUT: Duration = Duration::from_secs(300);
 /// Retries of one request, which end before the leader stops waiting. Jobs are repeated too.
 const RETRIES: RetryConfig = RetryConfig {
     backoff: BackoffConfig { init_backoff: Duration::from_millis(200), max_backoff: Duration::from_secs(2), base: 3.0 },
@@ -110,7 +110,7 @@ impl S3Bucket {
             .with_secret_access_key(&credentials.secret)
             // Some servers lack `DeleteObjects`, and an archive deletes one object at a time anyway.
             .with_disable_bulk_delete(true)
-            .with_client_options(ClientOptions::new().with_allow_http(true).with_timeout(REQUEST_TIMEOUT))
+            .with_http_connector(BucketConnector)
             .with_retry(RETRIES);
         if self.sends_checksums {
             builder = builder.with_checksum_algorithm(Checksum::SHA256);

@@ -2,6 +2,7 @@
 
 use crate::progress::Progress;
 use anyhow::{Context as _, bail, ensure};
+use microtome_calls::{clients, requests::follow};
 use reqwest::StatusCode;
 use serde_json::Value;
 use std::{collections::BTreeSet, env, fs, io::Write as _, path::Path, time::Duration};
@@ -56,12 +57,12 @@ async fn fetch_file(model: &str, name: &str, to: &Path) -> anyhow::Result<Option
         "it is neither a folder nor a name such as OWNER/MODEL"
     );
     let hub = env::var("HF_ENDPOINT").unwrap_or_else(|_| "https://huggingface.co".to_owned());
-    let client = reqwest::Client::builder().connect_timeout(TIMEOUT).read_timeout(TIMEOUT).build()?;
+    let client = clients::outside().connect_timeout(TIMEOUT).read_timeout(TIMEOUT).build()?;
     let mut request = client.get(format!("{}/{repository}/resolve/{revision}/{name}", hub.trim_end_matches('/')));
     if let Ok(token) = env::var("HF_TOKEN") {
         request = request.bearer_auth(token.trim());
     }
-    let response = request.send().await?;
+    let response = follow(&client, request.build()?).await.with_context(|| format!("cannot read from {hub}"))?;
     let mut response = match response.status() {
         StatusCode::NOT_FOUND => return Ok(None),
         StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN => {

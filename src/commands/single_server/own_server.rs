@@ -3,7 +3,8 @@
 use super::settings::Settings;
 use crate::{commands::cluster::setup::local_url, terminal::note};
 use anyhow::bail;
-use microtome_client::{Client, fetch_all_pages};
+use microtome_calls::clients::{self, Caller};
+use microtome_client::{Client, TlsConfig, fetch_all_pages};
 use microtome_proto::{
     Code,
     source::AttachSource,
@@ -11,6 +12,7 @@ use microtome_proto::{
 };
 use std::{
     net::SocketAddr,
+    sync::Arc,
     time::{Duration, Instant},
 };
 use tokio::time::{sleep, timeout};
@@ -43,7 +45,8 @@ impl OwnServer {
     pub(super) fn client(&self) -> anyhow::Result<Client> {
         let claims = Claims::new("serve", Role::Administrator, now_s(), TOKEN_LIFETIME_S);
         let token = self.signer.as_ref().map(|signer| signer.sign(&claims)).transpose()?;
-        Ok(Client::new(vec![self.url.clone()], token))
+        let tls = TlsConfig::by_machine().beside_server();
+        Ok(Client::encrypted(vec![self.url.clone()], Arc::new(move || token.clone()), tls))
     }
 
     /// Waits until somebody can log in.
@@ -118,7 +121,7 @@ pub(super) async fn wait_for_start(
 }
 
 async fn until_registered(node: SocketAddr) -> reqwest::Result<()> {
-    let client = reqwest::Client::builder().no_proxy().build()?;
+    let client = clients::inside(Caller::Server).tls_certs_only([]).build()?;
     while client.get(format!("http://{node}/readyz")).send().await?.status().is_server_error() {
         sleep(POLL_INTERVAL).await;
     }
@@ -127,7 +130,7 @@ async fn until_registered(node: SocketAddr) -> reqwest::Result<()> {
 
 /// Returns the node's cluster if the coordinator has lost its state. Only the reason for not being ready names it.
 async fn cluster_without_state(coordinator: SocketAddr) -> Option<String> {
-    let client = reqwest::Client::builder().no_proxy().build().ok()?;
+    let client = clients::inside(Caller::Server).tls_certs_only([]).build().ok()?;
     loop {
         let response = client.get(format!("http://{coordinator}/readyz")).send().await.ok()?;
         if !response.status().is_server_error() {

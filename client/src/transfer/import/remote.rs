@@ -2,6 +2,11 @@
 
 use anyhow::Context as _;
 use futures_util::future::BoxFuture;
+use microtome_calls::{
+    clients,
+    requests::{RequestError, follow},
+    retry_delay,
+};
 use reqwest::{
     Client, Request, Response, StatusCode, Url,
     header::{ACCEPT_ENCODING, HeaderMap, HeaderValue, RANGE, RETRY_AFTER},
@@ -10,6 +15,7 @@ use std::{fmt, time::Duration};
 
 /// Maximum number of attempts per request.
 pub(super) const ATTEMPTS_MAX: u32 = 6;
+const RETRY_DELAY_MIN: Duration = Duration::from_millis(500);
 /// Maximum delay between attempts.
 const RETRY_DELAY_MAX: Duration = Duration::from_secs(30);
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(20);
@@ -74,8 +80,8 @@ impl std::error::Error for Refusal {}
 
 /// Builds the HTTP client for external servers.
 pub(super) fn client() -> anyhow::Result<Client> {
-    let client = Client::builder().connect_timeout(CONNECT_TIMEOUT).read_timeout(READ_TIMEOUT);
-    client.user_agent(concat!("microtome/", env!("CARGO_PKG_VERSION"))).build().context("cannot create an HTTP client")
+    let builder = clients::outside().connect_timeout(CONNECT_TIMEOUT).read_timeout(READ_TIMEOUT);
+    builder.build().context("cannot create an HTTP client")
 }
 
 /// A web server that needs no credentials.
@@ -118,7 +124,10 @@ pub(super) async fn get_range(
     range: Option<&str>,
     attempts_max: u32,
 ) -> anyhow::Result<Response> {
-    let (mut attempts, mut renewed) = (0, false);
+    let failed =
+        |error: RequestError| anyhow::Error::new(error).context(format!("cannot read from {}", host_of(Some(url))));
+    let mut attempts = 0;
+    let mut renewed = false;
     loop {
         attempts += 1;
         let mut request = server.client().get(url.clone()).header(ACCEPT_ENCODING, "identity").build()?;
@@ -126,7 +135,7 @@ pub(super) async fn get_range(
             request.headers_mut().insert(RANGE, HeaderValue::try_from(range)?);
         }
         server.sign(&mut request).await?;
-        let (failure, wait) = match server.client().execute(request).await {
+        let (failure, wait) = match follow(server.client(), request).await {
             Ok(response) if response.status().is_success() => return Ok(response),
             Ok(response) if response.status() == StatusCode::UNAUTHORIZED && !renewed => {
                 renewed = true;
@@ -144,20 +153,25 @@ pub(super) async fn get_range(
                 let wait = response.headers().get(RETRY_AFTER).and_then(|value| value.to_str().ok()?.parse().ok());
                 (response_error(response).await, wait.map(Duration::from_secs))
             }
-            Err(error) => (transport_error(error), None),
+            Err(error @ RequestError::Redirect(_)) => return Err(failed(error)),
+            Err(error) => (failed(error), None),
         };
         if attempts == attempts_max {
             return Err(failure);
         }
-        let wait = wait.unwrap_or(Duration::from_millis(250) * 2_u32.pow(attempts)).min(RETRY_DELAY_MAX);
-        tokio::time::sleep(wait).await;
+        let wait = wait.unwrap_or_else(|| retry_delay(RETRY_DELAY_MIN, RETRY_DELAY_MAX, attempts - 1));
+        tokio::time::sleep(wait.min(RETRY_DELAY_MAX)).await;
     }
 }
 
 /// Strips the URL from an error, because its query may contain a secret.
 pub(super) fn transport_error(error: reqwest::Error) -> anyhow::Error {
-    let host = error.url().and_then(Url::host_str).unwrap_or("the server").to_owned();
+    let host = host_of(error.url()).to_owned();
     anyhow::Error::new(error.without_url()).context(format!("cannot read from {host}"))
+}
+
+fn host_of(url: Option<&Url>) -> &str {
+    url.and_then(Url::host_str).unwrap_or("the server")
 }
 
 /// Converts an error response, including the code and message of an S3 error document.

@@ -270,7 +270,6 @@ impl Source for SpooledSource {
 #[cfg(test)]
 mod tests {
     use super::{super::remote::WebServer, *};
-    use reqwest::Client;
     use std::{
         io::{BufRead as _, BufReader},
         net::{Ipv4Addr, TcpListener},
@@ -293,7 +292,7 @@ mod tests {
                 stream.write_all(response.as_bytes()).unwrap();
             }
         });
-        let server = WebServer(Client::builder().no_proxy().build().unwrap());
+        let server = WebServer::new().unwrap();
         let source = RemoteFile::new(Arc::new(server), url, None).open().await.unwrap().source;
         let task = tokio::task::spawn_blocking(move || {
             let (mut all, mut buf) = (Vec::new(), [0; 8]);

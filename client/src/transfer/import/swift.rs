@@ -8,8 +8,9 @@ use super::{
 use crate::transfer::failure::WrongUsage;
 use anyhow::{Context as _, bail};
 use futures_util::{Stream, future::BoxFuture, stream};
+use microtome_calls::requests::follow;
 use reqwest::{
-    Client, Request, Url,
+    Client, Request, RequestBuilder, Response, Url,
     header::{HeaderMap, HeaderValue},
 };
 use serde::Deserialize;
@@ -92,9 +93,8 @@ async fn log_in(client: &Client) -> anyhow::Result<Option<SwiftLogin>> {
         return Ok(Some(SwiftLogin { token, storage: None }));
     }
     if let (Some(auth), Some(user), Some(key)) = (variable("ST_AUTH"), variable("ST_USER"), variable("ST_KEY")) {
-        let result = client.get(&auth).header("x-auth-user", user).header("x-auth-key", key).send().await;
-        let response =
-            result.map_err(reqwest::Error::without_url).with_context(|| format!("cannot log in at {auth}"))?;
+        let request = client.get(&auth).header("x-auth-user", user).header("x-auth-key", key);
+        let response = send(client, request).await.with_context(|| format!("cannot log in at {auth}"))?;
         let header = |name: &str| response.headers().get(name)?.to_str().ok().map(str::to_owned);
         let Some(token) = header("x-auth-token") else {
             bail!("cannot log in at {auth}: the server returned {} (check ST_USER and ST_KEY)", response.status());
@@ -104,8 +104,8 @@ async fn log_in(client: &Client) -> anyhow::Result<Option<SwiftLogin>> {
     let Some(auth) = variable("OS_AUTH_URL") else { return Ok(None) };
     let base = auth.trim_end_matches('/');
     let url = if base.ends_with("/v3") { format!("{base}/auth/tokens") } else { format!("{base}/v3/auth/tokens") };
-    let result = client.post(&url).json(&keystone_request()?).send().await;
-    let response = result.map_err(reqwest::Error::without_url).with_context(|| format!("cannot log in at {url}"))?;
+    let request = client.post(&url).json(&keystone_request()?);
+    let response = send(client, request).await.with_context(|| format!("cannot log in at {url}"))?;
     let status = response.status();
     let token = response.headers().get("x-subject-token").and_then(|token| token.to_str().ok()).map(str::to_owned);
     let body: Value = response.json().await.unwrap_or_default();
@@ -114,6 +114,10 @@ async fn log_in(client: &Client) -> anyhow::Result<Option<SwiftLogin>> {
         bail!("cannot log in at {url}: the server returned {status} {reason}");
     };
     Ok(Some(SwiftLogin { token, storage: object_store(&body, variable("OS_REGION_NAME").as_deref()) }))
+}
+
+async fn send(client: &Client, request: RequestBuilder) -> anyhow::Result<Response> {
+    Ok(follow(client, request.build().map_err(reqwest::Error::without_url)?).await?)
 }
 
 /// Builds a Keystone authentication request from the standard OpenStack variables.

@@ -16,13 +16,15 @@ use crate::{
         notifications::{NotificationRecord, NotificationSubject},
     },
 };
+use microtome_calls::{clients, requests, retry_delay, root_cause};
 use microtome_proto::{Timestamp, internal::timer::Timer, token::Secret};
-use microtome_server::external_requests::root_cause;
 use reqwest::{Response, StatusCode, Url, header::RETRY_AFTER};
 use std::{collections::BTreeMap, fmt::Display, sync::Arc, time::Duration};
 use tokio::time::timeout;
 
 const BODY_WAIT: Duration = Duration::from_secs(1);
+/// Ends before the whole delivery does, so that the failure can name a proxy that does not answer.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(15);
 const WEBHOOK_TIMEOUT: Duration = Duration::from_secs(20);
 /// A mail server may take minutes for each reply, and ten minutes after the last byte (RFC 5321, 4.5.3.2).
 pub(super) const MAIL_TIMEOUT: Duration = Duration::from_secs(15 * 60);
@@ -30,7 +32,7 @@ pub(super) const MAIL_TIMEOUT: Duration = Duration::from_secs(15 * 60);
 pub(super) const TRIES_MAX: u32 = 30;
 /// The delay after the first failure. It doubles with each further one.
 const BACKOFF: Timer = Timer::from_secs(15).in_tests_of("messages", 1);
-const BACKOFF_MAX_MS: u64 = 3_600_000;
+const BACKOFF_MAX: Duration = Duration::from_secs(3_600);
 /// The longest `Retry-After` that is obeyed.
 pub(super) const PAUSE_MAX_MS: u64 = 86_400_000;
 
@@ -56,7 +58,7 @@ impl DeliveryError {
 }
 
 pub(super) fn retry_at(tries: u32, error: &DeliveryError) -> Timestamp {
-    let backoff_ms = (BACKOFF.get().as_millis() as u64).saturating_mul(1 << tries.min(20)).min(BACKOFF_MAX_MS);
+    let backoff_ms = retry_delay(BACKOFF.get(), BACKOFF_MAX, tries).as_millis() as u64;
     Timestamp::now().plus_millis(backoff_ms).max(error.failure.retry_at.unwrap_or_default())
 }
 
@@ -73,7 +75,7 @@ pub(crate) struct NotificationSender {
 
 impl NotificationSender {
     pub(crate) fn new(config: &Config, page_url: String) -> Arc<Self> {
-        let http = reqwest::Client::builder().redirect(reqwest::redirect::Policy::none()).build();
+        let http = clients::outside().connect_timeout(CONNECT_TIMEOUT).build();
         Arc::new(Self {
             settings: config.messages.clone(),
             alert_webhooks: config.alerts.webhooks.clone(),
@@ -168,9 +170,10 @@ impl NotificationSender {
             webhook_formats::add_card(&mut body, rendered);
         }
         let http = self.http.as_ref().map_err(DeliveryError::transient)?;
-        let sent = self.webhook_keys.signed_post(http, url, id, body.to_string()).send().await;
+        let request = self.webhook_keys.signed_post(http, url, id, body.to_string()).build();
         // The URL may contain a secret.
-        let response = sent.map_err(|error| DeliveryError::transient(root_cause(&error.without_url())))?;
+        let request = request.map_err(|error| DeliveryError::transient(root_cause(&error.without_url())))?;
+        let response = requests::send(http, request).await.map_err(DeliveryError::transient)?;
         outcome_of(response, is_teams || format == WebhookFormat::Slack).await
     }
 }

@@ -2,14 +2,17 @@
 
 use super::answers::read_line;
 use anyhow::Context as _;
-use microtome_calls::diagnose;
+use microtome_calls::{
+    clients::{self, Caller},
+    diagnose,
+};
 use microtome_client::transfer::failure::{FailureKind, ItemsFailed, Refused, WrongUsage};
 use microtome_coordinator::{
     Tls,
     join::{AUTHORITIES_PATH, JOIN_PATH, JoinGrant, JoinRequest, JoinToken, Wants},
 };
 use microtome_proto::{Code, Problem};
-use reqwest::{ClientBuilder, RequestBuilder, StatusCode, Url, redirect::Policy};
+use reqwest::{ClientBuilder, RequestBuilder, StatusCode, Url};
 use std::{fmt, str::FromStr, time::Duration};
 use tokio::time::{Instant, sleep};
 
@@ -114,7 +117,7 @@ fn printable(text: &str) -> String {
 }
 
 fn client() -> ClientBuilder {
-    reqwest::Client::builder().no_proxy().redirect(Policy::none()).timeout(TIMEOUT)
+    clients::inside(Caller::Server).timeout(TIMEOUT)
 }
 
 impl FromStr for Invitation {
