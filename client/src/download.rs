@@ -1,8 +1,8 @@
 //! Resumable downloads with failover between replicas, verified against the material's hash.
 
 use crate::{
-    ByteStream, Client, ClientError, backoff::Backoff, generated_requests, materials::with_range,
-    partial_download::PartialDownload,
+    ByteStream, Client, ClientError, generated_requests, materials::with_range, partial_download::PartialDownload,
+    transport::retry_pause,
 };
 use bytes::Bytes;
 use microtome_proto::{
@@ -217,7 +217,8 @@ struct ReplicaReader<'a> {
     failures: usize,
     stream: Option<ByteStream>,
     last_progress: Instant,
-    backoff: Backoff,
+    /// Rounds through all sources since the last chunk.
+    failed_rounds: u32,
 }
 
 impl<'a> ReplicaReader<'a> {
@@ -228,8 +229,18 @@ impl<'a> ReplicaReader<'a> {
         replicas: Vec<String>,
         source_index: usize,
     ) -> Self {
-        let (last_progress, backoff) = (Instant::now(), Backoff::new());
-        Self { client, material, range, replicas, source_index, failures: 0, stream: None, last_progress, backoff }
+        let last_progress = Instant::now();
+        Self {
+            client,
+            material,
+            range,
+            replicas,
+            source_index,
+            failures: 0,
+            stream: None,
+            last_progress,
+            failed_rounds: 0,
+        }
     }
 
     /// Returns the next chunk, or `None` when the range is complete.
@@ -241,7 +252,9 @@ impl<'a> ReplicaReader<'a> {
                     let missing = self.range.end - self.range.start;
                     chunk.truncate(usize::try_from(missing).unwrap_or(usize::MAX));
                     self.range.start += chunk.len() as u64;
-                    (self.last_progress, self.backoff, self.failures) = (Instant::now(), Backoff::new(), 0);
+                    self.last_progress = Instant::now();
+                    self.failures = 0;
+                    self.failed_rounds = 0;
                     return Ok(Some(chunk));
                 }
                 Ok(None) => ClientError::protocol("a replica", "fewer bytes than it announced"),
@@ -260,7 +273,8 @@ impl<'a> ReplicaReader<'a> {
                     return Err(failure);
                 }
                 all_permanent = true;
-                tokio::time::sleep(self.backoff.next()).await;
+                tokio::time::sleep(retry_pause(self.failed_rounds)).await;
+                self.failed_rounds += 1;
             }
         }
         Ok(None)

@@ -14,7 +14,6 @@ mod annotations;
 mod archives;
 mod arrivals;
 mod audit;
-mod backoff;
 mod bandwidth_limit;
 mod client;
 mod cluster_administration;

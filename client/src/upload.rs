@@ -2,10 +2,8 @@
 
 use crate::{
     Client, ClientError, Source,
-    backoff::Backoff,
-    error::cause,
     proxy_errors::foreign_answer,
-    transport::{Call, origin, parse_problem},
+    transport::{Call, origin, parse_problem, retry_pause},
     upload_move::{Moving, NODE_IS_AWAY, NodeNews},
     upload_source::{SourceReader, check_unchanged},
 };
@@ -104,9 +102,12 @@ impl Client {
     /// # Errors
     /// Fails if the body ends early, or the node does not store it.
     pub async fn upload_once(&self, url: &str, len: u64, body: reqwest::Body) -> Result<bool, ClientError> {
-        let broken = |error| ClientError::Unreachable { servers: url.to_owned(), cause: cause(&error) };
+        let broken = |error| ClientError::Unreachable { servers: url.to_owned(), cause: self.failure_cause(&error) };
         let target = self.reachable(self.address(url)?).await;
         let response = self.patch_request(target, 0, len)?.body(body).send().await.map_err(broken)?;
+        if let Some(cause) = self.answer_of_proxy(&response) {
+            return Err(ClientError::Unreachable { servers: url.to_owned(), cause });
+        }
         let (status, headers) = (response.status(), response.headers().clone());
         if let Some(what) = foreign_answer(status, &headers) {
             return Err(ClientError::protocol(&origin(response.url()), what));
@@ -199,7 +200,7 @@ impl<'a> Upload<'a> {
     /// # Errors
     /// See [`Client::upload`].
     pub async fn finish(mut self) -> Result<(), ClientError> {
-        let mut backoff = Backoff::new();
+        let mut failures = 0;
         let mut standstill = Duration::ZERO;
         loop {
             let before = (self.durable, self.furthest);
@@ -215,10 +216,11 @@ impl<'a> Upload<'a> {
             };
             let mut is_hopeful = self.durable > before.0 || self.furthest > before.1;
             if is_hopeful {
-                backoff = Backoff::new();
+                failures = 0;
             }
             tracing::debug!(url = self.url, offset = self.durable, cause, "upload interrupted, resuming");
-            tokio::time::sleep(backoff.next()).await;
+            tokio::time::sleep(retry_pause(failures)).await;
+            failures += 1;
             if matches!(self.refresh_status().await, UploadStatus::Complete) {
                 return Ok(());
             }
@@ -364,6 +366,9 @@ impl<'a> Upload<'a> {
             return Err(UploadInterruption::Fatal(error));
         }
         let response = response?;
+        if let Some(answer) = self.client.answer_of_proxy(&response) {
+            return Err(UploadInterruption::RetryLater(answer));
+        }
         if let Some(target) = self.client.redirect(&url, &response) {
             self.url = target?.into();
             return Err(UploadInterruption::RetryNow);
@@ -396,7 +401,9 @@ impl<'a> Upload<'a> {
         let (mut consumed, mut last_progress) = (0, Instant::now());
         loop {
             tokio::select! {
-                answer = &mut response => return answer.map_err(|error| UploadInterruption::RetryLater(cause(&error))),
+                answer = &mut response => {
+                    return answer.map_err(|error| UploadInterruption::RetryLater(self.client.failure_cause(&error)));
+                }
                 _ = tick.tick() => {}
             }
             let now = reader.consumed();

@@ -21,7 +21,7 @@ const MAY_USE: &[(&str, &[&str])] = &[
     ("microtome-pipeline", &["microtome-proto", "microtome-wasm"]),
     ("microtome-calls", &["microtome-proto"]),
     ("microtome-client", &["microtome-calls", "microtome-proto", "microtome-slide"]),
-    ("microtome-server", &["microtome-proto"]),
+    ("microtome-server", &["microtome-calls", "microtome-proto"]),
     ("microtome-core", &["microtome-annotation", "microtome-proto"]),
     (
         "microtome-coordinator",
@@ -246,6 +246,32 @@ fn compares_protocol_with_number(code: &str) -> bool {
         let operand = rest.trim_start_matches(['<', '>', '=', '!']);
         operand.len() < rest.len() && operand.trim_start().starts_with(|first: char| first.is_ascii_digit())
     })
+}
+
+/// A client that is built elsewhere would have reqwest's own rules for proxies and redirects.
+#[test]
+fn http_clients_come_from_the_two_builders() {
+    let builds = [
+        "Client::builder",
+        "ClientBuilder::new",
+        "Client::new()",
+        "Client::default",
+        "reqwest::get",
+        "redirect::Policy",
+    ];
+    let mut found = BTreeSet::new();
+    for folder in ["calls/src", "client/src", "coordinator/src", "node/src", "pipeline/src", "server/src", "src"] {
+        for path in files(&root().join(folder), "rs") {
+            let text = fs::read_to_string(&path).unwrap();
+            let product = text.split("#[cfg(test)]\nmod tests {").next().unwrap();
+            if builds.iter().any(|call| product.contains(call)) {
+                found.insert(path);
+            }
+        }
+    }
+    // The relay uses hyper's client, which knows neither proxies nor redirects.
+    let allowed = ["calls/src/clients.rs", "coordinator/src/http/relay/connections.rs"];
+    assert_eq!(found, allowed.map(|file| root().join(file)).into());
 }
 
 /// A link whose text is a name in backticks must lead to the file that declares that name.

@@ -20,6 +20,7 @@ use crate::core::{
     placement::node_preference::NodePreference,
     state::reader::{StateError, StateReader, TableReader as _},
 };
+use microtome_calls::retry_delay;
 use microtome_proto::{Code, MaterialId, Problem, audit::ChainedEntry, material::StorageOptions, node::Lifecycle, tus};
 use reqwest::{Method, header};
 use std::{
@@ -48,14 +49,14 @@ pub(crate) async fn run(control: Arc<Control>, entries_max: u64, population: u32
             &control,
             Job::new(JobKind::AuditLog, "", "Moving the oldest entries of the audit log to a file"),
         );
-        let mut pause = POLL_INTERVAL;
+        let mut failures = 0;
         while timer.tick_in_charge(&stop).await {
             if let Err(problem) = control.store_due_file(entries_max, population).await {
                 timer.fail(Failure::fault(problem.detail));
-                pause = RETRY_PAUSE_MAX.min(pause * 2);
-                sleep(pause).await;
+                failures += 1;
+                sleep(retry_delay(POLL_INTERVAL, RETRY_PAUSE_MAX, failures)).await;
             } else {
-                pause = POLL_INTERVAL;
+                failures = 0;
             }
         }
     };

@@ -10,7 +10,11 @@ use super::{
 use crate::store::snapshot_format::Snapshot;
 use bytes::Bytes;
 use futures_util::{Stream, StreamExt as _, future::BoxFuture, stream::BoxStream};
-use microtome_calls::{CallLog, end_forgotten_connections, names::Resolver, test_caller};
+use microtome_calls::{
+    CallLog,
+    clients::{self, Caller},
+    end_forgotten_connections, test_caller,
+};
 use microtome_proto::{ClusterId, CoordinatorId};
 use microtome_server::{Auth, Tls, tls::Peer};
 use openraft::{
@@ -86,11 +90,7 @@ impl Pools {
     fn new(tls: &Tls, builder: impl Fn() -> reqwest::ClientBuilder) -> Result<Self, String> {
         let client = |peer| {
             builder()
-                .dns_resolver(Resolver)
                 .tls_backend_preconfigured(tls.client_config(peer).map_err(|error| error.to_string())?)
-                .http1_only()
-                .no_proxy()
-                .redirect(reqwest::redirect::Policy::none())
                 .connect_timeout(CONNECT_TIMEOUT)
                 .tcp_nodelay(true)
                 .build()
@@ -121,8 +121,8 @@ impl Peers {
         auth: Auth,
         tls: Tls,
     ) -> Result<Self, String> {
-        let http = Pools::new(&tls, reqwest::Client::builder)?;
-        let brisk_http = Pools::new(&tls, || end_forgotten_connections(reqwest::Client::builder()))?;
+        let http = Pools::new(&tls, || clients::inside(Caller::Server))?;
+        let brisk_http = Pools::new(&tls, || end_forgotten_connections(clients::inside(Caller::Server)))?;
         let config = |peer| tls.client_config(peer).map_err(|error| error.to_string());
         let unpooled = test_caller(config(Peer::Coordinator)?).map_err(|error| error.to_string())?;
         let node_calls = CallLog::new(config(Peer::Server)?, tls.encrypts()).map_err(|error| error.to_string())?;

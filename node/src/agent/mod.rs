@@ -19,7 +19,7 @@ mod restore_witness;
 
 use crate::{error::NodeError, node::Node, spawn_helpers::blocking};
 use heartbeat_stats::StatsReporter;
-use microtome_calls::CallLog;
+use microtome_calls::{CallLog, retry_delay};
 use microtome_client::ClientError;
 use microtome_proto::{
     Code, Generation, MaterialId, NodeId, Problem, Timestamp,
@@ -130,7 +130,7 @@ impl Agent {
     }
 
     async fn register(&mut self) -> Result<Registered, NodeError> {
-        let mut delay = RETRY_DELAY_MIN;
+        let mut failures = 0;
         loop {
             let registration = Register {
                 instance: self.node.store.identity.instance(),
@@ -189,8 +189,8 @@ impl Agent {
                 Err(error) if error.code() == Some(Code::Gone) => return Err(self.handle_removal().await),
                 Err(error) => self.log_failure(&error),
             }
-            tokio::time::sleep(delay).await;
-            delay = (delay * 2).min(RETRY_DELAY_MAX);
+            tokio::time::sleep(retry_delay(RETRY_DELAY_MIN, RETRY_DELAY_MAX, failures)).await;
+            failures += 1;
         }
     }
 

@@ -9,6 +9,7 @@ use crate::{
     spawn_helpers::blocking,
     storage::blobs::{Blob, RepairPiece, RepairSource},
 };
+use microtome_calls::retry_delay;
 use microtome_client::{ByteStream, ClientError};
 use microtome_proto::{MaterialId, token::Transfer};
 use rustix::io::Errno;
@@ -113,7 +114,7 @@ pub(super) async fn collect_bytes(mut stream: ByteStream, len: u64) -> Result<Ve
 
 /// Repairs known damage until the node stops.
 pub(crate) async fn run(store: Arc<ReplicaStore>) {
-    let mut delay = RETRY_DELAY_MIN;
+    let mut retries = 0;
     for round in 0.. {
         let damaged = store.blobs.damaged();
         let has_damage = !damaged.is_empty();
@@ -124,10 +125,11 @@ pub(crate) async fn run(store: Arc<ReplicaStore>) {
                 disk.layout.while_attached(repair(&store, blob, round)).await;
             }
         }
+        let delay = retry_delay(RETRY_DELAY_MIN, RETRY_DELAY_MAX, retries);
         tokio::select! {
             () = store.stop.cancelled() => return,
-            () = store.blobs.repair_context().damage_recorded() => delay = RETRY_DELAY_MIN,
-            () = tokio::time::sleep(delay), if has_damage => delay = (delay * 2).min(RETRY_DELAY_MAX),
+            () = store.blobs.repair_context().damage_recorded() => retries = 0,
+            () = tokio::time::sleep(delay), if has_damage => retries += 1,
         }
     }
 }

@@ -9,6 +9,7 @@ use crate::{
     spawn_helpers::blocking,
     storage::blobs::Blob,
 };
+use microtome_calls::retry_delay;
 use microtome_proto::{
     Problem,
     internal::sources::{CheckPosition, CheckedFile, FileTask, ListedItem, SourceCall, SourceMaterial, Upkeep},
@@ -30,7 +31,7 @@ const REST_FACTOR: u32 = 10;
 
 struct Failure {
     at: Instant,
-    pause: Duration,
+    earlier_failures: u32,
     alert: Option<String>,
 }
 
@@ -88,18 +89,18 @@ impl Checker<'_> {
             let mut checked = Vec::new();
             for (position, file) in page {
                 after = Some(position);
-                let mut pause = FIRST_PAUSE;
+                let mut earlier_failures = 0;
                 if let Some(failure) = failed_before.remove(&file.item) {
-                    if failure.at.elapsed() < failure.pause {
+                    if failure.at.elapsed() < retry_delay(FIRST_PAUSE, PAUSE_MAX, failure.earlier_failures) {
                         self.failed.insert(file.item, failure);
                         continue;
                     }
-                    pause = PAUSE_MAX.min(2 * failure.pause);
+                    earlier_failures = failure.earlier_failures + 1;
                 }
                 has_read = true;
                 match self.check(file.clone()).await {
                     Ok(result) => checked.extend(result),
-                    Err(error) => self.note_failure(file, error, pause),
+                    Err(error) => self.note_failure(file, error, earlier_failures),
                 }
                 if began.elapsed() > REPORT_INTERVAL {
                     break;
@@ -112,7 +113,7 @@ impl Checker<'_> {
         }
     }
 
-    fn note_failure(&mut self, file: SourceMaterial, error: CheckError, pause: Duration) {
+    fn note_failure(&mut self, file: SourceMaterial, error: CheckError, earlier_failures: u32) {
         let mut alert = None;
         match error {
             CheckError::Read(error) => drop(self.watch.place.fail(&file.material, &error)),
@@ -121,7 +122,7 @@ impl Checker<'_> {
                 self.watch.check_failures.lock().insert(self.task, text.clone());
             }
         }
-        self.failed.insert(file.item, Failure { at: Instant::now(), pause, alert });
+        self.failed.insert(file.item, Failure { at: Instant::now(), earlier_failures, alert });
     }
 
     async fn check(&self, file: SourceMaterial) -> Result<Option<CheckedFile>, CheckError> {

@@ -2,6 +2,7 @@
 
 use super::{Replication, comparison::Sides, site_reports::Verdict};
 use crate::transfer::{Context, failure::FailureKind};
+use microtome_calls::retry_delay;
 use microtome_proto::site::RoundResult;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
@@ -76,15 +77,16 @@ async fn wait_for_change(
 /// How often the clusters are asked what has changed.
 pub(super) const ROUND_INTERVAL: Duration = Duration::from_secs(1);
 
-/// The delay after a failed round, which doubles with each further one.
+/// The number of failed rounds in a row.
 #[derive(Default)]
-pub(super) struct Retries(Duration);
+pub(super) struct Retries(u32);
 
 impl Retries {
     /// Shows the error, and returns how long to wait.
     pub(super) fn after(&mut self, context: &Context, error: &anyhow::Error) -> Duration {
         context.observer.failure(error);
-        self.0 = (self.0 * 2).clamp(ROUND_INTERVAL, RETRY_DELAY_MAX);
-        self.0
+        let delay = retry_delay(ROUND_INTERVAL, RETRY_DELAY_MAX, self.0);
+        self.0 += 1;
+        delay
     }
 }

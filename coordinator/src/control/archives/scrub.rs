@@ -14,6 +14,7 @@ use crate::{
         state::reader::TableReader as _,
     },
 };
+use microtome_calls::retry_delay;
 use microtome_proto::{Code, MaterialId, Problem, Timestamp, internal::ArchiveJobKind};
 use std::time::Duration;
 use tokio::time::{Instant, sleep, sleep_until};
@@ -120,7 +121,7 @@ impl ArchiveKeeper<'_> {
     pub(super) async fn recheck_damage(&self) {
         let mut timer =
             LeaderTimer::every(STEP_INTERVAL, self.control, Job::upkeep("Looking for damaged archived copies"));
-        let mut pause = Duration::ZERO;
+        let mut damaged_rounds = 0;
         let next = |after: Option<&MaterialId>| {
             self.control.group.read(|view| view.scan_records::<DamagedCopies>(&[], after).next())?.ok()
         };
@@ -136,9 +137,12 @@ impl ArchiveKeeper<'_> {
                 cursor = Some(id);
                 tokio::task::yield_now().await;
             }
-            pause =
-                if next(None).is_some() { (pause * 2).clamp(STEP_INTERVAL, RECHECK_PAUSE_MAX) } else { Duration::ZERO };
-            sleep(pause).await;
+            if next(None).is_some() {
+                sleep(retry_delay(STEP_INTERVAL, RECHECK_PAUSE_MAX, damaged_rounds)).await;
+                damaged_rounds += 1;
+            } else {
+                damaged_rounds = 0;
+            }
         }
     }
 }

@@ -16,6 +16,7 @@ use crate::{
     },
 };
 use futures_util::{StreamExt as _, stream::FuturesUnordered};
+use microtome_calls::retry_delay;
 use microtome_proto::{
     Code, MaterialId, Problem, Timestamp,
     internal::{ArchiveDeletion, ArchiveJobKind},
@@ -36,13 +37,13 @@ pub(super) async fn execute(keeper: &ArchiveKeeper<'_>) {
     let ArchiveKeeper { control, stop, .. } = *keeper;
     let mut timer = LeaderTimer::every(POLL_INTERVAL, control, Job::upkeep("Starting transfers to archives"));
     let (mut running, mut archive_of) = (FuturesUnordered::new(), BTreeMap::<MaterialId, String>::new());
-    let mut retry_delays = BTreeMap::<String, Duration>::new();
+    let mut failures_by_archive = BTreeMap::<String, u32>::new();
     let mut cursor = None;
     loop {
         tokio::select! {
             goes_on = timer.tick(stop) => if !goes_on { return },
-            Some((id, next_delay)) = running.next() => {
-                retry_delays.extend(archive_of.remove(&id).map(|archive| (archive, next_delay)));
+            Some((id, failures)) = running.next() => {
+                failures_by_archive.extend(archive_of.remove(&id).map(|archive| (archive, failures)));
             }
         }
         if control.group.leads_in_term().is_none() {
@@ -51,8 +52,8 @@ pub(super) async fn execute(keeper: &ArchiveKeeper<'_>) {
         control.forget_errors_of_ended_tasks();
         let due = control.due_archive_tasks(&mut archive_of, &mut cursor);
         for (id, task) in timer.check(due).unwrap_or_default() {
-            let delay = retry_delays.get(&task.archive).copied().unwrap_or(RETRY_DELAYS.0);
-            running.push(Box::pin(keeper.attempt_task(id, task, delay)));
+            let failures = failures_by_archive.get(&task.archive).copied().unwrap_or(0);
+            running.push(Box::pin(keeper.attempt_task(id, task, failures)));
         }
     }
 }
@@ -95,23 +96,23 @@ impl Control {
 }
 
 impl ArchiveKeeper<'_> {
-    /// Returns the material, and the pause after the archive's next failure.
-    async fn attempt_task(&self, id: MaterialId, task: ArchiveTask, delay: Duration) -> (MaterialId, Duration) {
+    /// Returns the material, and the number of the archive's failures in a row.
+    async fn attempt_task(&self, id: MaterialId, task: ArchiveTask, failures: u32) -> (MaterialId, u32) {
         let (control, result) = (self.control, self.execute_task(&id, &task).await);
         control.observe(|observed| observed.archive_transfers.percent.remove(&id));
         let Err(Problem { code, detail, .. }) = result else {
             control.observe(|observed| observed.archive_transfers.task_errors.remove(&id));
-            return (id, RETRY_DELAYS.0);
+            return (id, 0);
         };
         if code == Code::Gone {
             tokio::time::sleep(RETRY_DELAYS.0).await;
-            return (id, delay);
+            return (id, failures);
         }
         tracing::warn!(material = %id, archive = task.archive, error = detail, "cannot change an archive; will retry");
         control.observe(|observed| observed.archive_transfers.record_task_error(&id, detail));
         control.group.changes().publish([ChangedObject::Material(id.clone())]);
-        tokio::time::sleep(delay).await;
-        (id, RETRY_DELAYS.1.min(delay * 2))
+        tokio::time::sleep(retry_delay(RETRY_DELAYS.0, RETRY_DELAYS.1, failures)).await;
+        (id, failures + 1)
     }
 
     async fn execute_task(&self, id: &MaterialId, task: &ArchiveTask) -> Result<(), Problem> {

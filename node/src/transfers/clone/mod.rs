@@ -24,6 +24,7 @@ use crate::{
     },
 };
 use durable_ranges::DurableRanges;
+use microtome_calls::retry_delay;
 use microtome_proto::{
     Generation, MaterialId,
     internal::{self, ReplicaReport},
@@ -75,7 +76,8 @@ struct CloneTask {
     cancel: CancellationToken,
     /// Held during the transfer.
     busy: tokio::sync::Mutex<()>,
-    backoff: Mutex<Option<(Instant, Duration)>>,
+    /// When the next attempt is due, and the number of failed ones.
+    backoff: Mutex<Option<(Instant, u32)>>,
     /// Why the last attempt could not read the archive. Cleared when data arrives.
     restore_error: Mutex<Option<String>>,
 }
@@ -367,13 +369,13 @@ impl CloneTask {
     }
 
     fn is_backing_off(&self) -> bool {
-        self.backoff.lock().is_some_and(|(since, pause)| since.elapsed() < pause)
+        self.backoff.lock().is_some_and(|(due_at, _)| Instant::now() < due_at)
     }
 
     fn back_off(&self) {
         let mut back_off = self.backoff.lock();
-        let next = back_off.map_or(RETRY_DELAY_MIN, |(_, last)| (last * 2).min(RETRY_DELAY_MAX));
-        *back_off = Some((Instant::now(), next));
+        let failures = back_off.map_or(0, |(_, failures)| failures);
+        *back_off = Some((Instant::now() + retry_delay(RETRY_DELAY_MIN, RETRY_DELAY_MAX, failures), failures + 1));
     }
 }
 

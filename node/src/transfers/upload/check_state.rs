@@ -1,5 +1,6 @@
 //! The state of the operator's check of one upload: running, or failed and waiting for a retry.
 
+use microtome_calls::retry_delay;
 use parking_lot::Mutex;
 use std::time::{Duration, Instant};
 use tokio::sync::watch;
@@ -18,7 +19,7 @@ pub(super) struct CheckState {
 #[derive(Debug, Clone)]
 pub(crate) struct CheckFailure {
     pub(super) retry_at: Instant,
-    delay: Duration,
+    earlier_failures: u32,
     pub(super) reason: String,
 }
 
@@ -35,8 +36,9 @@ impl CheckState {
 
     pub(super) fn fail(&self, reason: String) {
         let mut failed = self.failed.lock();
-        let delay = failed.as_ref().map_or(RETRY_DELAYS.0, |before| (before.delay * 2).min(RETRY_DELAYS.1));
-        *failed = Some(CheckFailure { retry_at: Instant::now() + delay, delay, reason });
+        let earlier_failures = failed.as_ref().map_or(0, |before| before.earlier_failures + 1);
+        let delay = retry_delay(RETRY_DELAYS.0, RETRY_DELAYS.1, earlier_failures);
+        *failed = Some(CheckFailure { retry_at: Instant::now() + delay, earlier_failures, reason });
     }
 }
 

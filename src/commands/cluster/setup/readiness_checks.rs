@@ -3,6 +3,7 @@
 use super::{Machine, answers::Host, join::Invitation, node_admission::supply_key};
 use crate::terminal::note;
 use anyhow::Context as _;
+use microtome_calls::clients::{self, Caller};
 use microtome_client::{Client, TlsConfig, fetch_all_pages, transfer::failure::Refused};
 use microtome_coordinator::{Peer, Tls, join::JoinToken};
 use microtome_proto::{
@@ -15,7 +16,7 @@ use microtome_proto::{
     page::PageQuery,
     token::{Claims, Role, now_s},
 };
-use reqwest::{header::LOCATION, redirect::Policy};
+use reqwest::header::LOCATION;
 use std::{net::TcpListener, path::Path, sync::Arc, time::Duration};
 use tokio::time::{Instant, sleep};
 
@@ -42,7 +43,7 @@ pub(super) fn check_ports(host: &Host, ports: impl Iterator<Item = u16>) -> anyh
 
 /// Whether all servers of this machine respond. A server accepts connections before it has opened its data folder.
 pub(super) async fn is_responding(machine: &Machine) -> anyhow::Result<bool> {
-    let client = reqwest::Client::builder().no_proxy().tls_certs_only([]).timeout(RESPONSE_TIMEOUT).build()?;
+    let client = clients::inside(Caller::Server).tls_certs_only([]).timeout(RESPONSE_TIMEOUT).build()?;
     for listen in machine.coordinator.iter().map(|own| &own.listen).chain([&machine.node.listen]) {
         if client.get(format!("{}/healthz", local_url(listen))).send().await.is_err() {
             return Ok(false);
@@ -62,7 +63,7 @@ pub(super) async fn present_coordinator(machine: &Machine) -> String {
 }
 
 async fn coordinator_of_node(machine: &Machine) -> Option<String> {
-    let client = reqwest::Client::builder().no_proxy().tls_certs_only([]).redirect(Policy::none()).build().ok()?;
+    let client = clients::inside(Caller::Server).tls_certs_only([]).build().ok()?;
     let response = client.get(local_url(&machine.node.listen)).timeout(RESPONSE_TIMEOUT).send().await.ok()?;
     Some(response.headers().get(LOCATION)?.to_str().ok()?.trim_end_matches('/').to_owned())
 }
@@ -111,7 +112,7 @@ pub(super) async fn complete(
 
 /// Waits until the node has registered. It gets a new key if the cluster refuses it, as after a restore.
 async fn admit_node(config: &Path, machine: &Machine, invitation: Option<&Invitation>) -> anyhow::Result<()> {
-    let client = reqwest::Client::builder().no_proxy().tls_certs_only([]).timeout(RESPONSE_TIMEOUT).build()?;
+    let client = clients::inside(Caller::Server).tls_certs_only([]).timeout(RESPONSE_TIMEOUT).build()?;
     let url = format!("{}/internal/v1/identity", local_url(&machine.node.listen));
     let started = Instant::now();
     let mut has_new_key = false;
