@@ -7,31 +7,19 @@ pub const UTF8_MARK: &[u8] = b"\xef\xbb\xbf";
 
 /// The bytes are not text.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("it is neither UTF-8 nor UTF-16 text")]
+#[error("it is neither UTF-8 nor UTF-16 with a byte-order mark: save it as UTF-8")]
 pub struct NotText;
 
-/// Decodes a file and strips its byte-order mark. UTF-16 is detected by that mark or by a zero byte in the first
-/// character.
+/// Decodes a file of settings or secrets, and strips its byte-order mark. It guesses no other encoding, because a wrong
+/// guess would change a password unseen.
 ///
 /// # Errors
-/// Fails if it is neither UTF-8 nor UTF-16.
+/// Fails if it is neither UTF-8 nor UTF-16 with that mark.
+#[allow(clippy::needless_pass_by_value, reason = "callers have just read the bytes, and need them no more")]
 pub fn decode(bytes: Vec<u8>) -> Result<String, NotText> {
-    let (from_pair, text): (fn([u8; 2]) -> u16, _) = match bytes.as_slice() {
-        [0xff, 0xfe, rest @ ..] => (u16::from_le_bytes, rest),
-        [0xfe, 0xff, rest @ ..] => (u16::from_be_bytes, rest),
-        [first, 0, ..] if *first != 0 => (u16::from_le_bytes, bytes.as_slice()),
-        [0, second, ..] if *second != 0 => (u16::from_be_bytes, bytes.as_slice()),
-        _ => {
-            let mut text = String::from_utf8(bytes).map_err(|_| NotText)?;
-            if text.starts_with('\u{feff}') {
-                text.drain(..UTF8_MARK.len());
-            }
-            return Ok(text);
-        }
-    };
-    let (pairs, rest) = text.as_chunks::<2>();
-    let units: Vec<_> = pairs.iter().map(|pair| from_pair(*pair)).collect();
-    String::from_utf16(&units).ok().filter(|_| rest.is_empty()).ok_or(NotText)
+    let (text, _, has_errors) = encoding_rs::UTF_8.decode(&bytes);
+    // UTF-16 without the mark can be valid UTF-8, with a zero after each letter.
+    if has_errors || text.contains('\0') { Err(NotText) } else { Ok(text.into_owned()) }
 }
 
 /// Returns the offset and name of the first character that is invisible or only looks like a space.
@@ -79,12 +67,14 @@ mod tests {
         let little: Vec<u8> = units().flat_map(u16::to_le_bytes).collect();
         let big: Vec<u8> = units().flat_map(u16::to_be_bytes).collect();
         let with = |mark: [u8; 2], bytes: &[u8]| [&mark, bytes].concat();
-        let all = [text.into(), marked, with([0xff, 0xfe], &little), with([0xfe, 0xff], &big), little.clone(), big];
+        let all = [text.into(), marked, with([0xff, 0xfe], &little), with([0xfe, 0xff], &big)];
         for bytes in all {
             assert_eq!(decode(bytes).unwrap(), text);
         }
         assert_eq!(decode(Vec::new()).unwrap(), "");
-        for wrong in [vec![0xff, 0xfe, 0x61], vec![0xff, 0xfe, 0x00, 0xd8], vec![0x61, 0xe9], vec![0x89]] {
+        for wrong in
+            [vec![0xff, 0xfe, 0x61], vec![0xff, 0xfe, 0x00, 0xd8], vec![0x61, 0xe9], vec![0x89], vec![0x61, 0], big]
+        {
             assert_eq!(decode(wrong), Err(NotText));
         }
     }

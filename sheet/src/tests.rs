@@ -72,6 +72,23 @@ fn every_country_gives_the_same_values() {
 }
 
 #[test]
+fn one_special_letter_is_read_as_excel_saves_it() {
+    for word in ["ü", "é", "5 µm", "€"] {
+        let text = format!("name;a\r\nx;{word}\r\ny;{word}\r\n");
+        let plan = attach(encoding_rs::WINDOWS_1252.encode(&text).0, |_| {}).unwrap();
+        assert!(plan.report.notes[0].contains("read as Windows-1252"), "{:?}", plan.report.notes);
+        assert_eq!(shown(Ok(plan)), format!("2:{word} 4:{word} "));
+    }
+}
+
+#[test]
+fn utf16_without_a_mark_is_read_only_if_it_is_named() {
+    let file: Vec<_> = "name;a\nx;ü\n".encode_utf16().flat_map(u16::to_le_bytes).collect();
+    assert!(shown(attach(&file, |_| {})).contains("UTF-16 without a byte-order mark"));
+    assert_eq!(shown(attach(&file, |options| options.encoding = Some("utf-16le".into()))), "2:ü ");
+}
+
+#[test]
 fn a_doubt_names_its_cell_and_an_option_settles_it() {
     let sheet = "name;n;day\n\nx;1,234;03/04/2026\ny;5;05/05/2026\n";
     check(sheet, "cell B3 has 1,234, which can be 1234 or 1.234");

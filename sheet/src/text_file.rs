@@ -10,9 +10,14 @@ const LAST_LINE: &str = "\0";
 
 pub(crate) fn read(bytes: Vec<u8>, encoding: Option<&str>) -> Result<Grid, String> {
     let mut grid = Grid::default();
-    let mut text = decode(bytes, encoding, &mut grid.notes)?;
+    let mut text = decode(&bytes, encoding, &mut grid.notes)?;
+    // A large file is in memory only once.
+    drop(bytes);
     if text.contains(LAST_LINE) {
-        return Err("it is no CSV, TSV or XLSX file: save it as one of these".to_owned());
+        return Err(
+            "it is no CSV, TSV or XLSX file, or is UTF-16 without a byte-order mark: save it as XLSX, or as CSV UTF-8"
+                .to_owned(),
+        );
     }
     if text.contains('\r') {
         text = text.replace("\r\n", "\n").replace('\r', "\n");
@@ -83,21 +88,28 @@ fn regularity(text: &str, separator: u8) -> usize {
     counts.len() + counts.iter().map(|count| counts.iter().filter(|other| *other == count).count()).max().unwrap_or(0)
 }
 
-fn decode(bytes: Vec<u8>, label: Option<&str>, notes: &mut Vec<String>) -> Result<String, String> {
+fn decode(bytes: &[u8], label: Option<&str>, notes: &mut Vec<String>) -> Result<String, String> {
     if let Some(label) = label {
         let encoding = Encoding::for_label(label.as_bytes())
             .ok_or_else(|| format!("there is no encoding '{label:.40}': write it like windows-1250"))?;
-        let (text, _, has_errors) = encoding.decode(&bytes);
+        let (text, _, has_errors) = encoding.decode(bytes);
         return if has_errors { Err(format!("it is not in the encoding {label}")) } else { Ok(text.into_owned()) };
     }
-    if Encoding::for_bom(&bytes).is_some()
-        || bytes.iter().take(2).any(|byte| *byte == 0)
-        || str::from_utf8(&bytes).is_ok()
-    {
-        return microtome_proto::text::decode(bytes)
-            .map_err(|error| format!("{error}: save it as XLSX, or as CSV UTF-8"));
+    let (text, encoding, has_errors) = microtome_text::decode_file(bytes);
+    if has_errors {
+        return Err(format!(
+            "it begins as {}, but does not go on so: save it as XLSX, or as CSV UTF-8",
+            encoding.name()
+        ));
     }
-    let text = WINDOWS_1252.decode(&bytes).0.into_owned();
+    if encoding == WINDOWS_1252 {
+        notes.push(note_on_code_page(bytes, &text)?);
+    }
+    Ok(text.into_owned())
+}
+
+/// Says that the file is read as Windows-1252, or refuses it if that gives nonsense.
+fn note_on_code_page(bytes: &[u8], text: &str) -> Result<String, String> {
     let mut words = text.split(|letter: char| letter.is_ascii() && !letter.is_ascii_alphanumeric());
     let example = words.find(|word| !word.is_ascii()).unwrap_or_default();
     // Western languages have no such runs of special letters, and the encoding has no such controls.
@@ -108,6 +120,5 @@ fn decode(bytes: Vec<u8>, label: Option<&str>, notes: &mut Vec<String>) -> Resul
             "its encoding is unknown, and gives words like '{example:.20}': save it as XLSX, or give --encoding, such as windows-1251, shift_jis or gbk"
         ));
     }
-    notes.push(format!("the file is read as Windows-1252: if '{example:.40}' looks wrong, give --encoding"));
-    Ok(text)
+    Ok(format!("the file is read as Windows-1252: if '{example:.40}' looks wrong, give --encoding"))
 }

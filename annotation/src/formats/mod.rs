@@ -14,15 +14,12 @@ use crate::{
     collector::Collector,
     error::{ReadError, Result},
 };
-use encoding_rs::{UTF_16BE, UTF_16LE, WINDOWS_1252};
 use encoding_rs_io::DecodeReaderBytesBuilder;
 use flate2::read::MultiGzDecoder;
 use geojson::{GeoJsonReader, OwnId};
 use microtome_proto::limits::ANNOTATION_FILE_LEN_MAX;
-use std::{
-    borrow::Cow,
-    io::{self, BufRead, BufReader, Read},
-};
+use microtome_text::decode_part as decode;
+use std::io::{self, BufRead, BufReader, Read};
 use xml_elements::XmlElements;
 
 const BUFFER_LEN: usize = 64 << 10;
@@ -79,18 +76,12 @@ fn first_bytes(file: &mut dyn Read) -> io::Result<Vec<u8>> {
 }
 
 fn decoded(file: &mut dyn Read) -> Result<impl BufRead> {
-    let start = first_bytes(file)?;
-    let unmarked = match start[..] {
-        [1..=255, 0] => Some(UTF_16LE),
-        [0, 1..=255] => Some(UTF_16BE),
-        _ => None,
-    };
-    let decoded = DecodeReaderBytesBuilder::new()
-        .encoding(unmarked)
-        .utf8_passthru(true)
-        .strip_bom(true)
-        .build(io::Cursor::new(start).chain(file));
-    Ok(BufReader::with_capacity(BUFFER_LEN, decoded))
+    let decoded = DecodeReaderBytesBuilder::new().utf8_passthru(true).strip_bom(true).build(file);
+    let mut text = BufReader::with_capacity(BUFFER_LEN, decoded);
+    if text.fill_buf()?.iter().take(2).any(|byte| *byte == 0) {
+        return Err(ReadError::invalid("it is no text, or is UTF-16 without a byte-order mark: save it as UTF-8"));
+    }
+    Ok(text)
 }
 
 fn read_text(
@@ -131,15 +122,26 @@ pub(crate) fn next_sign(text: &mut dyn BufRead) -> io::Result<Option<u8>> {
     }
 }
 
-/// Programs on Windows write its Western code page without saying so.
-fn decode(bytes: &[u8]) -> Cow<'_, str> {
-    str::from_utf8(bytes).map_or_else(|_| WINDOWS_1252.decode_without_bom_handling(bytes).0, Cow::Borrowed)
-}
-
 fn check_nesting(depth: usize) -> Result<()> {
     if depth > NESTING_MAX {
         Err(ReadError::invalid(format!("it is nested more than {NESTING_MAX} deep")))
     } else {
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn utf16_needs_its_mark() {
+        let read = |file: Vec<u8>| decoded(&mut &file[..]).map(|text| io::read_to_string(text).unwrap());
+        for bytes_of in [u16::to_le_bytes, u16::to_be_bytes] {
+            let utf16 = |text: &str| text.encode_utf16().flat_map(bytes_of).collect();
+            assert_eq!(read(utf16("\u{feff}[\"5 µm\"]")).unwrap(), "[\"5 µm\"]");
+            assert!(read(utf16("[]")).unwrap_err().to_string().contains("without a byte-order mark"));
+        }
+        assert_eq!(read("\u{feff}[]".into()).unwrap(), "[]");
     }
 }

@@ -285,14 +285,13 @@ fn is_text(field: &Field) -> bool {
 /// Decodes text up to the first NUL.
 fn decode_text(mut bytes: Vec<u8>) -> String {
     bytes.truncate(bytes.iter().position(|&byte| byte == 0).unwrap_or(bytes.len()));
-    match String::from_utf8(bytes) {
-        Ok(text) => text,
-        // Either truncated inside a character, or legacy text, which is read as Latin-1.
-        Err(error) => match error.utf8_error() {
-            cut if cut.error_len().is_none() => String::from_utf8_lossy(&error.as_bytes()[..cut.valid_up_to()]).into(),
-            _ => error.as_bytes().iter().map(|&byte| char::from(byte)).collect(),
-        },
+    // A limit on the length may have cut the last character.
+    if let Err(error) = str::from_utf8(&bytes)
+        && error.error_len().is_none()
+    {
+        bytes.truncate(error.valid_up_to());
     }
+    microtome_text::decode_part(&bytes).into_owned()
 }
 
 fn invalid_field(field: &Field) -> SlideError {
@@ -302,4 +301,16 @@ fn invalid_field(field: &Field) -> SlideError {
 /// Motic and Mikroscan write Aperio's format under their own names.
 pub(crate) fn is_aperio_description(text: &[u8]) -> bool {
     ["Aperio", "Motic ", "Mikroscan "].iter().any(|start| text.starts_with(start.as_bytes()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::decode_text;
+
+    #[test]
+    fn a_text_is_read_as_scanners_write_it() {
+        assert_eq!(decode_text(b"0.25 \xb5m|5 \x80\0rest".to_vec()), "0.25 µm|5 €");
+        assert_eq!(decode_text("0.25 µm".into()), "0.25 µm");
+        assert_eq!(decode_text("µm €".as_bytes()[..6].to_vec()), "µm ");
+    }
 }

@@ -31,7 +31,7 @@ def test_every_packing_and_encoding_gives_the_same_annotation(slide):
     assert slide.counts(given) == {"added": 1}
     assert slide.export()[0]["properties"] == given["properties"] | {"measurements": {"a": "NaN", "b": "-Infinity"}}
     text = json.dumps({"features": [given], "type": "FeatureCollection", "crs": {}}, indent=2, ensure_ascii=False)
-    files = [text.encode(encoding) for encoding in ("utf-8-sig", "utf-16", "utf-16-be", "cp1252")]
+    files = [text.encode(encoding) for encoding in ("utf-8-sig", "utf-16", "cp1252")] + [f"\ufeff{text}".encode("utf-16-be")]
     for file in *files, gzip.compress(files[1]), zipped(**{"a/B.GeoJSON": text, "__MACOSX/._B.json": "", "read.me": ""}), f"\x1e{json.dumps(given)}\n":
         assert slide.counts(file) == {"unchanged": 1}
 
