@@ -79,15 +79,13 @@ fn quote(text: &str) -> String {
 }
 
 fn parse_csv(record: &str) -> Option<Line> {
-    let mut is_quoted = false;
-    let fields = record.split(|character| {
-        is_quoted ^= character == '"';
-        character == ',' && !is_quoted
-    });
-    let mut fields = fields.map(|field| {
-        let text = field.strip_prefix('"').and_then(|rest| rest.strip_suffix('"')).unwrap_or(field);
-        text[usize::from(is_escaped(text))..].replace("\"\"", "\"")
-    });
+    let mut records = csv::ReaderBuilder::new().has_headers(false).from_reader(record.as_bytes()).into_records();
+    let record = records.next()?.ok()?;
+    // A lone carriage return starts a row that a spreadsheet shows, and that no hash covers.
+    if records.next().is_some() {
+        return None;
+    }
+    let mut fields = record.iter().map(|text| &text[usize::from(is_escaped(text))..]);
     let mut object = serde_json::Map::new();
     object.insert("sequence".to_owned(), fields.next()?.parse::<u64>().ok()?.into());
     for column in CSV_HEADER.trim_end().split(',').skip(1) {
@@ -209,6 +207,23 @@ mod tests {
         for format in [AuditFormat::Csv, AuditFormat::Jsonl] {
             assert_eq!(faults(&export(format, true, entries.clone())), [""; 0]);
         }
+    }
+
+    #[test]
+    fn csv_quotes_every_text_and_nothing_else() {
+        let entries = log(&["=\"7\",\n8"]);
+        let hash = entries[0].hash.clone();
+        let line = export(AuditFormat::Csv, true, entries)[1..].concat();
+        let texts = "\"\",\"ada L\",\"\",\"\",\"\",\"'=\"\"7\"\",\n8\",\"\",\"\",\"\",\"\",\"\",\"\",\"\"";
+        assert!(line.starts_with(&format!("1,1970-01-01T00:00:00.000Z,{texts},{hash},whole:")), "{line}");
+        assert!(line.ends_with("\r\n"), "{line}");
+    }
+
+    #[test]
+    fn a_row_behind_a_lone_carriage_return_is_found() {
+        let mut lines = export(AuditFormat::Csv, true, log(&["x"]));
+        lines[1] = lines[1].replace("\r\n", "\r2,added\r\n");
+        assert!(faults(&lines)[0].starts_with("line 2 is not an entry"));
     }
 
     #[test]

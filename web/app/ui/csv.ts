@@ -1,9 +1,14 @@
 // Reads and writes CSV as spreadsheet programs save it.
+//
+// The browser decodes the text, by the rule of the crate `text`. No detector chooses the encoding: `chardet` and
+// `jschardet` misread a quarter of short Western tables, such as those with "5 µm".
 
+import Papa from "papaparse";
 import { inputProblem } from "../api/problem.ts";
 
 export const COLUMNS_MAX = 500;
-const SEPARATORS = ["\t", ";", ","];
+/** Those of the crate `sheet`. Of equally good ones the first is taken. */
+const SEPARATORS = ["\t", ";", ",", "|"];
 const NUMBER = /^[+-]?(\d+([.,]\d*)?|[.,]\d+)(e[+-]?\d+)?$/i;
 
 /** Accepts UTF-8, UTF-16 with a byte order mark, and Windows-1252. */
@@ -20,39 +25,20 @@ export function decodeText(bytes: Uint8Array): string {
 /** Skips empty lines. The separator is the one that a `sep=` line names, or the commonest in the first row. */
 export function parseCsv(source: string): string[][] {
   const declared = /^sep=(.)\r?\n/i.exec(source);
-  const text = source.slice(declared?.[0].length ?? 0);
-  const separator = declared?.[1] ?? guessSeparator(text);
-  const rows: string[][] = [];
-  let row: string[] = [];
-  for (let at = 0; at <= text.length; at += 1) {
-    let quoted = "";
-    if (text[at] === '"') {
-      const end = closingQuote(text, at);
-      if (end < 0) throw unreadable(`a quotation mark in row ${rows.length + 1} is never closed`);
-      quoted = text.slice(at + 1, end).replaceAll('""', '"');
-      at = end + 1;
-    }
-    const start = at;
-    while (at < text.length && text[at] !== separator && text[at] !== "\n" && text[at] !== "\r") at += 1;
-    row.push(quoted + text.slice(start, at));
-    if (row.length > COLUMNS_MAX) throw unreadable(`it has more than ${COLUMNS_MAX} columns`);
-    if (text[at] === separator) continue;
-    if (row.length > 1 || row[0] !== "") rows.push(row);
-    row = [];
-  }
+  const text = source.slice(declared?.[0].length ?? 0).replace(/\r\n?/g, "\n");
+  const delimiter = declared?.[1] ?? guessSeparator(text);
+  const { data: rows, errors } = Papa.parse<string[]>(text, { delimiter, newline: "\n", skipEmptyLines: true });
+  const [error] = errors;
+  if (error) throw unreadable(`a quotation mark in row ${(error.row ?? 0) + 1} is never closed, or text follows it`);
+  if (rows.some((row) => row.length > COLUMNS_MAX)) throw unreadable(`it has more than ${COLUMNS_MAX} columns`);
   return rows;
 }
 
-function closingQuote(text: string, opening: number): number {
-  let at = text.indexOf('"', opening + 1);
-  while (at >= 0 && text[at + 1] === '"') at = text.indexOf('"', at + 2);
-  return at;
-}
-
+/** Looks only at the header, because a decimal comma in the rows below would split a single column. */
 function guessSeparator(text: string): string {
-  const header = /[^\r\n]+/.exec(text.slice(0, 65_536).replace(/"[^"]*"/g, "x"))?.[0] ?? "";
-  const counts = SEPARATORS.map((separator) => header.split(separator).length);
-  return SEPARATORS[counts.indexOf(Math.max(...counts))] ?? ",";
+  const header = /(?:"[^"]*"|[^\n])+/.exec(text.slice(0, 65_536))?.[0] ?? "";
+  const { meta, errors } = Papa.parse(header, { delimitersToGuess: SEPARATORS });
+  return errors.some(({ type }) => type === "Delimiter") ? "\t" : meta.delimiter;
 }
 
 export function unreadable(reason: string): Error {
@@ -66,11 +52,12 @@ export function parseNumber(text: string): number | undefined {
 
 /** The byte order mark makes Excel read UTF-8. */
 export function formatCsv(rows: readonly (readonly string[])[]): string {
-  return `\ufeff${rows.map((row) => `${row.map(formatCell).join(",")}\r\n`).join("")}`;
+  // Excel splits a cell without quotes at the separator of its country.
+  const quotes = (cell: string): boolean => /[;\t]/.test(cell);
+  return `\ufeff${rows.map((row) => `${Papa.unparse([row.map(guardFormula)], { quotes })}\r\n`).join("")}`;
 }
 
-function formatCell(text: string): string {
-  // An apostrophe keeps spreadsheets from running a name as a formula.
-  const safe = /^\s*[=+\-@]/.test(text) && !NUMBER.test(text) ? `'${text}` : text;
-  return /[",;\t\r\n]/.test(safe) ? `"${safe.replaceAll('"', '""')}"` : safe;
+/** An apostrophe keeps spreadsheets from running a name as a formula. */
+function guardFormula(text: string): string {
+  return /^\s*[=+\-@]/.test(text) && !NUMBER.test(text) ? `'${text}` : text;
 }

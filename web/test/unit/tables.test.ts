@@ -16,6 +16,19 @@ test("CSV is read with any common separator, line ending and encoding", () => {
   assert.deepEqual(parseCsv(""), []);
 });
 
+test("one special letter is read as Excel saves it", () => {
+  for (const word of ["ü", "é", "5 µm"]) assert.equal(decodeText(Buffer.from(`a;${word}`, "latin1")), `a;${word}`);
+  assert.equal(decodeText(Buffer.from("a;5 µm")), "a;5 µm");
+});
+
+test("the header decides the separator", () => {
+  assert.deepEqual(parseCsv("a|b\n1,5|2"), [["a", "b"], ["1,5", "2"]]);
+  assert.deepEqual(parseCsv("area\n1,5\n2,5\n"), [["area"], ["1,5"], ["2,5"]]);
+  assert.deepEqual(parseCsv("\na;b\r\n1,5;2\nTotal"), [["a", "b"], ["1,5", "2"], ["Total"]]);
+  assert.deepEqual(parseCsv('"a,\nb,c";d\n1;2'), [["a,\nb,c", "d"], ["1", "2"]]);
+  assert.deepEqual(parseCsv("a;b, mm\n1;2,5"), [["a", "b, mm"], ["1", "2,5"]]);
+});
+
 test("broken and oversized CSV is rejected with a reason", () => {
   assert.throws(() => parseCsv('a\n"b'), /row 2 is never closed/);
   assert.equal(parseCsv(",".repeat(COLUMNS_MAX - 1))[0]?.length, COLUMNS_MAX);
@@ -24,6 +37,7 @@ test("broken and oversized CSV is rejected with a reason", () => {
 
 test("written CSV keeps texts and numbers, and neutralises formulas", () => {
   const kept = ['say "a;b;c"', "two\nlines", "-1.5e-7", ""];
+  assert.equal(formatCsv([kept, ["a;b", "a,b"]]), '\ufeff"say ""a;b;c""","two\nlines",-1.5e-7,\r\n"a;b","a,b"\r\n');
   const formulas = ["=1+1", "-1+A1", "@A1", "\t+A1"];
   assert.deepEqual(parseCsv(formatCsv([kept, formulas]).slice(1)), [kept, formulas.map((text) => `'${text}`)]);
 });
