@@ -14,7 +14,8 @@ use axum::{
     response::{IntoResponse, Response},
     routing::get,
 };
-use headers::{HeaderMapExt as _, IfNoneMatch};
+use headers::{ContentType, HeaderMapExt as _, IfNoneMatch};
+use mime_guess::mime;
 
 /// A file of the page.
 struct Asset {
@@ -101,7 +102,7 @@ fn asset_response(asset: Option<&'static Asset>, request: &HeaderMap) -> Respons
         Bytes::from_static(gzip.unwrap_or(asset.bytes)).into_response()
     };
     let headers = response.headers_mut();
-    headers.insert(header::CONTENT_TYPE, HeaderValue::from_static(content_type(asset.path)));
+    headers.typed_insert(content_type(asset.path));
     headers.insert(header::CACHE_CONTROL, HeaderValue::from_static(cache_control(asset.path)));
     headers.insert(header::VARY, HeaderValue::from_static("accept-encoding"));
     headers.insert(header::X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
@@ -145,15 +146,13 @@ fn cache_control(path: &str) -> &'static str {
     if path.starts_with("assets/") { "public, max-age=31536000, immutable" } else { "no-cache" }
 }
 
-fn content_type(path: &str) -> &'static str {
-    match path.rsplit('.').next() {
-        Some("html") => "text/html; charset=utf-8",
-        Some("js") => "text/javascript; charset=utf-8",
-        Some("css") => "text/css; charset=utf-8",
-        Some("svg") => "image/svg+xml",
-        Some("png") => "image/png",
-        _ => "application/octet-stream",
+fn content_type(path: &str) -> ContentType {
+    let media_type = mime_guess::from_path(path).first_or_octet_stream();
+    // The build writes all text in UTF-8.
+    if media_type.type_() == mime::TEXT {
+        return format!("{media_type}; charset=utf-8").parse().unwrap_or_else(|_| media_type.into());
     }
+    media_type.into()
 }
 
 #[cfg(test)]
@@ -165,6 +164,20 @@ mod tests {
 
     fn request(pairs: &[(header::HeaderName, &'static str)]) -> HeaderMap {
         pairs.iter().map(|(name, value)| (name.clone(), HeaderValue::from_static(value))).collect()
+    }
+
+    #[test]
+    fn assets_have_the_media_types_that_browsers_require() {
+        for (path, media_type) in [
+            ("index.html", "text/html; charset=utf-8"),
+            ("assets/index-1a2b.js", "text/javascript; charset=utf-8"),
+            ("assets/index-1a2b.css", "text/css; charset=utf-8"),
+            ("icon.svg", "image/svg+xml"),
+            ("icon.png", "image/png"),
+            ("LICENSE", "application/octet-stream"),
+        ] {
+            assert_eq!(content_type(path).to_string(), media_type);
+        }
     }
 
     #[test]

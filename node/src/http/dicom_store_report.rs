@@ -9,7 +9,10 @@ use axum::{
 use dicom_core::DataDictionary as _;
 use dicom_dictionary_std::StandardDataDictionary;
 use microtome_proto::{Code, Problem};
-use microtome_server::dicom::{Dataset, JSON_HEADERS, attributes as tag};
+use microtome_server::{
+    accept::Accept,
+    dicom::{Dataset, JSON_HEADERS, attributes as tag},
+};
 use serde_json::{Map, Value};
 
 const XML: &str = "application/dicom+xml";
@@ -22,16 +25,15 @@ pub(super) enum ReportFormat {
 
 impl ReportFormat {
     pub(super) fn accepted(headers: &HeaderMap) -> Result<Self, Problem> {
-        let Some(accept) = headers.get(header::ACCEPT) else { return Ok(Self::Json) };
-        let accept = accept.to_str().unwrap_or_default().to_ascii_lowercase().replace(' ', "");
+        let accept = Accept::of(headers);
+        if accept.ranges.is_empty() {
+            return Ok(Self::Json);
+        }
         // The most specific range decides.
         let weight = |kind: &str| {
             let names = [&format!("application/dicom+{kind}"), &format!("application/{kind}"), "application/*", "*/*"];
-            let range =
-                names.iter().find_map(|name| accept.split(',').find(|range| range.split(';').next() == Some(name)))?;
-            let quality =
-                range.split(';').find_map(|parameter| parameter.strip_prefix("q=")?.parse::<f32>().ok()).unwrap_or(1.0);
-            (quality > 0.0).then_some((quality, !range.contains('*')))
+            let range = names.iter().find_map(|name| accept.ranges.iter().find(|range| range.media_type == *name))?;
+            (range.weight() > 0.0).then(|| (range.weight(), !range.media_type.contains('*')))
         };
         match (weight("json"), weight("xml")) {
             (None, None) => {

@@ -1,10 +1,13 @@
 //! Parses the head of a proxy request (RFC 9110, 7.6 and 9.3.6; RFC 9112, 3.2).
 
+use http::{Uri, uri::Scheme};
+use httparse::{EMPTY_HEADER, Request, Status};
 use microtome_proto::pipeline::Endpoint;
 use tokio::io::{AsyncRead, AsyncReadExt as _};
 
 /// Longest request line and headers together, in bytes.
 const HEAD_LEN_MAX: usize = 64 << 10;
+const HEADERS_MAX: usize = 256;
 /// Hop-by-hop headers, which are not forwarded. `Host` is rewritten.
 const HOP_BY_HOP: &[&str] = &["connection", "host", "keep-alive", "proxy-connection", "te", "upgrade"];
 
@@ -26,9 +29,8 @@ impl ProxyRequest {
         let mut bytes = Vec::new();
         loop {
             let read = program.read_buf(&mut bytes).await.map_err(|error| error.to_string())?;
-            if let Some(end) = bytes.windows(4).position(|window| window == b"\r\n\r\n") {
-                let (head, rest) = bytes.split_at(end + 4);
-                return Self::parse(head, rest);
+            if let Some(request) = Self::parse(&bytes)? {
+                return Ok(request);
             }
             if read == 0 || bytes.len() > HEAD_LEN_MAX {
                 return Err(format!("not an HTTP request, or its headers exceed {HEAD_LEN_MAX} bytes"));
@@ -36,40 +38,46 @@ impl ProxyRequest {
         }
     }
 
-    fn parse(head: &[u8], rest: &[u8]) -> Result<Self, String> {
-        let text = str::from_utf8(head).map_err(|_| "the headers are not UTF-8".to_owned())?;
-        let mut lines = text.split("\r\n");
-        let mut words = lines.next().unwrap_or_default().split(' ');
-        let (Some(method), Some(target), Some(version), None) =
-            (words.next(), words.next(), words.next(), words.next())
-        else {
-            return Err("not an HTTP request".to_owned());
-        };
+    /// Returns `None` while the head is incomplete.
+    fn parse(bytes: &[u8]) -> Result<Option<Self>, String> {
+        let mut headers = [EMPTY_HEADER; HEADERS_MAX];
+        let mut head = Request::new(&mut headers);
+        let status = head.parse(bytes).map_err(|error| format!("not an HTTP request: {error}"))?;
+        let Status::Complete(head_len) = status else { return Ok(None) };
+        let rest = &bytes[head_len..];
+        let method = head.method.unwrap_or_default();
+        let target = head.path.unwrap_or_default();
         if method == "CONNECT" {
-            return Ok(Self { to: target.parse()?, is_tunnel: true, forwarded: rest.to_owned() });
+            return Ok(Some(Self { to: target.parse()?, is_tunnel: true, forwarded: rest.to_owned() }));
         }
-        let is_http = target.get(..7).is_some_and(|scheme| scheme.eq_ignore_ascii_case("http://"));
-        let Some(address) = target.get(7..).filter(|_| is_http) else {
-            return Err("this is a proxy: use an absolute URL such as http://api.example.org/".to_owned());
-        };
-        let path_at = address.find(['/', '?']).unwrap_or(address.len());
-        let (authority, path) = address.split_at(path_at);
-        let authority = authority.rsplit_once('@').map_or(authority, |(_, host)| host);
-        let has_port = authority.rsplit_once(':').is_some_and(|(_, port)| !port.contains(']'));
-        let to: Endpoint = if has_port { authority.parse() } else { format!("{authority}:80").parse() }?;
-        let slash = if path.starts_with('/') { "" } else { "/" };
+        let url: Uri = target.parse().map_err(|error| format!("the URL is not valid: {error}"))?;
+        let to = destination(&url)?;
+        let path = url.path();
+        let query = url.query().map(|query| format!("?{query}")).unwrap_or_default();
+        let minor = head.version.unwrap_or_default();
         let host = if to.port == 80 { to.to_string().trim_end_matches(":80").to_owned() } else { to.to_string() };
         // One request per connection, because the next one may be for another host.
-        let mut forwarded = format!("{method} {slash}{path} {version}\r\nHost: {host}\r\nConnection: close\r\n");
-        for line in lines.filter(|line| !line.is_empty()) {
-            let name = line.split(':').next().unwrap_or_default().trim().to_ascii_lowercase();
+        let mut forwarded =
+            format!("{method} {path}{query} HTTP/1.{minor}\r\nHost: {host}\r\nConnection: close\r\n").into_bytes();
+        for header in head.headers.iter() {
+            let name = header.name.to_ascii_lowercase();
             if !HOP_BY_HOP.contains(&&*name) && !name.starts_with("proxy-") {
-                forwarded.extend([line, "\r\n"]);
+                forwarded.extend([header.name.as_bytes(), b": ", header.value, b"\r\n"].concat());
             }
         }
-        forwarded.push_str("\r\n");
-        Ok(Self { to, is_tunnel: false, forwarded: [forwarded.as_bytes(), rest].concat() })
+        forwarded.extend_from_slice(b"\r\n");
+        forwarded.extend_from_slice(rest);
+        Ok(Some(Self { to, is_tunnel: false, forwarded }))
     }
+}
+
+fn destination(url: &Uri) -> Result<Endpoint, String> {
+    let Some(authority) = url.authority().filter(|_| url.scheme() == Some(&Scheme::HTTP)) else {
+        return Err("this is a proxy: use an absolute URL such as http://api.example.org/".to_owned());
+    };
+    // `Authority::port` takes an invalid port for none, and the request would go to port 80.
+    let address = authority.as_str().rsplit('@').next().unwrap_or_default();
+    if address == authority.host() { format!("{address}:80").parse() } else { address.parse() }
 }
 
 #[cfg(test)]
@@ -77,7 +85,7 @@ mod tests {
     use super::*;
 
     fn parsed(head: &str) -> Result<ProxyRequest, String> {
-        ProxyRequest::parse(head.as_bytes(), b"rest")
+        ProxyRequest::parse(format!("{head}rest").as_bytes()).map(Option::unwrap)
     }
 
     #[test]
@@ -98,6 +106,15 @@ mod tests {
         );
     }
 
+    #[tokio::test]
+    async fn a_head_may_arrive_in_pieces_but_must_end() {
+        let start: &[u8] = b"GET http://a/x HTTP/1.0\r\nX-A";
+        let head = ProxyRequest::read(&mut start.chain(&b": b\r\n\r\n"[..])).await.unwrap();
+        assert_eq!(head.forwarded, b"GET /x HTTP/1.0\r\nHost: a\r\nConnection: close\r\nX-A: b\r\n\r\n");
+        let endless = ProxyRequest::read(&mut start.chain(tokio::io::repeat(b'a'))).await;
+        assert!(endless.unwrap_err().contains("exceed 65536 bytes"));
+    }
+
     #[test]
     fn invalid_requests_are_rejected_with_a_reason() {
         for (head, words) in [
@@ -105,6 +122,8 @@ mod tests {
             ("GET ftp://a/ HTTP/1.1\r\n\r\n", "absolute URL"),
             ("CONNECT a HTTP/1.1\r\n\r\n", "HOST:PORT"),
             ("hello\r\n\r\n", "not an HTTP request"),
+            ("GET http://a/ HTTP/1.1\r\nno colon\r\n\r\n", "invalid header name"),
+            ("GET http://a:99999/ HTTP/1.1\r\n\r\n", "a:99999"),
         ] {
             let rejection = parsed(head).unwrap_err();
             assert!(rejection.contains(words), "{rejection}");

@@ -1,5 +1,6 @@
 //! Responses of WADO-RS: `multipart/related`, and the choice of a transfer syntax (PS3.18, 8.7).
 
+use crate::accept::Accept;
 use axum::{
     body::Body,
     http::{HeaderMap, HeaderValue, StatusCode, header},
@@ -62,17 +63,36 @@ impl Multipart {
 /// # Errors
 /// The status 406, which clients take as the sign to try their next transfer syntax.
 pub fn require_accepted(headers: &HeaderMap, media_type: &str, transfer_syntax: &str) -> Result<(), Problem> {
-    let Some(accept) = headers.get(header::ACCEPT).and_then(|accept| accept.to_str().ok()) else { return Ok(()) };
-    let is_accepted = accept.split(',').any(|range| match range.split_once("transfer-syntax=") {
-        Some((_, syntax)) => {
-            [transfer_syntax, "*"].contains(&syntax.split(';').next().unwrap_or_default().trim_matches(['"', ' ']))
-        }
-        None => !range.contains("image/") || range.contains(media_type) || range.contains("image/*"),
+    let accept = Accept::of(headers);
+    let is_accepted = accept.wanted().any(|range| match range.parameter("transfer-syntax") {
+        Some(syntax) => [transfer_syntax, "*"].contains(&syntax),
+        None => !range.content_type().starts_with("image/") || [media_type, "image/*"].contains(&range.content_type()),
     });
-    if is_accepted {
+    if is_accepted || accept.ranges.is_empty() {
         return Ok(());
     }
     let detail =
         format!("it has the transfer syntax {transfer_syntax} and is not converted: ask for transfer-syntax=*");
     Err(Problem { status: StatusCode::NOT_ACCEPTABLE.as_u16(), ..Problem::new(Code::UnsupportedMediaType, detail) })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_frame_is_sent_only_in_a_syntax_that_the_client_takes() {
+        for (accept, is_accepted) in [
+            ("", true),
+            ("*/*", true),
+            ("multipart/related; type=\"image/jpeg\"", true),
+            ("multipart/related; type=application/octet-stream; transfer-syntax=*", true),
+            ("image/jp2, multipart/related; type=image/jpeg; transfer-syntax=1.2.50", true),
+            ("multipart/related; type=\"image/jp2\"", false),
+            ("multipart/related; type=image/jp2; transfer-syntax=1.2.90", false),
+        ] {
+            let headers = HeaderMap::from_iter([(header::ACCEPT, accept.parse().unwrap())]);
+            assert_eq!(require_accepted(&headers, "image/jpeg", "1.2.50").is_ok(), is_accepted, "{accept}");
+        }
+    }
 }

@@ -4,7 +4,7 @@
 mod tests;
 mod watchdog;
 
-use crate::problem_rewriter::HEAD_LEN_MAX;
+use crate::listen::HEAD_LEN_MAX;
 use bytes::Bytes;
 use futures_util::TryFutureExt as _;
 use http::{HeaderValue, Request, Response, header};

@@ -14,7 +14,10 @@ use microtome_proto::{
     space::{Space, SpaceFiles},
     text::percent_encoded,
 };
-use microtome_server::extract::{Path, Query};
+use microtome_server::{
+    accept::Accept,
+    extract::{Path, Query},
+};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -123,7 +126,7 @@ impl ListQuery {
     fn respond(&self, request: &SwiftRequest, mut entries: Entries) -> Response {
         entries.retain(|name, _| *name > self.marker && (self.end_marker.is_empty() || *name < self.end_marker));
         let (names, entries): (Vec<_>, Vec<_>) = entries.into_iter().take(self.limit(request)).unzip();
-        let accepts_json = request.header("accept").is_some_and(|types| types.contains("application/json"));
+        let accepts_json = Accept::of(&request.parts.headers).names("application/json");
         if self.format.as_ref().map_or(accepts_json, |format| *format == ListFormat::Json) {
             Json(entries).into_response()
         } else if names.is_empty() {

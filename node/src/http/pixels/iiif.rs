@@ -27,6 +27,7 @@ use bytes::Bytes;
 use microtome_proto::{Code, MaterialId, Problem};
 use microtome_server::{
     Scheme,
+    accept::Accept,
     extract::{Path, Query},
 };
 use microtome_slide::{
@@ -136,21 +137,11 @@ async fn describe(
 
 /// Negotiates the media type of `info.json`. Version 3 defaults to JSON-LD and version 2 to JSON.
 fn media_type(version: Version, headers: &HeaderMap) -> &'static str {
-    let accept = headers.get_all(header::ACCEPT).iter().filter_map(|value| value.to_str().ok());
-    let accepted: Vec<_> = accept
-        .flat_map(|value| value.split(','))
-        .filter_map(|part| {
-            let mut parts = part.split(';').map(str::trim);
-            let media_type = parts.next()?.to_ascii_lowercase();
-            let is_excluded = parts.filter_map(|part| part.strip_prefix("q=")).any(|q| q.parse() == Ok(0.0));
-            (!is_excluded).then_some(media_type)
-        })
-        .collect();
-    let accepts = |media_type: &str| accepted.iter().any(|accepted| accepted == media_type);
+    let accept = Accept::of(headers);
     match version {
-        Version::V2 if accepts(JSON_LD) => JSON_LD,
+        Version::V2 if accept.names(JSON_LD) => JSON_LD,
         Version::V2 => JSON,
-        Version::V3 if accepts(JSON) && !accepts(JSON_LD) => JSON,
+        Version::V3 if accept.names(JSON) && !accept.names(JSON_LD) => JSON,
         Version::V3 => JSON_LD_3,
     }
 }

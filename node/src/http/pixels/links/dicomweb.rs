@@ -27,7 +27,10 @@ use microtome_proto::{
     internal::{Alias, Representation, SharedPath, SlidePart},
     media_type,
 };
-use microtome_server::dicom::{self, INSTANCE_TYPE, Multipart, Search, attributes as tag, require_accepted};
+use microtome_server::{
+    accept::Accept,
+    dicom::{self, INSTANCE_TYPE, Multipart, Search, attributes as tag, require_accepted},
+};
 use microtome_slide::{
     JpegColor, Selection,
     dicom::{EXPLICIT_SYNTAX, transfer_syntaxes},
@@ -105,10 +108,7 @@ async fn files(
     for member in &members {
         require_accepted(&request.headers, INSTANCE_TYPE, &series.transfer_syntax(*member))?;
     }
-    let is_plain = request
-        .headers
-        .get(header::ACCEPT)
-        .is_some_and(|accept| accept.as_bytes().starts_with(INSTANCE_TYPE.as_bytes()));
+    let is_plain = Accept::of(&request.headers).wanted().next().is_some_and(|first| first.media_type == INSTANCE_TYPE);
     let response = match members[..] {
         [only] if is_plain => {
             ([(header::CONTENT_TYPE, INSTANCE_TYPE)], check_read(series.opened.blob(), owner.file(only).await)?)
@@ -197,13 +197,9 @@ async fn rendered(
     opened: &Arc<OpenedSlide>,
     associated: Option<&str>,
 ) -> Result<Response, ImageRequestError> {
-    let accept =
-        context.request.headers.get(header::ACCEPT).and_then(|accept| accept.to_str().ok()).unwrap_or_default();
-    let format = if accept.contains("image/png") && !accept.contains("image/jpeg") {
-        ImageEncoding::Png
-    } else {
-        ImageEncoding::Jpeg
-    };
+    let accept = Accept::of(&context.request.headers);
+    let wants = |media_type: &str| accept.wanted().any(|range| range.content_type() == media_type);
+    let format = if wants("image/png") && !wants("image/jpeg") { ImageEncoding::Png } else { ImageEncoding::Jpeg };
     let image = if let Some(name) = associated {
         ImageSpec::Associated { name: name.to_owned(), format }
     } else {
