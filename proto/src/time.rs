@@ -52,6 +52,11 @@ impl Timestamp {
         (new_ms != current_ms).then_some(new_ms)
     }
 
+    /// Parses a time with its offset, such as `2026-12-31T08:00+01:00`.
+    pub fn from_rfc_3339(text: &str) -> Option<Self> {
+        text.parse().ok().map(|time: jiff::Timestamp| Self(time.as_millisecond()))
+    }
+
     /// Parses an HTTP date.
     pub fn from_http_date(text: &str) -> Option<Self> {
         jiff::fmt::rfc2822::parse(text).ok().map(|time| Self(time.timestamp().as_millisecond()))

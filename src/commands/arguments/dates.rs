@@ -18,15 +18,14 @@ pub(crate) fn parse_future(text: &str) -> Result<Timestamp, String> {
 
 fn parse(text: &str, ms_into_date: i64, direction: i64) -> Result<Timestamp, String> {
     let text = text.trim();
-    let rfc_3339 = |text: String| serde_json::from_value::<Timestamp>(text.into()).ok();
     let shift = |time: Timestamp, ms: i64| Timestamp::from_millis(time.as_millis() + ms);
     let found = match parse_duration(text) {
         Ok(duration) => i64::try_from(duration.as_millis())
             .ok()
             .filter(|ms| *ms < 1_000 * 366 * DAY_MS)
             .map(|ms| shift(Timestamp::now(), direction * ms)),
-        Err(_) => rfc_3339(text.to_owned())
-            .or_else(|| rfc_3339(format!("{text}T00:00:00Z")).map(|start| shift(start, ms_into_date))),
+        Err(_) => Timestamp::from_rfc_3339(text)
+            .or_else(|| Timestamp::from_rfc_3339(&format!("{text}T00:00:00Z")).map(|start| shift(start, ms_into_date))),
     };
     found.ok_or_else(|| format!("'{text}' is not a date such as 2026-12-31, a time such as 2026-12-31T08:00+01:00, or a duration such as 30d"))
 }

@@ -87,7 +87,7 @@ fn parse_object(entry: Node<'_, '_>, is_encoded: bool) -> anyhow::Result<S3Objec
         key,
         size: text_of(entry, "Size").and_then(|size| size.parse().ok()).unwrap_or(0),
         etag: text_of(entry, "ETag").unwrap_or_default().trim_matches('"').to_owned(),
-        last_modified: text_of(entry, "LastModified").and_then(|time| serde_json::from_value(time.into()).ok()),
+        last_modified: text_of(entry, "LastModified").and_then(|time| Timestamp::from_rfc_3339(&time)),
         is_archival: matches!(storage_class.as_str(), "GLACIER" | "DEEP_ARCHIVE"),
     })
 }
