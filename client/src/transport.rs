@@ -432,7 +432,7 @@ pub(crate) fn parse_problem(status: StatusCode, headers: &HeaderMap, body: &[u8]
         404 => Code::NotFound,
         410 => Code::Gone,
         423 => Code::Locked,
-        // Microtome also sends these bare statuses, for any request but the first on a connection.
+        // Microtome itself sends these statuses without a body.
         414 | 431 if !headers.contains_key(SERVER) => Code::HeadTooLarge,
         429 => Code::TooManyRequests,
         500 => Code::Internal,

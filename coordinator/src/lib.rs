@@ -45,7 +45,7 @@ pub use microtome_server::{
     Reloadable, Tls, join,
     private_folders::set_private_umask,
     tls::{Peer, authority_pem},
-    traces::{SPANS, TraceLayer, TraceSettings},
+    traces::{SPANS, TraceSettings, trace_layer},
 };
 pub use raft::RaftSettings;
 pub use startup::run;

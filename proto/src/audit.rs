@@ -101,7 +101,14 @@ impl AuditFormat {
 /// Quotes a text. An apostrophe keeps spreadsheets from evaluating one that looks like a formula.
 pub fn csv_field(text: &str) -> String {
     let apostrophe = if is_formula(text) { "'" } else { "" };
-    format!("\"{apostrophe}{}\"", text.replace('"', "\"\""))
+    // A writer for one cell, because a writer quotes all cells alike, and numbers and times have no quotes.
+    let mut writer = csv::WriterBuilder::new()
+        .quote_style(csv::QuoteStyle::Always)
+        .buffer_capacity(text.len() + 8)
+        .from_writer(Vec::new());
+    // Writing to memory cannot fail.
+    let _ = writer.write_record([format!("{apostrophe}{text}")]);
+    String::from_utf8_lossy(&writer.into_inner().unwrap_or_default()).trim_end_matches('\n').to_owned()
 }
 
 /// Returns whether a spreadsheet would run this text.

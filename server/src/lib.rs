@@ -5,6 +5,7 @@
 
 #![cfg_attr(test, allow(clippy::unwrap_used, clippy::expect_used, clippy::panic))]
 
+pub mod accept;
 pub mod auth;
 mod call_combiner;
 mod client_facing_urls;
@@ -30,7 +31,6 @@ pub mod mount_check;
 mod open_file_limit;
 pub mod original_client;
 pub mod private_folders;
-mod problem_rewriter;
 pub mod redacted_errors;
 mod reloadable;
 pub mod routes;

@@ -8,7 +8,6 @@ use crate::{
     http2,
     linger::Lingering,
     open_file_limit::raise_open_files_max,
-    problem_rewriter::{HEAD_LEN_MAX, ProblemRewriter, RequestParsed},
     scheme::Scheme,
     tls::{AcceptedStream, Acceptor},
     unread_body::{UnreadRest, WatchedBody},
@@ -51,6 +50,8 @@ use tokio_util::sync::CancellationToken;
 /// Maximum concurrent connections. Also capped at half the open file limit, to leave descriptors for other work.
 /// Further connections wait in the kernel's backlog.
 const CONNECTIONS_MAX: usize = 20_000;
+/// Maximum size of a request head, including the URL, in bytes.
+pub(crate) const HEAD_LEN_MAX: usize = 64 << 10;
 /// Timeout for the TLS handshake and for a request's headers. Protects against slow clients.
 const HEADER_TIMEOUT: Timer = Timer::from_secs(20).in_tests_of("slow_clients", 4);
 /// A connection's buffer grows to this while a body arrives quickly. Each read costs a system call and an acknowledgement.
@@ -166,9 +167,8 @@ async fn serve_unboxed(
             }
         };
         let (fast_path, router, runtime) = (fast_path.clone(), router.clone(), Handle::current());
-        let (scheme, parsed) = (Scheme::Http, RequestParsed::default());
         let proxies = Arc::clone(&proxies);
-        let dispatcher = Dispatcher { fast_path, router, runtime, peer, scheme, proxies, parsed };
+        let dispatcher = Dispatcher { fast_path, router, runtime, peer, scheme: Scheme::Http, proxies };
         let (watcher, tls, stop) = (graceful.watcher(), tls.clone(), stop.clone());
         threads.spawn(async move {
             if let Err(error) = connection(stream, tls, dispatcher, watcher, stop).await {
@@ -233,7 +233,7 @@ async fn serve_http(
     dispatcher: Dispatcher,
     watcher: Watcher,
 ) -> Result<(), Box<dyn Error + Send + Sync>> {
-    let (stream, handle) = SharedStream::new(ProblemRewriter::new(stream, dispatcher.parsed.clone()));
+    let (stream, handle) = SharedStream::new(stream);
     let (stream, service) = (TokioIo::new(stream), service_fn(|request| dispatcher.dispatch(request, Some(&handle))));
     let mut builder = http1::Builder::new();
     builder.timer(ReusableTimer::default()).header_read_timeout(HEADER_TIMEOUT.get());
@@ -253,7 +253,6 @@ struct Dispatcher {
     peer: ClientIp,
     scheme: Scheme,
     proxies: Arc<Proxies>,
-    parsed: RequestParsed,
 }
 
 impl Dispatcher {
@@ -263,7 +262,6 @@ impl Dispatcher {
         mut request: Request<Incoming>,
         stream: Option<&StreamHandle>,
     ) -> impl Future<Output = DispatchResult> + Send + use<> {
-        self.parsed.set();
         match self.fast_path.as_ref().and_then(|fast_path| fast_path(&mut request)) {
             Some(ready) => future::ready(Ok(ready.map(|bytes| Either::Left(Full::new(bytes))))).left_future(),
             None => {
@@ -307,22 +305,6 @@ mod tests {
         task::JoinHandle,
     };
 
-    const LIKE_A_REFUSAL: &str = "HTTP/1.1 400 Bad Request\r\ncontent-length: 0\r\n\r\n";
-
-    /// A stored file may look like one of hyper's error responses.
-    #[tokio::test]
-    async fn a_body_that_looks_like_an_error_response_is_unchanged() {
-        let TestServer { address, .. } = started(None).await;
-        let mut stream = TcpStream::connect(address).await.unwrap();
-        let request = "GET /like_a_refusal HTTP/1.1\r\nhost: here\r\nconnection: close\r\n\r\n";
-        stream.write_all(request.as_bytes()).await.unwrap();
-        let mut response = String::new();
-        stream.read_to_string(&mut response).await.unwrap();
-        let (head, body) = response.split_once("\r\n\r\n").unwrap();
-        assert!(head.starts_with("HTTP/1.1 200"), "{head}");
-        assert_eq!(body, LIKE_A_REFUSAL);
-    }
-
     fn thread_name() -> String {
         thread::current().name().unwrap_or_default().to_owned()
     }
@@ -352,19 +334,8 @@ mod tests {
             }
         };
         let rejected = || async { http::StatusCode::INSUFFICIENT_STORAGE };
-        // A stored file whose first bytes are written after the response head.
-        let like_a_refusal = || async {
-            let bytes = futures_util::stream::once(async {
-                tokio::time::sleep(Duration::from_millis(50)).await;
-                Ok::<_, Infallible>(LIKE_A_REFUSAL)
-            });
-            ([(header::CONTENT_LENGTH, LIKE_A_REFUSAL.len())], Body::from_stream(bytes))
-        };
-        let router = Router::new()
-            .route("/routed", get(elsewhere))
-            .route("/slow", get(slow))
-            .route("/refused", post(rejected))
-            .route("/like_a_refusal", get(like_a_refusal));
+        let router =
+            Router::new().route("/routed", get(elsewhere)).route("/slow", get(slow)).route("/refused", post(rejected));
         let listener = listen("127.0.0.1:0").await.unwrap();
         let (address, stop) = (listener.local_addr().unwrap(), CancellationToken::new());
         TestServer {

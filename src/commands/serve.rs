@@ -7,7 +7,7 @@ use crate::{
 };
 use anyhow::Context as _;
 use clap::{Args, ValueEnum};
-use microtome_coordinator::{Config as CoordinatorConfig, Reloadable, SPANS, TraceLayer, set_private_umask};
+use microtome_coordinator::{Config as CoordinatorConfig, Reloadable, SPANS, set_private_umask, trace_layer};
 use microtome_proto::CoordinatorId;
 use std::{
     env, io,
@@ -298,16 +298,14 @@ fn log_to_stderr(format: LogFormat, level: &str) -> Result<(), ConfigError> {
     };
     // Spans print nothing themselves, and traces need them at any level.
     let filter = format!("{SPANS}=info").parse().into_iter().fold(filter, EnvFilter::add_directive);
-    let log = tracing_subscriber::fmt().with_env_filter(filter).with_writer(io::stderr);
+    let subscriber = tracing_subscriber::registry().with(filter);
+    let log = tracing_subscriber::fmt::layer().with_writer(io::stderr);
     match format {
         LogFormat::Text => {
-            log.with_ansi(io::IsTerminal::is_terminal(&io::stderr()))
-                .fmt_fields(LogFields)
-                .finish()
-                .with(TraceLayer)
-                .init();
+            let log = log.with_ansi(io::IsTerminal::is_terminal(&io::stderr())).fmt_fields(LogFields);
+            subscriber.with(log).with(trace_layer()).init();
         }
-        LogFormat::Json => log.json().finish().with(TraceLayer).init(),
+        LogFormat::Json => subscriber.with(log.json()).with(trace_layer()).init(),
     }
     Ok(())
 }

@@ -22,7 +22,7 @@ async fn one_cluster_withstands_bad_requests_and_files() {
     names::names_that_are_too_long_or_control_a_terminal_are_refused(&cluster).await;
     names::path_traversal_in_urls_is_rejected(&cluster).await;
     names::invalid_node_registrations_are_rejected(&cluster).await;
-    headers_and_bodies::oversized_and_malformed_heads_get_a_problem_document(&cluster).await;
+    headers_and_bodies::oversized_and_malformed_heads_are_refused(&cluster).await;
     numbers::upload_offsets_and_lengths_are_enforced(&cluster).await;
     numbers::ranges_images_and_pages_have_limits(&cluster).await;
     broken_slides_are_kept_and_their_pixels_refused(&cluster).await;

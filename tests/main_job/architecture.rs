@@ -11,10 +11,11 @@ use std::{
 /// Each of our crates with those of ours that it may use.
 const MAY_USE: &[(&str, &[&str])] = &[
     ("microtome-proto", &[]),
-    ("microtome-slide", &[]),
+    ("microtome-text", &[]),
+    ("microtome-slide", &["microtome-text"]),
     ("microtome-web", &[]),
-    ("microtome-annotation", &["microtome-proto"]),
-    ("microtome-sheet", &["microtome-proto"]),
+    ("microtome-annotation", &["microtome-proto", "microtome-text"]),
+    ("microtome-sheet", &["microtome-proto", "microtome-text"]),
     ("microtome-scan", &["microtome-proto"]),
     ("microtome-analysis", &["microtome-annotation", "microtome-slide"]),
     ("microtome-wasm", &["microtome-proto"]),

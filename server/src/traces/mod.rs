@@ -3,13 +3,12 @@
 //! The log shows the fields of spans. A trace has only their names and a request's method, route pattern and status,
 //! because ids, paths, queries, headers and error details can identify a patient or contain a token.
 
-mod context;
 mod exporter;
 mod layer;
-mod otlp;
-mod span;
+#[cfg(test)]
+mod tests;
 
-pub use layer::{SPANS, TraceLayer, trace_parent};
+pub use layer::{SPANS, trace_layer};
 
 use crate::{FastPath, Metrics, external_requests, middleware::from_fn};
 use axum::{
@@ -18,15 +17,37 @@ use axum::{
     middleware::Next,
     response::Response,
 };
-use context::SpanContext;
-use exporter::Exporter;
-use layer::{RECORDER, Recorder, with_recorder};
+use exporter::SpanQueue;
+use http::HeaderValue;
+use layer::IS_TRACING;
 use microtome_proto::proxy::TRACE_PARENT;
-use span::Operation;
-use std::sync::Arc;
+use opentelemetry::{
+    Context, KeyValue, global,
+    propagation::TextMapPropagator as _,
+    trace::{Status, TraceContextExt as _},
+};
+use opentelemetry_sdk::{
+    Resource,
+    propagation::TraceContextPropagator,
+    trace::{Sampler, SdkTracerProvider},
+};
+use std::{
+    collections::HashMap,
+    sync::{Arc, atomic::Ordering},
+    time::Duration,
+};
+use tokio::task::spawn_blocking;
 use tokio_util::sync::CancellationToken;
 use tracing::{Instrument as _, info_span};
+use tracing_opentelemetry::OpenTelemetrySpanExt as _;
 
+// The only attributes that are exported, by their names in OpenTelemetry's conventions for HTTP servers.
+const METHOD: &str = "http.request.method";
+const ROUTE: &str = "http.route";
+const STATUS: &str = "http.response.status_code";
+
+/// Timeout of the last batch, which delays the server's exit.
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(1);
 /// Other methods are text from the caller, and are recorded as `_OTHER`.
 const METHODS: [&str; 7] = ["GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "OPTIONS"];
 
@@ -53,16 +74,33 @@ impl TraceSettings {
 }
 
 /// Exports a server's spans, if traces are configured.
-pub struct Tracer(Option<Exporter>);
+pub struct Tracer(Option<SdkTracerProvider>);
 
 impl Tracer {
     /// `role` is `coordinator` or `node`, and `instance` is the server's name in the traces.
     pub fn new(settings: Option<&TraceSettings>, role: &str, instance: &str, metrics: &Metrics) -> Self {
-        Self(settings.map(|settings| {
-            let (queue, exporter) = Exporter::new(&settings.url, otlp::resource(role, instance), metrics);
-            RECORDER.get_or_init(|| Recorder { queue, sample_percent: settings.sample_percent });
-            exporter
-        }))
+        let Some(settings) = settings else { return Self(None) };
+        let queue = match SpanQueue::new(&settings.url, metrics) {
+            Ok(queue) => queue,
+            Err(error) => {
+                tracing::warn!(%error, "cannot export traces: unset the variables that begin with OTEL_EXPORTER_");
+                return Self(None);
+            }
+        };
+        let resource = Resource::builder_empty().with_service_name(format!("microtome-{role}")).with_attributes([
+            KeyValue::new("service.version", env!("CARGO_PKG_VERSION")),
+            KeyValue::new("service.instance.id", instance.to_owned()),
+        ]);
+        // The first server decides for all, so that traces are complete.
+        let share = Sampler::TraceIdRatioBased(f64::from(settings.sample_percent) / 100.0);
+        let provider = SdkTracerProvider::builder()
+            .with_resource(resource.build())
+            .with_sampler(Sampler::ParentBased(Box::new(share)))
+            .with_span_processor(queue)
+            .build();
+        global::set_tracer_provider(provider.clone());
+        IS_TRACING.store(true, Ordering::Relaxed);
+        Self(Some(provider))
     }
 
     /// Adds a span to the requests of all routes.
@@ -76,51 +114,71 @@ impl Tracer {
             return fast_path;
         }
         Arc::new(move |request| {
-            let parent = request.headers().get(TRACE_PARENT).and_then(SpanContext::parse);
-            if parent.is_some_and(|parent| parent.is_sampled) { None } else { fast_path(request) }
+            let parent = request.headers().get(TRACE_PARENT).and_then(parse_parent);
+            if parent.is_some_and(|parent| parent.span().span_context().is_sampled()) {
+                None
+            } else {
+                fast_path(request)
+            }
         })
     }
 
-    /// Sends the spans to the collector until `stop` is cancelled.
+    /// Waits until `stop` is cancelled, and then sends the last spans to the collector.
     pub async fn export(self, stop: CancellationToken) {
-        if let Some(exporter) = self.0 {
-            exporter.run(&stop).await;
+        if let Some(provider) = self.0 {
+            stop.cancelled().await;
+            let _ = spawn_blocking(move || provider.shutdown_with_timeout(SHUTDOWN_TIMEOUT)).await;
         }
     }
 }
 
+/// Returns the `traceparent` for a request to another server of the cluster, if the current span is part of a trace.
+pub fn trace_parent() -> Option<HeaderValue> {
+    let mut headers = HashMap::new();
+    TraceContextPropagator::new().inject(&mut headers);
+    headers.remove(TRACE_PARENT)?.try_into().ok()
+}
+
+/// Reads `traceparent` without its companion `tracestate`, which is text from the caller and would be exported.
+fn parse_parent(header: &HeaderValue) -> Option<Context> {
+    let headers = HashMap::from([(TRACE_PARENT.to_owned(), header.to_str().ok()?.to_owned())]);
+    let parent = TraceContextPropagator::new().extract_with_context(&Context::new(), &headers);
+    Some(parent).filter(Context::has_active_span)
+}
+
 async fn in_span(mut request: Request, next: Next) -> Response {
+    let is_tracing = IS_TRACING.load(Ordering::Relaxed);
     // Removed, so that a forwarded request names this server's span as its parent.
-    let parent = RECORDER.get().and_then(|_| SpanContext::parse(&request.headers_mut().remove(TRACE_PARENT)?));
+    let header = if is_tracing { request.headers_mut().remove(TRACE_PARENT) } else { None };
+    let parent = header.as_ref().and_then(parse_parent);
     if parent.is_none() && is_routine(request.uri().path()) {
         return next.run(request).await;
     }
     let method = METHODS.into_iter().find(|known| *known == request.method().as_str()).unwrap_or("_OTHER");
     let route = request.extensions().get::<MatchedPath>().map(MatchedPath::as_str);
     let span = info_span!(target: SPANS, "request", %method, route = route.map(tracing::field::display));
-    with_recorder(&span, |recorder, span| {
-        recorder.start(span, parent, Operation::Request { method, route: route.map(str::to_owned), status: None });
-    });
+    if !is_tracing {
+        return next.run(request).instrument(span).await;
+    }
+    if let Some(parent) = parent {
+        // Fails only without the layer.
+        let _ = span.set_parent(parent);
+    }
+    let trace = span.context();
+    trace.span().update_name(route.map_or_else(|| method.to_owned(), |route| format!("{method} {route}")));
+    trace.span().set_attribute(KeyValue::new(METHOD, method));
+    trace.span().set_attributes(route.map(|route| KeyValue::new(ROUTE, route.to_owned())));
     let response = next.run(request).instrument(span.clone()).await;
-    with_recorder(&span, |recorder, span| recorder.end(span, Some(response.status())));
+    trace.span().set_attribute(KeyValue::new(STATUS, i64::from(response.status().as_u16())));
+    if response.status().is_server_error() {
+        trace.span().set_status(Status::error(""));
+    }
+    // A request ends with its response, although tasks that it has spawned may keep its span open.
+    trace.span().end();
     response
 }
 
 /// Whether requests to this path are too frequent and uniform to start a trace, such as heartbeats.
 fn is_routine(path: &str) -> bool {
     path.starts_with("/internal/") || ["/healthz", "/readyz", "/metrics"].contains(&path)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_url_without_a_path_gets_the_default_path() {
-        let url = |text| TraceSettings::new(text, 1).map(|settings| settings.url);
-        assert_eq!(url("http://otel:4318").unwrap(), "http://otel:4318/v1/traces");
-        assert_eq!(url("http://otel:4318/").unwrap(), "http://otel:4318/v1/traces");
-        assert_eq!(url("https://otel/otlp/v1/traces").unwrap(), "https://otel/otlp/v1/traces");
-        assert!(url("otel:4318").is_err() && url("grpc://otel:4317").is_err());
-    }
 }

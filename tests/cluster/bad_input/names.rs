@@ -138,7 +138,8 @@ pub(super) async fn path_traversal_in_urls_is_rejected(cluster: &Cluster) {
             let status = response.status();
             // A server may redirect to the one that handles the route.
             assert!((307..=308).contains(&status) || (400..500).contains(&status), "{}: {path}: {status}", server.name);
-            if status >= 400 {
+            // With a control character it is no HTTP, whose refusal has no body.
+            if status >= 400 && !path.contains('\u{7f}') {
                 response.problem();
             }
         }

@@ -23,7 +23,10 @@ use microtome_proto::{
     Code, Problem,
     slide::{IccProfile, SlideDescription},
 };
-use microtome_server::extract::{Path, Query};
+use microtome_server::{
+    accept::Accept,
+    extract::{Path, Query},
+};
 use microtome_slide::{Selection, icc};
 use serde::Deserialize;
 use std::sync::Arc;
@@ -172,11 +175,8 @@ pub(super) async fn image(
 
 /// Whether the client accepts PNG but not JPEG or a wildcard.
 fn wants_png(headers: &HeaderMap) -> bool {
-    let accept = headers.get(header::ACCEPT).and_then(|value| value.to_str().ok()).unwrap_or_default();
-    let accepts = |media_type: &str| {
-        accept.split(',').any(|part| part.split(';').next().unwrap_or_default().trim().eq_ignore_ascii_case(media_type))
-    };
-    accepts("image/png") && !["image/jpeg", "image/*", "*/*"].into_iter().any(accepts)
+    let accept = Accept::of(headers);
+    accept.names("image/png") && !["image/jpeg", "image/*", "*/*"].into_iter().any(|other| accept.names(other))
 }
 
 #[cfg(test)]
