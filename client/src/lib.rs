@@ -29,6 +29,8 @@ mod internal_api;
 mod json_lines;
 mod materials;
 mod node_credentials;
+#[cfg(feature = "transfer")]
+mod old_data;
 mod sites;
 mod slides;
 mod sources;

@@ -91,10 +91,10 @@ pub struct NodeReport {
     pub requests_active: u32,
     /// The node's protocol version.
     pub protocol: u32,
-    /// Maximum concurrent runs, or 0 if runs are disabled. Nodes of version 0.1.0 do not report this.
+    /// Maximum concurrent runs, or 0 if runs are disabled.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub runs_max: Option<u32>,
-    /// Its resources for programs. Nodes of version 0.6.0 do not report this.
+    /// Its resources for programs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub programs: Option<Box<crate::capacity::RunCapacity>>,
     /// Tiles served since start.

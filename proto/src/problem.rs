@@ -119,7 +119,7 @@ codes! {
          automatically.";
     /// The protocol versions of two servers are too far apart.
     VersionGap = "version_gap", 409, "The server's version is incompatible with the cluster's",
-        "Upgrade one release at a time: all coordinators first, then the nodes.";
+        "Upgrade the older server, as events/upgrade.md in the manual says.";
     /// The resource was deleted permanently.
     Gone = "gone", 410, "The resource no longer exists",
         "Create it again.";
@@ -187,7 +187,7 @@ codes! {
         "The data received so far is kept. Get the offset with HEAD and resume from there.";
     /// Some coordinators do not support this request yet.
     Upgrading = "upgrading", 503, "The cluster is being upgraded",
-        "Upgrade the older coordinators, or remove those that do not come back ('microtome coordinators').";
+        "Upgrade the older coordinators, or remove those that do not come back ('microtome coordinators ls').";
     /// None of the nodes that hold the material is reachable.
     Unavailable = "unavailable", 503, "No node that holds the material is reachable",
         "'microtome materials show ID' lists its nodes, and 'microtome status' says what is wrong with them. If its copies are lost or damaged, send the file again.";

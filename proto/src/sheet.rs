@@ -22,7 +22,7 @@ pub struct AttachOptions {
     pub match_kind: Option<MatchKind>,
     /// The slides' attribute that has the values of that column.
     pub attribute: Option<String>,
-    /// Also looks for a column that matches as `start` or `attribute`. Version 0.8.0 cannot read such a report.
+    /// Also looks for a column that matches as `start` or `attribute`.
     pub any_key: Option<bool>,
     /// The sheet of a workbook.
     pub sheet: Option<String>,

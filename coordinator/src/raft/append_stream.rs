@@ -1,8 +1,8 @@
 //! Carries many `AppendEntries` messages in one HTTP request, and their answers in its response.
 //!
 //! That saves headers, routing and a token check for each message. A frame is a length (`u32`, big-endian) and JSON. The
-//! response starts with an empty frame. Until that has arrived the leader sends single requests, so coordinators of
-//! version 0.6.0 and proxies that buffer bodies work too.
+//! response starts with an empty frame. Until that has arrived the leader sends single requests, so proxies
+//! that buffer bodies work too.
 
 use axum::body::Body;
 use bytes::{Bytes, BytesMut};

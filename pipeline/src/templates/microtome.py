@@ -35,8 +35,6 @@ def calibrated_slide(material: str, **plane: int) -> dict:
     """
     query = urlencode({"calibration": "true", **plane})
     found = json.loads(_ask("GET", f"/v1/materials/{material}/slide?{query}"))
-    if "fat" not in found.get("calibration", {}):
-        sys.exit("The node cannot find the slide's tissue for this pipeline, because it has an earlier version. Upgrade the node.")
     found["calibration"]["plane"] = plane
     return found
 

@@ -18,7 +18,7 @@ pub struct ServerHealth {
     pub restore_errors: Vec<(MaterialId, String)>,
 }
 
-/// A server's response to `GET /internal/v1/health`. Older servers send only the dependencies.
+/// A server's response to `GET /internal/v1/health`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct HealthReport {

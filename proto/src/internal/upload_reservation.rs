@@ -4,7 +4,7 @@ use crate::{CaseId, Generation, MaterialId, material::Owner, recovery::MaterialD
 use serde::{Deserialize, Serialize};
 use std::ops::Not;
 
-/// Size of an upload with deferred length. Older nodes reject it for lack of space.
+/// Size of an upload with deferred length.
 pub const SIZE_DEFERRED: u64 = u64::MAX;
 
 /// Reserves space on a node before the coordinator directs the client there. Idempotent.

@@ -41,7 +41,7 @@ pub type PartVersions = BTreeMap<DescriptionPart, u64>;
 /// Stored beside each replica and archived copy. Until something changes, its JSON is that of the plain description.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct VersionedDescription {
-    /// The fields that servers before protocol 8 know.
+    /// All that a description from before protocol 8 has.
     #[serde(flatten)]
     pub description: MaterialDescription,
     /// The time of the last change in milliseconds, or more if it would not have grown. A counter would go back with a backup.
@@ -180,7 +180,7 @@ impl VersionedDescription {
 pub struct DescriptionExchange {
     /// At most [`DESCRIPTIONS_MAX`](super::DESCRIPTIONS_MAX).
     pub materials: Vec<MaterialId>,
-    /// For those of which it has a replica, the BLAKE3 and the description. Empty before protocol 8.
+    /// For those of which it has a replica, the BLAKE3 and the description.
     #[serde(default)]
     pub stored: Vec<(MaterialId, String, VersionedDescription)>,
 }

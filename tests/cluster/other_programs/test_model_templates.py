@@ -142,13 +142,6 @@ def test_a_corrected_pixel_size_is_followed(lab):
     assert np.allclose(result["features"][0], picture()[224:448, 224:448].mean(axis=(0, 1)), atol=0.1)
 
 
-def test_helper_refuses_an_earlier_node():
-    calibrated_slide = runpy.run_path(HELPERS)["calibrated_slide"]
-    calibrated_slide.__globals__["_ask"] = lambda *_: b'{"width": 1}'
-    with pytest.raises(SystemExit, match="Upgrade the node"):
-        calibrated_slide("m-1")
-
-
 def test_a_model_that_cannot_load_is_not_installed(lab):
     (lab.folder / "broken").mkdir()
     (lab.folder / "broken/config.json").write_text("{")

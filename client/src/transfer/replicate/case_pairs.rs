@@ -23,7 +23,7 @@ pub(super) struct CasePair<'a> {
     pub(super) follows: bool,
 }
 
-/// Earlier versions name a copy's original in the last line of its description.
+/// A copy without a tie names its original in the last line of its description.
 fn marker(cluster: &ClusterId, id: &CaseId) -> String {
     format!("{REPLICATED_FROM}={cluster}/{id}")
 }

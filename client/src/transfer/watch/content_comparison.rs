@@ -3,6 +3,7 @@
 use super::{FolderWatcher, file_completeness::open_slide, processed_files_log::WatchRecord};
 use crate::{
     ClientError, FileSource, Source,
+    old_data::watch_logs::is_unchanged_since_log,
     transfer::{folder_reading::FolderItem, put::upload::hash_of_start, slide_files::SlideFiles},
 };
 use anyhow::Context as _;
@@ -27,9 +28,8 @@ impl FolderWatcher<'_> {
             Some(uploaded) => uploaded == hash,
             // An earlier release has uploaded it, and the material is gone. It must not come back with an upgrade.
             None => {
-                record.version.changed == 0
-                    && record.version == item.version.without_change_time()
-                    && item.version.changed <= self.records.written
+                record.version == item.version.without_change_time()
+                    && is_unchanged_since_log(&record.version, &item.version, self.records.written)
             }
         };
         if !is_same {

@@ -21,6 +21,7 @@ use super::{
 };
 use crate::{
     ClientError,
+    old_data::watch_logs::is_unchanged_since_log,
     transfer::{
         Context,
         failure::{FailureKind, ItemsFailed, describe},
@@ -237,11 +238,10 @@ impl FolderWatcher<'_> {
             |record: &WatchRecord| record.replaces.is_none() && (record.run.is_some() || self.options.run.is_none());
         let done = |version: &FileVersion| self.records.get(version).filter(|record| is_done(record));
         let is_unchanged = |version: &FileVersion| done(version).is_some_and(|record| record.version == *version);
-        // Version 0.6.0 uploaded a slide's files one by one.
         let is_part_done = |version: &FileVersion| {
             is_unchanged(version)
-                || (version.changed <= self.records.written
-                    && done(version).is_some_and(|record| record.version.changed == 0))
+                || done(version)
+                    .is_some_and(|record| is_unchanged_since_log(&record.version, version, self.records.written))
         };
         let is_renamed = done(&item.version).is_some_and(|record| self.is_renamed(item, record));
         (is_unchanged(&item.version) && !is_renamed)
