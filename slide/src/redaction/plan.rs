@@ -106,7 +106,9 @@ impl Planner<'_> {
             return Ok(Some(plain));
         }
         // What follows the terminator has not been checked.
-        self.plan.kept.extend(field.inline.is_none().then(|| field.at..field.at + stored_len.min(text.len() as u64)));
+        if field.inline.is_none() {
+            self.plan.kept.push(field.at..field.at + self.tiff.stored_text_len(field, XML_LEN_MAX)?);
+        }
         Ok(None)
     }
 

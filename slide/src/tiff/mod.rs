@@ -169,6 +169,11 @@ impl<'a> Tiff<'a> {
         Ok(Some((decode_text(self.bytes_of(field, len_max)?), field.at)))
     }
 
+    /// Returns how many bytes a text has in the file before its first NUL. Its decoded form may have more.
+    pub(crate) fn stored_text_len(&self, field: &Field, len_max: u64) -> Result<u64> {
+        Ok(self.bytes_of(field, len_max)?.iter().take_while(|&&byte| byte != 0).count() as u64)
+    }
+
     /// Reads a byte field. Fails if it exceeds `len_max` bytes.
     pub(crate) fn bytes(&self, directory: &Directory, tag: u16, len_max: u64) -> Result<Option<Vec<u8>>> {
         let Some(field) = directory.field(tag) else { return Ok(None) };

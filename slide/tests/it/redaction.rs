@@ -261,3 +261,15 @@ fn pictures_inside_texts_are_removed_in_every_format() {
         assert!(!reveals(format!("{properties:?}").as_bytes(), "label pixels"));
     }
 }
+
+/// Regression test: such a text grows when it is decoded, and as many bytes behind its terminator were kept.
+#[test]
+fn nothing_is_kept_behind_a_text_in_windows_1252() {
+    let placeholder = "~".repeat(20);
+    let text = Value::Text(format!("eosin {placeholder}\0label pixels"));
+    let mut file = FILES[0].write(&[image(FILES[0], &picture(64, 64), TileLayout::tiles(JPEG, 64)).with(270, text)]);
+    let at = file.windows(20).position(|window| window == placeholder.as_bytes()).unwrap();
+    file[at..at + 20].fill(0xb5);
+    let redacted = redact(&file, Hidden::Label).unwrap();
+    assert!(reveals(&redacted, "eosin") && !reveals(&redacted, "label pixels"));
+}
