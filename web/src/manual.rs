@@ -107,8 +107,9 @@ const PAGES: &[(&str, &str)] = pages![
 
 const INDEX: &str = PAGES[0].1;
 
-/// Lies beside the manual's folder, in the source and on the server.
-const THREATS: &str = include_str!("../../SECURITY.md");
+/// These lie beside the manual's folder, in the source and on the server.
+const BESIDE: [(&str, &str); 2] =
+    [("CHANGELOG.md", include_str!("../../CHANGELOG.md")), ("SECURITY.md", include_str!("../../SECURITY.md"))];
 
 macro_rules! pictures {
     ($($name:literal),*) => { &[$(($name, include_bytes!(concat!("../../docs/pictures/", $name)))),*] };
@@ -125,9 +126,11 @@ const PICTURES: &[(&str, &[u8])] = pictures![
 ];
 
 pub(super) fn routes() -> Router {
-    let router = Router::new().route(ROOT, get(async || (PAGE_HEADERS, render("", INDEX))));
-    let threats = async || (PAGE_HEADERS, render("", &THREATS.replace("](docs/", "](manual/")));
-    let router = router.route("/docs/SECURITY.md", get(threats));
+    let mut router = Router::new().route(ROOT, get(async || (PAGE_HEADERS, render("", INDEX))));
+    for (name, markdown) in BESIDE {
+        let page = move || async move { (PAGE_HEADERS, render("", &markdown.replace("](docs/", "](manual/"))) };
+        router = router.route(&format!("/docs/{name}"), get(page));
+    }
     let mut router = PICTURES.iter().fold(router, |router, &(name, bytes)| {
         router.route(
             &format!("{ROOT}pictures/{name}"),
@@ -165,7 +168,8 @@ fn render(path: &str, markdown: &str) -> Html<String> {
                 Event::Start(Tag::Heading { id, .. }) => *id = Some(anchor(&markdown[range]).into()),
                 // A link to another file of the source tree becomes plain text.
                 Event::Start(Tag::Link { dest_url, .. }) => {
-                    is_served = dest_url.strip_prefix(&outside).is_none_or(|file| file == "SECURITY.md");
+                    is_served =
+                        dest_url.strip_prefix(&outside).is_none_or(|file| BESIDE.iter().any(|(name, _)| *name == file));
                     return is_served.then_some(event);
                 }
                 Event::End(TagEnd::Link) => return is_served.then_some(event),
@@ -229,9 +233,9 @@ mod tests {
         for (path, markdown) in PAGES {
             let Html(html) = render(path, markdown);
             let links = html.split("href=\"").skip(1).filter_map(|rest| rest.split('"').next());
-            for link in
-                links.filter(|link| !link.starts_with('/') && !link.contains(':') && !link.ends_with("/SECURITY.md"))
-            {
+            for link in links.filter(|link| {
+                !link.starts_with('/') && !link.contains(':') && !BESIDE.iter().any(|(name, _)| link.ends_with(name))
+            }) {
                 let (file, heading) = link.split_once('#').unwrap_or((link, ""));
                 let target = if file.is_empty() { (*path).to_owned() } else { resolve(path, file) };
                 let text = page(&target).unwrap_or_else(|| panic!("{path}: {link}"));

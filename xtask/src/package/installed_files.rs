@@ -43,7 +43,7 @@ pub(super) fn build(program: &Path, prefix: &Path) -> Outcome {
     }
     succeed(Command::new(&installed).arg("man").arg(prefix.join("share/man/man1")), "man pages")?;
     let documentation = prefix.join("share/doc/microtome");
-    for file in ["README.md", "SECURITY.md", "cluster.toml", "LICENSE-APACHE", "LICENSE-MIT"] {
+    for file in ["README.md", "CHANGELOG.md", "SECURITY.md", "cluster.toml", "LICENSE-APACHE", "LICENSE-MIT"] {
         install(&root().join(file), &documentation.join(file))?;
     }
     components::write(&documentation)?;

@@ -75,7 +75,7 @@ fn packaging(path: &str) -> PathBuf {
 }
 
 /// Creates an empty folder, deleting what is there.
-pub(crate) fn fresh_folder(folder: &Path) -> Result<PathBuf, String> {
+fn fresh_folder(folder: &Path) -> Result<PathBuf, String> {
     if folder.exists() {
         fs::remove_dir_all(folder).map_err(failed(folder))?;
     }
