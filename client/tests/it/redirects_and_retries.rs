@@ -248,7 +248,8 @@ async fn discovered_coordinators_are_used_for_failover() {
             |id: u64, url: &str| serde_json::json!({"id": id, "url": url, "leader": id == 1, "live": true});
         let here = format!("http://{}", request.header("host"));
         let cluster = serde_json::json!({
-            "id": "c-1", "name": "test", "version": "0", "term": 1, "leader": 1, "nodes": 0, "nodes_up": 0,
+            "id": "c-1", "name": "test", "version": "0", "protocol": 10, "term": 1, "leader": 1,
+            "nodes": 0, "nodes_up": 0,
             "coordinators": [coordinator(1, &here), coordinator(2, &urls)], "materials": 0, "bytes": 0,
             "healing": {"materials": 0, "copies": 0, "bytes_left": 0, "bytes_per_s": 0.0},
         });

@@ -159,6 +159,7 @@ pub(super) async fn invalid_node_registrations_are_rejected(cluster: &Cluster) {
         "memory_total",
         "memory_free",
         "load",
+        "protocol",
         "requests_active",
         "tiles_served",
         "uptime_s",
@@ -168,7 +169,7 @@ pub(super) async fn invalid_node_registrations_are_rejected(cluster: &Cluster) {
     .collect();
     let register = json!({
         "instance": "0".repeat(32), "name": "absurd", "url": "http://127.0.0.1:1", "labels": {}, "version": "1",
-        "report": report,
+        "protocol": 10, "report": report,
     });
     let labels: serde_json::Map<_, _> = (0..33).map(|number| (format!("label-{number}"), json!("x"))).collect();
     for (key, value, part) in [

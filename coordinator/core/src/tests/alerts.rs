@@ -137,10 +137,10 @@ fn a_slide_that_gets_no_verdict_raises_an_alert_until_it_has_one() {
     watch(&mut world, delays, 800, nodes);
     assert_eq!(messages(&world), []);
     watch(&mut world, delays, 200, nodes);
-    assert_eq!(check(&mut world, delays)[0].subject, "intake");
+    assert_eq!(check(&mut world, delays)[0].kind, AlertKind::IntakeFailing);
     world.accept(next_step(&world.view, &material, Some(ScanReport::default())).unwrap().unwrap());
     watch(&mut world, delays, 70, nodes);
-    assert_eq!(messages(&world), [(AlertKind::MissingReplicas, false), (AlertKind::MissingReplicas, true)]);
+    assert_eq!(messages(&world), [(AlertKind::IntakeFailing, false), (AlertKind::IntakeFailing, true)]);
 }
 
 #[test]
@@ -245,7 +245,7 @@ fn a_coordinator_that_responds_but_applies_nothing_has_an_alert_until_it_catches
         lag: Some(0),
         clock_offset_ms: None,
     }];
-    let (begin, end) = ((AlertKind::CoordinatorDown, false), (AlertKind::CoordinatorDown, true));
+    let (begin, end) = ((AlertKind::LogBehind, false), (AlertKind::LogBehind, true));
     let node = world.node("a", None);
     for (behind, expected) in [(0, &[][..]), (7, &[begin]), (0, &[begin, end])] {
         let health = HealthReport { entries_behind: Some(behind), ..HealthReport::default() };

@@ -14,7 +14,7 @@ use crate::{
     },
     command::Command,
     listing::records::{InScope, ScopesBuilt},
-    old_data::since::{CLUSTERED_IDS, RECOVERY},
+    old_data::since::CLUSTERED_IDS,
     outcome::Outcome,
     runs::commands::NewRun,
     state::reader::TableReader as _,
@@ -23,6 +23,7 @@ use microtome_proto::{
     ClusterId, Generation, MaterialId, RunId,
     material::{Owner, StorageOptions},
     page::PageQuery,
+    protocol::PROTOCOL,
 };
 
 fn owner_named(name: &str) -> Owner {
@@ -167,7 +168,7 @@ fn downgrade(world: &mut TestCluster) {
 }
 
 fn raise(world: &mut TestCluster) {
-    world.accept(Command::RaiseProtocol { protocol: RECOVERY });
+    world.accept(Command::RaiseProtocol { protocol: PROTOCOL });
 }
 
 /// Restores the state like a backup from before the upgrade.
@@ -175,6 +176,7 @@ fn restore(world: &mut TestCluster) {
     let cluster = ClusterId::from_random(7);
     let changes = found_from(&world.view, &cluster, "lab", FoundingRecord::default()).unwrap();
     world.write(changes);
+    raise(world);
 }
 
 /// Regression test: lists were empty after a restore, and building the index in one command blocked all coordinators.

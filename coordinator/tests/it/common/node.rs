@@ -11,10 +11,12 @@ use microtome_proto::{
     internal::{
         Heartbeat, HeartbeatResponse, Incoming, Inventory, InventoryEntry, InventoryResponse, InventoryTicket, Order,
         Register, Registered, Reserve, RunBeat,
+        node_credentials::{Admitted, key_hash},
     },
     node::NodeReport,
     protocol::PROTOCOL,
     recovery::{PageAfter, RECOVERY_PAGE_MAX, UnknownCopies, UnknownCopy},
+    token::{Claims, Role, Signer, now_s},
 };
 use microtome_server::extract::Query;
 use serde_json::json;
@@ -28,11 +30,15 @@ use std::{
 use test_servers::saw;
 use tokio::{sync::watch, task::JoinHandle, time::timeout};
 
+const START: &str = "the first start";
+const NODE_KEY: &str = "the key of a fake node";
+
 /// A node with scripted reservation responses that sends heartbeats on demand.
 pub struct FakeNode {
     pub id: NodeId,
     pub url: String,
     pub instance: String,
+    start: Option<String>,
     pub reserved: Arc<Mutex<Vec<Reserve>>>,
     /// Reservations get no response while this is locked.
     pub reservation_gate: Arc<tokio::sync::Mutex<()>>,
@@ -78,12 +84,17 @@ impl FakeNode {
             requests.fetch_add(1, Ordering::Relaxed);
             axum::Json(page_of(&copies.lock().unwrap(), &page))
         });
+        let instance = format!("{:032x}", rand::random::<u128>());
+        // Only a node that asks for its admission has to prove who answers at its address.
+        let identity = json!({ "instance": instance, "start": START, "key_hash": key_hash(NODE_KEY) });
         let router = Router::new()
+            .route("/internal/v1/identity", get(move || async move { axum::Json(identity) }))
             .route("/internal/v1/uploads", reserve)
             .route("/internal/v1/orders/due", orders_due)
             .route("/internal/v1/copies/unknown", list);
         let server = tokio::spawn(async move { axum::serve(listener, router).await.unwrap() });
-        let instance = format!("{:032x}", rand::random::<u128>());
+        let signer = coordinator.config.auth.signer().unwrap();
+        let start = signer.is_some().then(|| START.to_owned());
         let register = Register {
             instance: instance.clone(),
             cluster: None,
@@ -93,15 +104,19 @@ impl FakeNode {
             labels: BTreeMap::new(),
             version: "0.1.0".to_owned(),
             protocol: coordinator.config.raft.protocol,
-            start: None,
+            start: start.clone(),
             report: report(),
         };
-        let registered: Registered = post_as_server(coordinator, "/internal/v1/nodes", &register).await;
+        let registered: Registered = match signer {
+            Some(signer) => admit(coordinator, register, &signer).await,
+            None => post_as_server(coordinator, "/internal/v1/nodes", &register).await,
+        };
         let (id, held) = (registered.node, Mutex::default());
         let node = Self {
             id,
             url,
             instance,
+            start,
             reserved,
             reservation_gate,
             held,
@@ -166,7 +181,14 @@ impl FakeNode {
         let held = self.held.lock().unwrap().values().map(|entry| entry.size).sum();
         let disk_free = report().disk_free.saturating_sub(held);
         let report = NodeReport { unknown_copies: self.unknown.lock().unwrap().len() as u64, disk_free, ..report() };
-        let beat = Heartbeat { instance: self.instance.clone(), report, incoming, runs, ..Heartbeat::default() };
+        let beat = Heartbeat {
+            instance: self.instance.clone(),
+            start: self.start.clone(),
+            report,
+            incoming,
+            runs,
+            ..Heartbeat::default()
+        };
         let response: HeartbeatResponse =
             post_as_server(coordinator, &format!("/internal/v1/nodes/{}/heartbeat", self.id), &beat).await;
         if response.inventory_wanted {
@@ -240,6 +262,18 @@ fn page_of(copies: &[UnknownCopy], page: &PageAfter) -> UnknownCopies {
     let mut rest = copies.iter().filter(|copy| page.after.as_ref().is_none_or(|after| copy.held.material > *after));
     let copies = rest.by_ref().take(RECOVERY_PAGE_MAX).cloned().collect();
     UnknownCopies { copies, last: rest.next().is_none() }
+}
+
+/// Registers a node that has the cluster's secret.
+async fn admit(coordinator: &Server, register: Register, signer: &Signer) -> Registered {
+    let request = json!({
+        "registration": register,
+        "keys": { "node_key": NODE_KEY },
+        "server_token": signer.sign(&Claims::new("node", Role::Server, now_s(), 600)).unwrap(),
+        "secret_ids": [], "former_ids": [], "hosts": [], "dicom_spaces": [],
+    });
+    let admitted: Admitted = post_as_server(coordinator, "/internal/v1/admissions", &request).await;
+    admitted.registered
 }
 
 /// A node report with plenty of free space.
