@@ -4,7 +4,11 @@ use crate::{
     cluster::small_disk::SmallDisk,
     support::harness::{Cluster, Server, eventually, loopback, noise, with_short_timers},
 };
-use microtome_proto::{alert::AlertState, evidence::is_all_well, internal::HealthReport};
+use microtome_proto::{
+    alert::{AlertState, Alerts},
+    evidence::is_all_well,
+    internal::HealthReport,
+};
 use std::{fs, path::Path, process::Command, time::Duration};
 use test_servers::Seen as _;
 

@@ -65,11 +65,9 @@ impl App {
     }
 
     pub(crate) async fn propose_together(&self, by: Option<Actor>, mut commands: Vec<Command>) -> Result<(), Problem> {
-        if commands.len() > 1 {
-            commands = vec![Command::Together { commands }];
-        }
-        for command in commands {
-            self.group.propose_by(by.clone(), command).await?.into_result()?;
+        let command = if commands.len() > 1 { Some(Command::Together { commands }) } else { commands.pop() };
+        if let Some(command) = command {
+            self.group.propose_by(by, command).await?.into_result()?;
         }
         Ok(())
     }

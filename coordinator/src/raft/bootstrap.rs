@@ -54,7 +54,7 @@ pub(crate) struct RaftStatus {
     /// The last entry that it has applied.
     #[serde(default)]
     applied: Option<LogId>,
-    /// Its own setting.  From here on, the fields have defaults so that a coordinator that is too old can be told so.
+    /// Its own setting. A coordinator that is too old sends none of the fields from here on.
     #[serde(default)]
     pub(super) url: Option<String>,
     /// Where it calls the caller.
@@ -169,7 +169,8 @@ impl RaftGroup {
             if warned_at.elapsed() > WARN_INTERVAL {
                 warned_at = tokio::time::Instant::now();
                 tracing::warn!(
-                    "waiting to be refilled: the other coordinators need a majority without this one. If they are lost, see 'microtome help cluster restore'"
+                    "waiting to be refilled: the other coordinators need a majority without this one. If they are \
+                     lost, see 'microtome help cluster restore'"
                 );
             }
             tokio::time::sleep(POLL_INTERVAL).await;

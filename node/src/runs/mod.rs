@@ -146,7 +146,7 @@ struct Attempts {
 
 impl RunExecutor {
     /// Empties the working folder and allows `limit` concurrent runs. With 0 the node gets no new runs, but still
-    /// executes, one at a time, those assigned  earlier. Blocks.
+    /// executes, one at a time, those assigned earlier. Blocks.
     pub(crate) fn new(store: &Arc<ReplicaStore>, limit: usize, programs: &ProgramSettings) -> io::Result<Self> {
         let layout = &store.layout;
         let folder = layout.runs();

@@ -26,7 +26,7 @@ use microtome_proto::{
 };
 use microtome_server::extract::Json;
 
-/// `POST /internal/v1/nodes`, for clusters without authentication .
+/// `POST /internal/v1/nodes`, for clusters without authentication.
 pub(in crate::http) async fn register(
     State(app): Shared,
     Json(node): Json<Register>,

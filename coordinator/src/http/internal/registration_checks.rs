@@ -50,7 +50,7 @@ enum IdentityClaim {
 }
 
 impl App {
-    /// Rejects a node that is unreachable at its address or whose identity is in use.  One that names no start of its
+    /// Rejects a node that is unreachable at its address or whose identity is in use. One that names no start of its
     /// process cannot be probed.
     pub(super) async fn check_identity(
         &self,

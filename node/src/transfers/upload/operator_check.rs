@@ -114,7 +114,7 @@ impl Upload {
         }
     }
 
-    /// Reports the check result .
+    /// Reports the check result.
     fn report_check(&self, transfers: &Arc<Transfers>, result: CheckResult) {
         let (id, generation) = (self.spec().replica.material.clone(), self.spec().replica.generation);
         if let Some(reason) = &result.not_scanned {
