@@ -5,7 +5,6 @@ import { bytes } from "../format.ts";
 import { downloads } from "../services.ts";
 import { ActionButton, Pending } from "../ui/actions.tsx";
 import type { Child } from "../ui/controls.tsx";
-import { decodeText, parseCsv, unreadable } from "../ui/csv.ts";
 import { useLoad } from "../ui/hooks.ts";
 import { type ValueRow, ValueTable } from "../ui/sortable_table.tsx";
 
@@ -26,6 +25,7 @@ export function CsvCard({ material: { id, name } }: { material: Material }): Chi
 }
 
 async function loadTable(id: string): Promise<{ titles: string[]; rows: ValueRow[] }> {
+  const { decodeText, parseCsv, unreadable } = await import("../ui/csv.ts");
   const blob = await downloads.read(id, BYTES_MAX);
   if (!blob) throw unreadable(`the file is larger than ${bytes(BYTES_MAX)}`);
   const [header = [], ...rows] = parseCsv(decodeText(new Uint8Array(await blob.arrayBuffer())));

@@ -4,7 +4,6 @@ import { readUntil } from "../api/json_lines.ts";
 import { capitalise, percent, plural } from "../format.ts";
 import { saveBlob } from "../live/downloads.ts";
 import { api } from "../services.ts";
-import { formatCsv } from "../ui/csv.ts";
 import { notices } from "../ui/notices.tsx";
 import { type Query, withQuery } from "./selection.ts";
 import type { TableColumn } from "./workbook.ts";
@@ -62,6 +61,7 @@ export async function downloadTable(
     const { workbookOf } = await import("./workbook.ts");
     saveBlob(await workbookOf(columns, cells), `${name}.xlsx`);
   } else {
+    const { formatCsv } = await import("../ui/csv.ts");
     saveBlob(new Blob([formatCsv([columns.map(({ title }) => title), ...cells])], { type: "text/csv" }), `${name}.csv`);
   }
   if (notes.length > 0) notices.show(`${notes.map(capitalise).join(". ")}.`, "warn", "table");

@@ -1,15 +1,15 @@
-// Reads and writes CSV as spreadsheet programs save it.
+// Reads and writes CSV as spreadsheet programs save it. Import it on demand, because few visits need its library.
 //
 // The browser decodes the text, by the rule of the crate `text`. No detector chooses the encoding: `chardet` and
 // `jschardet` misread a quarter of short Western tables, such as those with "5 µm".
 
 import Papa from "papaparse";
 import { inputProblem } from "../api/problem.ts";
+import { isNumber } from "./typed_number.ts";
 
 export const COLUMNS_MAX = 500;
 /** Those of the crate `sheet`. Of equally good ones the first is taken. */
 const SEPARATORS = ["\t", ";", ",", "|"];
-const NUMBER = /^[+-]?(\d+([.,]\d*)?|[.,]\d+)(e[+-]?\d+)?$/i;
 
 /** Accepts UTF-8, UTF-16 with a byte order mark, and Windows-1252. */
 export function decodeText(bytes: Uint8Array): string {
@@ -45,11 +45,6 @@ export function unreadable(reason: string): Error {
   return inputProblem("The table cannot be shown", reason, "Download the file to open it in another program.");
 }
 
-/** Accepts a decimal point or a decimal comma. */
-export function parseNumber(text: string): number | undefined {
-  return NUMBER.test(text.trim()) ? Number(text.replace(",", ".")) : undefined;
-}
-
 /** The byte order mark makes Excel read UTF-8. */
 export function formatCsv(rows: readonly (readonly string[])[]): string {
   // Excel splits a cell without quotes at the separator of its country.
@@ -59,5 +54,5 @@ export function formatCsv(rows: readonly (readonly string[])[]): string {
 
 /** An apostrophe keeps spreadsheets from running a name as a formula. */
 function guardFormula(text: string): string {
-  return /^\s*[=+\-@]/.test(text) && !NUMBER.test(text) ? `'${text}` : text;
+  return /^\s*[=+\-@]/.test(text) && !isNumber(text) ? `'${text}` : text;
 }

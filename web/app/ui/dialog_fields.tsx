@@ -4,9 +4,9 @@ import { signal } from "@preact/signals";
 import { cloneElement, createRef, type VNode } from "preact";
 import { inputProblem } from "../api/problem.ts";
 import type { Child } from "./controls.tsx";
-import { parseNumber } from "./csv.ts";
 import { Labelled, useFieldId } from "./fields.tsx";
 import { useLoad } from "./hooks.ts";
+import { parseNumber } from "./typed_number.ts";
 
 export const HOUR_S = 3_600;
 export const DAY_S = 86_400;

@@ -4,9 +4,9 @@ import { useMemo } from "preact/hooks";
 import { plural } from "../format.ts";
 import { parameter, setParameters } from "../router.ts";
 import type { Child } from "./controls.tsx";
-import { parseNumber } from "./csv.ts";
 import { TextFilter } from "./filters.tsx";
 import { type Column, Table } from "./table.tsx";
+import { parseNumber } from "./typed_number.ts";
 
 export interface ValueRow {
   id: string;
