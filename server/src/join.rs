@@ -93,11 +93,10 @@ pub struct JoinRequest {
 }
 
 /// What a joining server asks for besides the configuration.
-#[derive(Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Wants {
     /// For a coordinator.
-    #[default]
     Secret,
     /// For a node.
     AdmissionKey,

@@ -102,7 +102,8 @@ async fn only_a_valid_token_of_the_last_hour_obtains_the_secret_and_only_over_tl
     }
     assert!(cluster.coordinators[0].log().contains("rejected a join token"));
 
-    let plain = cluster.http.post(format!("http://{address}{JOIN_PATH}")).json(&json!({ "token": valid }));
+    let plain =
+        cluster.http.post(format!("http://{address}{JOIN_PATH}")).json(&json!({ "token": valid, "wants": "secret" }));
     let text = plain.send().await.unwrap().text().await.unwrap();
     assert!(text.contains("encryption_needed") && !text.contains(SECRET), "{text}");
     let as_access_token = cluster.http.get(format!("http://{address}/v1/cluster")).bearer_auth(&valid);

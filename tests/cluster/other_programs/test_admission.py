@@ -32,7 +32,7 @@ def test_keys_are_listed_audited_and_ended(rack):
 
     def join(token):
         url = rack.url.replace("http:", "https:") + "/internal/v1/join"
-        return requests.post(url, json={"token": token}, verify=rack.folder / "ca.pem")
+        return requests.post(url, json={"token": token, "wants": "secret"}, verify=rack.folder / "ca.pem")
 
     assert join(created["key"]).status_code == 401
     assert rack.request("/v1/admission-keys", "POST", json={"admits": "servers"}).status_code == 403
