@@ -1,7 +1,7 @@
 //! Sends spans to the collector in batches, without their fields. A request never waits for the collector: spans that
 //! do not fit into the queue, or that the collector does not accept, are counted and dropped.
 
-use super::{METHOD, ROUTE, STATUS};
+use super::{METHOD_KEY, ROUTE_KEY, STATUS_KEY};
 use crate::{Metrics, external_requests::post_json};
 use bytes::Bytes;
 use http::{Request, Response};
@@ -96,13 +96,13 @@ impl SpanProcessor for SpanQueue {
 
 /// Removes all that the library has made of a span's fields: attributes, and for an error an event and a text.
 fn for_export(mut span: SpanData) -> SpanData {
-    span.attributes.retain(|attribute| [METHOD, ROUTE, STATUS].contains(&attribute.key.as_str()));
+    span.attributes.retain(|attribute| [METHOD_KEY, ROUTE_KEY, STATUS_KEY].contains(&attribute.key.as_str()));
     span.events = SpanEvents::default();
     if matches!(span.status, Status::Error { .. }) {
         span.status = Status::error("");
     }
     // Otherwise only a field can set the kind, and the log would show it in each line.
-    if span.attributes.iter().any(|attribute| attribute.key.as_str() == METHOD) {
+    if span.attributes.iter().any(|attribute| attribute.key.as_str() == METHOD_KEY) {
         span.span_kind = SpanKind::Server;
     }
     span

@@ -42,9 +42,9 @@ use tracing::{Instrument as _, info_span};
 use tracing_opentelemetry::OpenTelemetrySpanExt as _;
 
 // The only attributes that are exported, by their names in OpenTelemetry's conventions for HTTP servers.
-const METHOD: &str = "http.request.method";
-const ROUTE: &str = "http.route";
-const STATUS: &str = "http.response.status_code";
+const METHOD_KEY: &str = "http.request.method";
+const ROUTE_KEY: &str = "http.route";
+const STATUS_KEY: &str = "http.response.status_code";
 
 /// Timeout of the last batch, which delays the server's exit.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(1);
@@ -166,10 +166,10 @@ async fn in_span(mut request: Request, next: Next) -> Response {
     }
     let trace = span.context();
     trace.span().update_name(route.map_or_else(|| method.to_owned(), |route| format!("{method} {route}")));
-    trace.span().set_attribute(KeyValue::new(METHOD, method));
-    trace.span().set_attributes(route.map(|route| KeyValue::new(ROUTE, route.to_owned())));
+    trace.span().set_attribute(KeyValue::new(METHOD_KEY, method));
+    trace.span().set_attributes(route.map(|route| KeyValue::new(ROUTE_KEY, route.to_owned())));
     let response = next.run(request).instrument(span.clone()).await;
-    trace.span().set_attribute(KeyValue::new(STATUS, i64::from(response.status().as_u16())));
+    trace.span().set_attribute(KeyValue::new(STATUS_KEY, i64::from(response.status().as_u16())));
     if response.status().is_server_error() {
         trace.span().set_status(Status::error(""));
     }

@@ -80,9 +80,9 @@ async fn a_callers_trace_is_exported_without_fields_and_only_to_the_configured_u
     // OTLP's numbers for a server's span and for an error.
     assert_eq!((&request["kind"], &request["status"]["code"]), (&json!(2), &json!(2)));
     let attributes = json!([
-        { "key": METHOD, "value": { "stringValue": "GET" } },
-        { "key": ROUTE, "value": { "stringValue": "/files/{name}" } },
-        { "key": STATUS, "value": { "intValue": "500" } },
+        { "key": METHOD_KEY, "value": { "stringValue": "GET" } },
+        { "key": ROUTE_KEY, "value": { "stringValue": "/files/{name}" } },
+        { "key": STATUS_KEY, "value": { "intValue": "500" } },
     ]);
     assert_eq!(request["attributes"], attributes);
 }
