@@ -1,6 +1,7 @@
 """A cluster with a root for sources, and one source in it."""
 
 import contextlib
+import ctypes
 import io
 import os
 import zlib
@@ -13,6 +14,16 @@ from slide_writing import picture
 from two_sites import Site
 
 KINDS = ["new", "moved", "changed", "missing", "returned", "waiting", "unreadable"]
+
+AT_FDCWD = -100
+RENAME_EXCHANGE = 2
+
+
+def exchange(one, other):
+    """Swaps two paths in one step. Between two steps, a node would create the missing folder."""
+    libc = ctypes.CDLL(None, use_errno=True)
+    result = libc.renameat2(AT_FDCWD, bytes(one), AT_FDCWD, bytes(other), RENAME_EXCHANGE)
+    assert result == 0, os.strerror(ctypes.get_errno())
 
 
 def pixels(seed):
@@ -70,14 +81,14 @@ class Lab(Site):
         places = [self.folder / f"{node}/sources/hashes" for node in range(len(self.ports))]
         for place in places:
             place.mkdir(parents=True, exist_ok=True)
-            place.rename(place.with_suffix(".away"))
-            place.touch()
+            place.with_suffix(".away").touch()
+            exchange(place, place.with_suffix(".away"))
         try:
             yield
         finally:
             for place in places:
-                place.unlink()
-                place.with_suffix(".away").rename(place)
+                exchange(place, place.with_suffix(".away"))
+                place.with_suffix(".away").unlink()
 
 
 class Source:
