@@ -8,6 +8,7 @@
 
 mod capped_log;
 mod layer;
+mod old_data;
 mod package;
 mod proxy;
 mod sandbox;

@@ -31,7 +31,8 @@ pub fn source_hash(package: &Package) -> Result<String, PackageError> {
             continue;
         }
         let bytes = fs::read(&path).map_err(PackageError::io(&path))?;
-        let text = text::decode(bytes).map_err(|error| PackageError::entry(name, error))?;
+        let text = text::decode(crate::old_data::with_byte_order_mark(bytes))
+            .map_err(|error| PackageError::entry(name, error))?;
         // Comments and line ends do not change the environment.
         let lines = text.lines().filter_map(|line| line.split(" #").next()).map(str::trim_end);
         for line in lines.filter(|line| !line.is_empty() && !line.trim_start().starts_with('#')) {

@@ -212,7 +212,9 @@ pub(crate) fn read_text(folder: &Path, name: &str) -> Result<Option<String>, Pac
     if bytes.len() > PIPELINE_TEXT_LEN_MAX {
         return Err(PackageError::entry(name, format!("it is larger than {} KiB", PIPELINE_TEXT_LEN_MAX >> 10)));
     }
-    text::decode(bytes).map(Some).map_err(|error| PackageError::entry(name, error))
+    text::decode(crate::old_data::with_byte_order_mark(bytes))
+        .map(Some)
+        .map_err(|error| PackageError::entry(name, error))
 }
 
 #[cfg(test)]
