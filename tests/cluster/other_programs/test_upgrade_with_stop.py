@@ -5,6 +5,7 @@ MICROTOME_TOO_OLD names the program of 0.8.0, and MICROTOME the new one.
 """
 
 import os
+import shutil
 
 import pytest
 from servers import eventually
@@ -87,4 +88,22 @@ def test_a_server_that_is_too_old_is_refused_with_advice(cluster):
 
     cluster.kill("node-1")
     cluster.launch("node-1", new)
+    assert_upgraded(cluster, files)
+
+
+def test_the_migration_waits_for_each_coordinator_and_takes_an_empty_one(cluster):
+    new = os.environ["MICROTOME"]
+    files = {cluster.store("a.bin", b"before"): b"before"}
+    cluster.stop(*cluster.processes)
+    for name in cluster.urls:
+        if name != "coordinator-3":
+            cluster.launch(name, new)
+    eventually(lambda: any("coordinator 3 does not answer" in cluster.log(f"coordinator-{n}") for n in (1, 2)))
+    refused = cluster.request("/v1/materials")
+    assert refused.status_code == 503
+    assert "coordinator 3 does not answer" in refused.text
+
+    # Its disk is lost.
+    shutil.rmtree(cluster.folder / cluster.folder_flags("coordinator-3")[-1])
+    cluster.launch("coordinator-3", new)
     assert_upgraded(cluster, files)
