@@ -9,7 +9,7 @@ pub(crate) mod log_fields;
 pub(crate) use microtome_proto::text::one_line;
 
 use comfy_table::{Cell, CellAlignment, Color, ContentArrangement, Table, presets};
-use microtome_client::transfer::failure::Interrupted;
+use microtome_client::transfer::failure::{Interrupted, WrongUsage};
 pub(crate) use microtome_proto::wording::size;
 use microtome_proto::{Timestamp, text::is_control};
 use serde::Serialize;
@@ -32,6 +32,8 @@ pub(crate) struct OutputClosed(#[source] Interrupted);
 pub(crate) struct Terminal {
     /// Whether to print JSON.
     pub(crate) json: bool,
+    /// Whether `--yes` has answered all questions.
+    pub(crate) yes: bool,
 }
 
 impl Terminal {
@@ -40,9 +42,9 @@ impl Terminal {
         io::stdin().is_terminal() && (!self.json || io::stdout().is_terminal())
     }
 
-    /// Asks whether to go on, if a person is there to answer.
+    /// Asks whether to go on, if a person is there to answer. What is final needs [`Self::confirm_final`].
     pub(crate) fn goes_on(self) -> io::Result<bool> {
-        if !self.can_ask() {
+        if self.yes || !self.can_ask() {
             return Ok(true);
         }
         note("go on? [y/N]");
@@ -57,6 +59,16 @@ impl Terminal {
         }
         anyhow::ensure!(self.goes_on()?, "nothing was changed");
         Ok(())
+    }
+
+    /// Like [`Self::confirm`], for what cannot be undone and acts on files that were not named one by one. A program
+    /// must agree too.
+    pub(crate) fn confirm_final(self, effect: &str) -> anyhow::Result<()> {
+        if !self.yes && !self.can_ask() {
+            let message = format!("{effect}. Nothing was changed, because there is no terminal to ask in: add --yes");
+            return Err(WrongUsage(message).into());
+        }
+        self.confirm(effect)
     }
 
     /// Prints one line. Line breaks in it are escaped.
@@ -205,7 +217,7 @@ pub(crate) fn time(time: Timestamp) -> String {
 
 /// Formats a duration in command-line syntax, using the largest unit that divides it evenly.
 pub(crate) fn span(seconds: u64) -> String {
-    let units = [(86_400, "d"), (3_600, "h"), (60, "m")];
+    let units = [(86_400, "d"), (3_600, "h"), (60, "min")];
     let (unit, name) = units.into_iter().find(|(unit, _)| seconds.is_multiple_of(*unit)).unwrap_or((1, "s"));
     format!("{}{name}", seconds / unit)
 }
@@ -244,7 +256,7 @@ mod tests {
     fn values_are_formatted_for_humans() {
         assert_eq!(size(1536), "1.5 KiB");
         assert_eq!(time(Timestamp::from_millis(1_700_000_000_123)), "2023-11-14 22:13:20Z");
-        assert_eq!([90, 120, 7_200, 604_800].map(span), ["90s", "2m", "2h", "7d"]);
+        assert_eq!([90, 120, 7_200, 604_800].map(span), ["90s", "2min", "2h", "7d"]);
         assert_eq!(name_of(&microtome_proto::material::MaterialState::Receiving), "receiving");
     }
 }

@@ -159,8 +159,8 @@ pub(crate) async fn run(context: &Context, command: CasesCommand) -> anyhow::Res
                 team: names::team(context, &team).await?,
                 name,
                 description,
-                expires_in_s: lifetime::confirmed(context, expires_in)?.map(|time| time.as_secs()),
-                idle_expires_in_s: lifetime::confirmed(context, idle_expires_in)?.map(|time| time.as_secs()),
+                expires_in_s: expires_in.map(Lifetime::seconds),
+                idle_expires_in_s: idle_expires_in.map(Lifetime::seconds),
                 identity: None,
             };
             print_case(context, &client.create_case(&request).await?, Vec::new()).await
@@ -209,8 +209,8 @@ async fn set(context: &Context, args: SetCaseArgs) -> anyhow::Result<()> {
     let patch = PatchCase {
         name: args.name,
         description: args.description,
-        expires_in_s: lifetime::changed(context, args.expires_in)?,
-        idle_expires_in_s: lifetime::changed(context, args.idle_expires_in)?,
+        expires_in_s: lifetime::changed(args.expires_in),
+        idle_expires_in_s: lifetime::changed(args.idle_expires_in),
     };
     let before = context.client.case(&names::case(context, &args.case).await?).await?;
     let after = context.client.patch_case(&before.id, &patch).await?;
@@ -230,12 +230,16 @@ async fn remove(context: &Context, case: &str, for_good: bool) -> anyhow::Result
     let before = client.case(&id).await;
     if let Ok(before) = &before {
         let files = fetch_all_pages(async |query| client.materials_of_case(&id, &query).await).await?;
-        context.terminal.confirm(&format!(
-            "this deletes the case {} with its notes and {}{}",
+        let effect = format!(
+            "this deletes the case {} with its notes and {}",
             names::with_name(id.as_str(), &before.name),
-            pluralise(files.len() as u64, "file", "files"),
-            if for_good { ", for good" } else { "" }
-        ))?;
+            pluralise(files.len() as u64, "file", "files")
+        );
+        if for_good || client.trash().await?.keep_s == 0 {
+            context.terminal.confirm_final(&format!("{effect}, for good"))?;
+        } else {
+            context.terminal.confirm(&effect)?;
+        }
     }
     let mut options = DeleteOptions::default();
     options.for_good = for_good.then_some(true);

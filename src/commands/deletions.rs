@@ -42,7 +42,12 @@ pub(crate) async fn run(context: &Context, command: DeletionsCommand) -> anyhow:
         }
         DeletionsCommand::Purge { deletion } => {
             let found = find(context, &deletion).await?;
-            context.terminal.confirm(&format!("this deletes {} for good", describe(&found)))?;
+            let effect = format!("this deletes {} for good", describe(&found));
+            if found.case.is_some() {
+                context.terminal.confirm_final(&effect)?;
+            } else {
+                context.terminal.confirm(&effect)?;
+            }
             in_steps(context, &found, "purged", async |cursor| client.purge_deletion(&deletion, cursor).await).await
         }
     }

@@ -96,6 +96,9 @@ struct GlobalArgs {
     /// Print results as JSON on standard output, and errors and notes as JSON lines on standard error
     #[arg(long, global = true)]
     json: bool,
+    /// Ask nothing. Without a terminal, this is needed to delete a selection or a whole case or space for good
+    #[arg(long, global = true)]
+    yes: bool,
 }
 
 /// Checks an address, but leaves it to [`Destination`] to add a missing scheme.
@@ -244,7 +247,7 @@ impl Context {
         let destination = Destination::resolve(&global.server, authority.as_deref(), credentials.as_ref())?;
         let client = destination.client(Arc::new(move || token.clone()));
         let context = Self {
-            terminal: Terminal { json: global.json },
+            terminal: Terminal { json: global.json, yes: global.yes },
             client: client.with_deadline(DEADLINE.get()).with_refused_max(REFUSED_MAX),
             servers: Destination::names(&global.server)?,
             destination,

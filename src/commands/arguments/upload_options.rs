@@ -58,8 +58,8 @@ fn parse_pair(text: &str) -> Result<(String, String), String> {
 impl StorageArgs {
     pub(crate) async fn resolve(self, context: &Context) -> anyhow::Result<StorageOptions> {
         let Self { population, expires_in, idle, case, node, zone, label, metadata } = self;
-        let expires_in = lifetime::confirmed(context, expires_in)?;
-        let idle = lifetime::confirmed(context, idle)?;
+        let expires_in = expires_in.map(|Lifetime(period)| period);
+        let idle = idle.map(|Lifetime(period)| period);
         if !context.terminal.json {
             if let Some(period) = expires_in {
                 note(&lifetime::after_arrival(period.as_secs()));

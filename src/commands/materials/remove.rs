@@ -43,16 +43,11 @@ pub(crate) struct RmArgs {
 }
 
 pub(crate) async fn run(context: &Context, args: RmArgs) -> anyhow::Result<()> {
-    let action = match (args.dry_run, args.for_good) {
-        (true, _) => "check",
-        (false, true) => "delete for good",
-        (false, false) => "delete",
-    };
     let are_named = args.files.has_ids();
-    let ids = if args.for_good {
-        args.files.ids_to_erase(context, action).await?
+    let ids = if args.dry_run {
+        args.files.ids_to_preview(context, args.for_good).await?
     } else {
-        args.files.ids(context, action).await?
+        args.files.ids_to_delete(context, args.for_good).await?
     };
     let mut options = DeleteOptions::default();
     options.for_good = args.for_good.then_some(true);

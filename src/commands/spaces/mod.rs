@@ -187,7 +187,7 @@ async fn set(context: &Context, args: &SetSpaceArgs) -> anyhow::Result<()> {
 
 async fn remove(context: &Context, name: &str) -> anyhow::Result<()> {
     if context.client.space(name).await?.materials == 0 {
-        context.terminal.confirm(&format!(
+        context.terminal.confirm_final(&format!(
             "this removes the space '{name}' for good, with its members, links, key pairs and schedules"
         ))?;
     }
@@ -209,8 +209,8 @@ impl SetSpaceArgs {
             pipelines: self.pipelines.map(|limits| limits.0),
             quota_bytes: bytes(self.quota),
             quota_bytes_per_owner: bytes(self.quota_per_owner),
-            expires_in_s: lifetime::changed(context, self.expires_in)?,
-            idle_expires_in_s: lifetime::changed(context, self.idle_expires_in)?,
+            expires_in_s: lifetime::changed(self.expires_in),
+            idle_expires_in_s: lifetime::changed(self.idle_expires_in),
             former_addresses: (!self.former_addresses.is_empty())
                 .then(|| self.former_addresses.iter().filter(|address| *address != "none").cloned().collect()),
             ..PatchSpace::default()
