@@ -11,6 +11,7 @@ use crate::{Client, ClientError, transfer::failure::Refused};
 use anyhow::{Context as _, bail};
 use microtome_proto::{
     Code, MaterialId,
+    deletion::DeleteOptions,
     material::{Material, MaterialState},
     site::SiteScope,
 };
@@ -139,7 +140,10 @@ impl Replication<'_> {
             match settled_hash {
                 Some(hash) if Some(&hash) == file.blake3.as_ref() => return Ok(stored),
                 Some(hash) => {
-                    self.target.client.delete_material(copy).await?;
+                    // From the trash, the next round would bring it back.
+                    let mut options = DeleteOptions::default();
+                    options.for_good = Some(true);
+                    self.target.client.delete_material_with(copy, &options).await?;
                     bail!("the copy {copy} had the wrong hash {hash} and was deleted: repeat the command");
                 }
                 None if Instant::now() >= deadline => {

@@ -143,8 +143,10 @@ impl Replication<'_> {
                 Ok(_) => has_changed = true,
                 // It has returned with its input, or is sent again.
                 Err(error)
-                    if matches!(error.code(), Some(Code::Conflict | Code::Forbidden | Code::NotFound | Code::Gone)) => {
-                }
+                    if matches!(
+                        error.code(),
+                        Some(Code::Conflict | Code::Forbidden | Code::NotFound | Code::Gone | Code::QuotaExceeded)
+                    ) => {}
                 Err(error) => return Err(error),
             }
         }
@@ -185,11 +187,10 @@ impl Replication<'_> {
     }
 
     pub(super) async fn move_copy(&self, wanted: &Move) -> Result<(), ClientError> {
-        self.target.client.follow_original(&wanted.copy, &wanted.request).await?;
-        // After the move, because another file may have its former key.
+        // A file in the trash cannot be moved.
         if wanted.is_trashed {
             self.target.client.restore_material(&wanted.copy).await?;
         }
-        Ok(())
+        self.target.client.follow_original(&wanted.copy, &wanted.request).await
     }
 }
