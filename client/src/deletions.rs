@@ -3,7 +3,10 @@
 use crate::{Client, ClientError, generated_requests, transport::Call};
 use microtome_proto::{
     CaseId, Code, DeletionId, MaterialId,
-    deletion::{DELETION_HEADER, DeleteMaterials, DeleteOptions, DeletedMaterial, Deletion, DeletionStep},
+    deletion::{
+        DELETION_HEADER, DeleteMaterials, DeleteOptions, DeletedMaterial, Deletion, DeletionStep, RestoreMaterials,
+        Trash,
+    },
     erasure::{Erase, Erasure},
     page::{Page, PageQuery},
 };
@@ -64,6 +67,19 @@ impl Client {
     /// One step of `POST /v1/deletions/{id}/undo`.
     pub async fn undo_deletion(&self, id: &DeletionId, cursor: Option<&str>) -> Result<DeletionStep, ClientError> {
         self.send_json(&generated_requests::undo_deletion(id).query("cursor", cursor)).await
+    }
+
+    /// `POST /v1/deletions/undo`. The answer names each file that does not return.
+    ///
+    /// # Errors
+    /// Fails if the request is refused as a whole.
+    pub async fn restore_materials(&self, ids: &[MaterialId]) -> Result<DeletionStep, ClientError> {
+        self.send_json(&generated_requests::restore_materials(&RestoreMaterials { materials: ids.to_vec() })?).await
+    }
+
+    /// `GET /v1/trash`.
+    pub async fn trash(&self) -> Result<Trash, ClientError> {
+        self.send_json(&generated_requests::get_trash()).await
     }
 
     /// One step of `POST /v1/deletions/{id}/purge`.

@@ -161,6 +161,9 @@ pub(crate) fn list_deletions() -> Call { Call::new(Method::GET, "/v1/deletions")
 /// Deletes many materials.
 pub(crate) fn delete_materials(body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::POST, "/v1/deletions").json(body) }
 
+/// Brings back many materials.
+pub(crate) fn restore_materials(body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::POST, "/v1/deletions/undo").json(body) }
+
 /// Makes a deletion final.
 pub(crate) fn purge_deletion(id: impl Display) -> Call { Call::new(Method::POST, format!("/v1/deletions/{id}/purge", id = segment(id))) }
 
@@ -172,9 +175,6 @@ pub(crate) fn erase(body: &impl Serialize) -> Result<Call, ClientError> { Call::
 
 /// Streams changes.
 pub(crate) fn listen() -> Call { Call::new(Method::GET, "/v1/events") }
-
-/// Gives stored files the expiry of their case or space, or counts them.
-pub(crate) fn apply_expiry(body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::POST, "/v1/expiry").json(body) }
 
 /// Lists grants, the newest first.
 pub(crate) fn list_grants() -> Call { Call::new(Method::GET, "/v1/grants") }
@@ -559,6 +559,9 @@ pub(crate) fn set_member(id: impl Display, user: impl Display, body: &impl Seria
 
 /// Revokes a token.
 pub(crate) fn revoke_token(body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::POST, "/v1/tokens/revoke").json(body) }
+
+/// Describes the trash.
+pub(crate) fn get_trash() -> Call { Call::new(Method::GET, "/v1/trash") }
 
 /// Moves an upload away from a node that stays away.
 pub(crate) fn move_upload(id: impl Display) -> Call { Call::new(Method::POST, format!("/v1/uploads/{id}/move", id = segment(id))) }

@@ -45,7 +45,7 @@ impl Client {
         self.send_json(&generated_requests::move_material(id, to)?).await
     }
 
-    /// `POST /v1/materials/{id}/trash`.
+    /// `POST /v1/materials/{id}/trash`: like [`Self::delete_material`], but returns the material.
     ///
     /// # Errors
     /// Error codes include `forbidden` and `conflict`.

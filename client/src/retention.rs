@@ -1,8 +1,7 @@
-//! The API methods for the holds and the expiry of cases and spaces.
+//! The API methods for the holds of cases and spaces.
 
 use crate::{Client, ClientError, generated_requests};
 use microtome_proto::{
-    expiry::{ApplyExpiry, ExpiryChanges},
     hold::{ChangePlaceHold, PlaceHold},
     material::Material,
     page::{Page, PageQuery},
@@ -17,11 +16,6 @@ impl Client {
     /// Fetches a page of `GET /v1/holds/materials`.
     pub async fn held_materials(&self, query: &PageQuery) -> Result<Page<Material>, ClientError> {
         self.page(generated_requests::list_held_materials(), query).await
-    }
-
-    /// One step of `POST /v1/expiry`.
-    pub async fn apply_expiry(&self, request: &ApplyExpiry) -> Result<ExpiryChanges, ClientError> {
-        self.send_json(&generated_requests::apply_expiry(request)?).await
     }
 
     /// `POST /v1/holds`.

@@ -3,7 +3,6 @@
 use super::arguments::{
     names::{self, Names},
     optional_limit::{OptionalLimit, or_none},
-    stored_expiry::StoredExpiryArgs,
 };
 use crate::{
     commands::deletions::note_way_back,
@@ -11,7 +10,8 @@ use crate::{
         Context,
         arguments::lifetime::{self, Lifetime},
         intake::{note_mismatches, warn_of_free_number},
-        materials::{daily_verbs, find, move_and_trash::describe_hold},
+        materials::{daily_verbs, find, rename_and_move::describe_hold},
+        place_expiry::{PlaceExpiry, note_exceptions_in_case},
     },
     terminal::{name_of, pluralise, time},
 };
@@ -121,7 +121,7 @@ pub(crate) struct AddCaseArgs {
     /// Description of the case
     #[arg(long, value_name = "TEXT", default_value = "")]
     description: String,
-    /// Delete materials after this time, such as 90s, 30min, 12h, 7d or 6mo
+    /// Delete materials this long after they arrive, such as 90s, 30min, 12h, 7d or 6mo
     #[arg(long, value_name = "TIME")]
     expires_in: Option<Lifetime>,
     /// Delete materials that have not been read for this time
@@ -140,14 +140,12 @@ pub(crate) struct SetCaseArgs {
     /// New description
     #[arg(long, value_name = "TEXT")]
     description: Option<String>,
-    /// Delete materials after this time, such as 30min, 12h, 7d or 6mo, or 'none'
+    /// Delete materials this long after they arrive, such as 30min, 12h, 7d or 6mo, or 'none'
     #[arg(long, value_name = "TIME", value_parser = or_none::<Lifetime>)]
     expires_in: Option<OptionalLimit<Lifetime>>,
     /// Delete materials that have not been read for this time, or 'none'
     #[arg(long, value_name = "TIME", value_parser = or_none::<Lifetime>)]
     idle_expires_in: Option<OptionalLimit<Lifetime>>,
-    #[command(flatten)]
-    stored: StoredExpiryArgs,
 }
 
 pub(crate) async fn run(context: &Context, command: CasesCommand) -> anyhow::Result<()> {
@@ -218,8 +216,9 @@ async fn set(context: &Context, args: SetCaseArgs) -> anyhow::Result<()> {
         warn_of_free_number(context, &before).await;
     }
     print_case(context, &after, Vec::new()).await?;
-    if args.stored.is_given() || args.expires_in.is_some() || args.idle_expires_in.is_some() {
-        args.stored.in_case(context, &after.id, &[]).await?;
+    if args.expires_in.is_some() || args.idle_expires_in.is_some() {
+        let files = fetch_all_pages(async |query| context.client.materials_of_case(&after.id, &query).await).await?;
+        note_exceptions_in_case(&after, &files);
     }
     Ok(())
 }
@@ -284,7 +283,7 @@ async fn checked_files(context: &Context, case: &CaseId) -> anyhow::Result<Vec<M
 
 async fn show(context: &Context, case: &str) -> anyhow::Result<()> {
     let case = context.client.case(&names::case(context, case).await?).await?;
-    checked_files(context, &case.id).await?;
+    let files = checked_files(context, &case.id).await?;
     let AnnouncedCase { missing, announced, .. } = context.client.announcement(&case.id).await?;
     let patient = announced.and_then(|announced| announced.patient_id);
     if context.terminal.json {
@@ -310,7 +309,11 @@ async fn show(context: &Context, case: &str) -> anyhow::Result<()> {
         let pieces: Vec<_> = [slide.part, slide.block, slide.stain].into_iter().flatten().collect();
         details.push(("missing", format!("{} {}", slide.barcode, pieces.join(" "))));
     }
-    print_case(context, &case, details).await
+    print_case(context, &case, details).await?;
+    if PlaceExpiry::of_case(&case).is_set() {
+        note_exceptions_in_case(&case, &files);
+    }
+    Ok(())
 }
 
 async fn list(context: &Context, team: Option<String>) -> anyhow::Result<()> {
@@ -360,8 +363,7 @@ async fn print_case(context: &Context, case: &Case, details: Vec<(&str, String)>
         ("since", time(case.created_at)),
     ];
     pairs.extend(Some(case.description.clone()).filter(|text| !text.is_empty()).map(|text| ("about", text)));
-    pairs.extend(case.expires_in_s.map(|seconds| ("expiry", lifetime::after_arrival(seconds))));
-    pairs.extend(case.idle_expires_in_s.map(|seconds| ("idle expiry", lifetime::after_last_read(seconds))));
+    pairs.extend(PlaceExpiry::of_case(case).rows(context).await?);
     pairs.extend(details);
     context.terminal.pairs(&pairs)
 }

@@ -1,6 +1,9 @@
-//! `materials deletions`, `undo` and `purge`: what the trash keeps.
+//! `materials deletions` and `purge`: what the trash keeps. [`undo`] brings it back.
 
-use super::Context;
+use super::{
+    Context,
+    undo::{self, UndoArgs},
+};
 use crate::{
     progress::Progress,
     terminal::{note, pluralise, size, time},
@@ -8,11 +11,14 @@ use crate::{
 use anyhow::ensure;
 use clap::Subcommand;
 use comfy_table::Cell;
-use microtome_client::{ClientError, fetch_all_pages, transfer::failure::NotFound};
+use microtome_client::{
+    ClientError, fetch_all_pages,
+    transfer::failure::{NotFound, Refused},
+};
 use microtome_proto::{
     CaseId, DeletionId, Timestamp,
     case_number::number_key,
-    deletion::{Deletion, DeletionKind, DeletionStep},
+    deletion::{Deletion, DeletionKind, DeletionStep, Trash},
     page::PageQuery,
 };
 
@@ -20,11 +26,9 @@ use microtome_proto::{
 pub(crate) enum DeletionsCommand {
     /// List the deletions that you may undo, the newest first
     Deletions,
-    /// Bring back what one command has deleted or overwritten
-    Undo {
-        /// Deletion ID (see 'microtome materials deletions')
-        deletion: DeletionId,
-    },
+    /// Bring back from the trash what one command has removed, single materials, or a selection
+    #[command(visible_alias = "untrash")]
+    Undo(UndoArgs),
     /// Delete for good what the trash keeps of a deletion
     Purge {
         /// Deletion ID (see 'microtome materials deletions')
@@ -33,31 +37,35 @@ pub(crate) enum DeletionsCommand {
 }
 
 pub(crate) async fn run(context: &Context, command: DeletionsCommand) -> anyhow::Result<()> {
-    let client = &context.client;
     match command {
         DeletionsCommand::Deletions => list(context).await,
-        DeletionsCommand::Undo { deletion } => {
-            let found = find(context, &deletion).await?;
-            in_steps(context, &found, "restored", async |cursor| client.undo_deletion(&deletion, cursor).await).await
-        }
-        DeletionsCommand::Purge { deletion } => {
-            let found = find(context, &deletion).await?;
-            let effect = format!("this deletes {} for good", describe(&found));
-            if found.case.is_some() {
-                context.terminal.confirm_final(&effect)?;
-            } else {
-                context.terminal.confirm(&effect)?;
-            }
-            in_steps(context, &found, "purged", async |cursor| client.purge_deletion(&deletion, cursor).await).await
-        }
+        DeletionsCommand::Undo(args) => undo::run(context, args).await,
+        DeletionsCommand::Purge { deletion } => purge(context, &deletion).await,
     }
+}
+
+async fn purge(context: &Context, id: &DeletionId) -> anyhow::Result<()> {
+    let found = find(context, id).await?;
+    let effect = format!("this deletes {} for good", describe(&found));
+    if found.case.is_some() {
+        context.terminal.confirm_final(&effect)?;
+    } else {
+        context.terminal.confirm(&effect)?;
+    }
+    let total = in_steps(&found, async |cursor| context.client.purge_deletion(id, cursor).await).await?;
+    report(context, &total, &format!("purged {}", describe_done(&found, &total)))?;
+    ensure!(
+        total.done > 0 || found.files == 0,
+        "you may not delete these files for good: ask their uploader or a manager"
+    );
+    Ok(())
 }
 
 async fn all(context: &Context) -> Result<Vec<Deletion>, ClientError> {
     fetch_all_pages(async |query| context.client.deletions(&query).await).await
 }
 
-async fn find(context: &Context, id: &DeletionId) -> anyhow::Result<Deletion> {
+pub(super) async fn find(context: &Context, id: &DeletionId) -> anyhow::Result<Deletion> {
     let Some(found) = all(context).await?.into_iter().find(|deletion| deletion.id == *id) else {
         let message =
             format!("the trash has nothing of {id} for you: 'microtome materials deletions' lists what it has");
@@ -71,12 +79,17 @@ async fn list(context: &Context) -> anyhow::Result<()> {
     if context.terminal.json {
         return context.terminal.document(&deletions);
     }
+    note_reach(context).await;
     if deletions.is_empty() {
-        note("there is no deletion that you can undo. 'microtome find --trashed' lists single files in the trash");
+        note("there is no deletion that you can undo");
         return Ok(());
     }
     let mut rows = Vec::new();
     for deletion in &deletions {
+        let mut what = describe(deletion);
+        if deletion.gave_way > 0 {
+            what = format!("{what}; {} more gave way", deletion.gave_way);
+        }
         let mut names = deletion.names.join(", ");
         if deletion.files > deletion.names.len() as u64 {
             names.push_str(", …");
@@ -85,7 +98,7 @@ async fn list(context: &Context) -> anyhow::Result<()> {
             Cell::new(&deletion.id),
             Cell::new(time(deletion.at)),
             Cell::new(if deletion.by.is_empty() { "-" } else { &deletion.by }),
-            Cell::new(describe(deletion)),
+            Cell::new(what),
             Cell::new(size(deletion.bytes)),
             Cell::new(time(deletion.until)),
             Cell::new(names),
@@ -99,47 +112,68 @@ fn describe(deletion: &Deletion) -> String {
     let files = match deletion.kind {
         DeletionKind::Case => return format!("the case {places} with {}", pluralise(deletion.files, "file", "files")),
         DeletionKind::Overwritten => pluralise(deletion.files, "overwritten file", "overwritten files"),
+        DeletionKind::Expired => pluralise(deletion.files, "expired file", "expired files"),
+        DeletionKind::FirstSite => pluralise(deletion.files, "file of the first site", "files of the first site"),
         _ => pluralise(deletion.files, "file", "files"),
     };
     if places.is_empty() { files } else { format!("{files} in {places}") }
 }
 
-async fn in_steps(
-    context: &Context,
+/// Describes the part of a deletion that was undone or purged.
+pub(super) fn describe_done(deletion: &Deletion, total: &DeletionStep) -> String {
+    let mut changed = deletion.clone();
+    changed.files = total.done;
+    describe(&changed)
+}
+
+/// Returns the sum of all steps.
+pub(super) async fn in_steps(
     deletion: &Deletion,
-    done: &str,
     take_step: impl AsyncFn(Option<&str>) -> Result<DeletionStep, ClientError>,
-) -> anyhow::Result<()> {
+) -> Result<DeletionStep, ClientError> {
     let progress = Progress::of_fraction(deletion.id.as_str());
     let mut total = DeletionStep::default();
     loop {
         let step = take_step(total.next_cursor.as_deref()).await?;
-        total.done += step.done;
-        total.remarks.extend(step.remarks);
-        total.refused.extend(step.refused);
-        total.next_cursor = step.next_cursor;
+        add_step(&mut total, step);
         if total.next_cursor.is_none() {
-            break;
+            return Ok(total);
         }
         progress.set_fraction(total.done as f64 / deletion.files as f64, &format!("{} files", total.done));
     }
-    drop(progress);
+}
+
+pub(super) fn add_step(total: &mut DeletionStep, step: DeletionStep) {
+    total.done += step.done;
+    total.remarks.extend(step.remarks);
+    total.refused.extend(step.refused);
+    total.next_cursor = step.next_cursor;
+}
+
+/// Prints all remarks and refusals, and fails if there is a refusal.
+pub(super) fn report(context: &Context, total: &DeletionStep, summary: &str) -> anyhow::Result<()> {
     for remark in total.remarks.iter().chain(&total.refused) {
         note(remark);
     }
     if context.terminal.json {
-        context.terminal.document(&total)?;
+        context.terminal.document(total)?;
     } else {
-        let mut changed = deletion.clone();
-        changed.files = total.done;
-        context.terminal.line(&format!("{done} {}", describe(&changed)))?;
+        context.terminal.line(summary)?;
     }
-    ensure!(
-        total.done > 0 || deletion.files == 0 || !total.refused.is_empty(),
-        "you may not delete these files for good: ask their uploader or a manager"
-    );
-    ensure!(total.refused.is_empty(), "files that stay in the trash: {}", total.refused.len());
+    if !total.refused.is_empty() {
+        return Err(Refused(format!("files that were refused: {}", total.refused.len())).into());
+    }
     Ok(())
+}
+
+/// Says how far back the trash reaches, if files that people had deleted have given way.
+pub(super) async fn note_reach(context: &Context) {
+    if let Ok(Trash { reaches_back_to: Some(reach), .. }) = context.client.trash().await {
+        note(&format!(
+            "room was lacking, so the trash reaches back only to {}: what was deleted earlier may be gone",
+            time(reach)
+        ));
+    }
 }
 
 /// Says how a deletion that has just been made is undone.

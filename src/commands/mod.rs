@@ -20,6 +20,7 @@ mod manual_tests;
 mod materials;
 mod nodes;
 mod pipelines;
+mod place_expiry;
 mod runs;
 mod schedules;
 #[cfg(servers)]
@@ -33,6 +34,7 @@ mod status;
 pub(crate) mod suggestions;
 mod table;
 mod teams;
+mod undo;
 mod users;
 
 use crate::{
@@ -124,7 +126,7 @@ enum Command {
     Ls(daily_verbs::LsArgs),
     /// Search materials by name, barcode, case or uploader
     Find(find::FindArgs),
-    /// Delete materials, into the trash if there is one
+    /// Delete materials. 'microtome materials undo' brings them back from the trash
     Rm(remove::RmArgs),
     /// Upload and analyse the new files of a folder
     Watch(watch::WatchArgs),

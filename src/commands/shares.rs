@@ -111,15 +111,12 @@ async fn create(
     note_if_shortened(&created.share, lifetime);
     note_unverified_files(context, &created.share).await;
     if let ShareTarget::Material(id) = &created.share.target
+        && !hide.is_nothing()
         && let Ok(material) = context.client.material(id).await
+        && !matches!(material.content, Some(Content::Slide { .. }))
     {
-        if material.trashed_until.is_some() {
-            note(&format!("{} is in the trash, so the link gives it out only once it is restored", material.name));
-        }
-        if !hide.is_nothing() && !matches!(material.content, Some(Content::Slide { .. })) {
-            let name = &material.name;
-            note(&format!("{name} is not known to be a slide, so the link is empty: --hide gives out only slides"));
-        }
+        let name = &material.name;
+        note(&format!("{name} is not known to be a slide, so the link is empty: --hide gives out only slides"));
     }
     let url = context.client.page_url_for_others(created.path.as_ref().map_or("", |path| &path.0)).await;
     if context.terminal.json {

@@ -171,6 +171,7 @@ pub(crate) fn receiving(size: usize, upload_url: &str) -> Material {
         used_at: None,
         content: None,
         trashed_until: None,
+        follows_place: false,
         archive: None,
         hold: Default::default(),
         origin: None,

@@ -1,7 +1,7 @@
 //! The periods after which files are deleted.
 
 use super::optional_limit::OptionalLimit;
-use crate::user_input::values::{parse_duration, period_in_words};
+use crate::user_input::values::parse_duration;
 use std::{str::FromStr, time::Duration};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -25,12 +25,4 @@ impl FromStr for Lifetime {
 #[expect(clippy::option_option, reason = "it is the field of a patch")]
 pub(crate) fn changed(option: Option<OptionalLimit<Lifetime>>) -> Option<Option<u64>> {
     option.map(|OptionalLimit(lifetime)| lifetime.map(Lifetime::seconds))
-}
-
-pub(crate) fn after_arrival(seconds: u64) -> String {
-    format!("new files are deleted for good {} after they arrive", period_in_words(seconds))
-}
-
-pub(crate) fn after_last_read(seconds: u64) -> String {
-    format!("new files are deleted for good once nobody has read them for {}", period_in_words(seconds))
 }

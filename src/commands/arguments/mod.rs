@@ -7,7 +7,6 @@ pub(crate) mod new_space;
 pub(super) mod optional_limit;
 pub(super) mod password_input;
 pub(super) mod selection;
-pub(super) mod stored_expiry;
 #[cfg(unix)]
 mod unix_password_prompt;
 pub(crate) mod upload_options;

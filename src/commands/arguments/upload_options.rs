@@ -2,11 +2,7 @@
 
 use super::names;
 use crate::{
-    commands::{
-        Context,
-        arguments::lifetime::{self, Lifetime},
-    },
-    terminal::note,
+    commands::{Context, arguments::lifetime::Lifetime},
     user_input::values::from_one_to,
 };
 use clap::Args;
@@ -26,7 +22,7 @@ pub(crate) struct StorageArgs {
     /// Number of replicas; defaults to the cluster's setting. Files that are already stored with fewer get more
     #[arg(long, value_name = "N", value_parser = from_one_to(POPULATION_MAX))]
     population: Option<u32>,
-    /// Delete the files after this time, even if they are in use, such as 30min, 12h, 7d or 6mo
+    /// Delete each file this long after its upload is complete, even if it is in use, such as 30min, 12h, 7d or 6mo
     #[arg(long, value_name = "TIME")]
     expires_in: Option<Lifetime>,
     /// Delete the files once they have not been read for this time
@@ -60,14 +56,6 @@ impl StorageArgs {
         let Self { population, expires_in, idle, case, node, zone, label, metadata } = self;
         let expires_in = expires_in.map(|Lifetime(period)| period);
         let idle = idle.map(|Lifetime(period)| period);
-        if !context.terminal.json {
-            if let Some(period) = expires_in {
-                note(&lifetime::after_arrival(period.as_secs()));
-            }
-            if let Some(period) = idle {
-                note(&lifetime::after_last_read(period.as_secs()));
-            }
-        }
         let case = names::optional(context, case.as_deref(), names::case).await?;
         Ok(StorageOptions { population, expires_in, idle, case, node, zone, label, metadata })
     }

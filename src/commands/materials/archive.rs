@@ -1,6 +1,6 @@
 //! `archive` and `unarchive`.
 
-use super::move_and_trash::change_each;
+use super::rename_and_move::change_each;
 use crate::{
     commands::{Context, arguments::selection::ChosenFiles},
     progress::Progress,

@@ -1,7 +1,11 @@
-//! `materials set`: changes attributes.
+//! `materials set`: changes attributes, or the expiry.
 
+use super::rename_and_move::change_each;
 use crate::{
-    commands::{Context, arguments::selection::ChosenFiles},
+    commands::{
+        Context,
+        arguments::{lifetime::Lifetime, selection::ChosenFiles},
+    },
     progress::Progress,
     terminal::note,
     user_input::values::parse_pair,
@@ -12,6 +16,7 @@ use microtome_proto::{
     attributes::{AttributeChanges, SetAttributes},
     calibration::{CORRECTED_PIXEL_SIZE, parse_pixel_size},
     limits::PAGE_ITEMS_MAX,
+    material::PatchMaterial,
 };
 use std::collections::BTreeMap;
 
@@ -29,6 +34,28 @@ pub(crate) struct SetArgs {
     /// The true size of a pixel in µm, for viewer and analyses; 'file' returns to what the file states
     #[arg(long, group = "changes", value_name = "SIZE", value_parser = pixel_size_value)]
     pixel_size: Option<String>,
+    /// When the files expire: after a time from now, such as 30d; 'never'; or 'place' for the periods of their case or
+    /// space
+    #[arg(
+        long,
+        group = "changes",
+        value_name = "TIME|never|place",
+        value_parser = expiry_patch,
+        conflicts_with_all = ["metadata", "unset", "pixel_size"]
+    )]
+    expires_in: Option<PatchMaterial>,
+}
+
+/// Each choice replaces the whole expiry, so that no idle expiry ends a file sooner than was asked.
+fn expiry_patch(text: &str) -> Result<PatchMaterial, String> {
+    let seconds = match text {
+        "place" => return Ok(PatchMaterial { follows_place: true, ..PatchMaterial::default() }),
+        "never" => None,
+        _ => {
+            Some(text.parse::<Lifetime>().map_err(|reason| format!("{reason}. Or write 'never' or 'place'"))?.seconds())
+        }
+    };
+    Ok(PatchMaterial { expires_in_s: Some(seconds), idle_expires_in_s: Some(None), ..PatchMaterial::default() })
 }
 
 fn pixel_size_value(text: &str) -> Result<String, String> {
@@ -39,6 +66,11 @@ fn pixel_size_value(text: &str) -> Result<String, String> {
 }
 
 pub(super) async fn set(context: &Context, options: SetArgs) -> anyhow::Result<()> {
+    if let Some(patch) = &options.expires_in {
+        let ids = options.files.ids(context, "change the expiry").await?;
+        return change_each(context, &ids, "changed", async |id| Ok(context.client.patch_material(id, patch).await?))
+            .await;
+    }
     let mut values = BTreeMap::new();
     if let Some(size) = options.pixel_size {
         values.insert(CORRECTED_PIXEL_SIZE.to_owned(), size);

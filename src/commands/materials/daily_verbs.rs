@@ -2,7 +2,7 @@
 
 use super::{
     archive, dicom_download,
-    move_and_trash::{describe_hold, describe_trash},
+    rename_and_move::{describe_hold, describe_trash},
 };
 use crate::{
     commands::{

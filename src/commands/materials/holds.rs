@@ -1,6 +1,6 @@
 //! `hold` and `release`. Those of a whole case or space are in [`place_holds`].
 
-use super::{move_and_trash::change_each, place_holds};
+use super::{place_holds, rename_and_move::change_each};
 use crate::{
     commands::{
         Context,
@@ -189,7 +189,7 @@ pub(super) fn overdue_deletion(material: &Material, now: Timestamp) -> Option<&'
     let unread_s = now.millis_since(material.used_at.unwrap_or(material.created_at)) / 1_000;
     if unread_s >= material.terms.idle_s? {
         // Reads are recorded late, so only the cluster knows for sure.
-        return Some("has been unread for too long, so it may be deleted for good at any moment");
+        return Some("has been unread for too long, so it may expire at any moment");
     }
     None
 }
@@ -199,7 +199,7 @@ async fn hold_when_copied(context: &Context, id: &MaterialId, patch: &PatchHold)
     loop {
         let held = context.client.patch_hold(id, patch).await;
         if held.as_ref().is_err_and(|error| matches!(error.code(), Some(Code::NotFound | Code::Gone))) {
-            note(&format!("if {id} is in the trash, run 'microtome materials untrash {id}' first"));
+            note(&format!("if {id} is in the trash, run 'microtome materials undo {id}' first"));
         }
         if held.as_ref().is_err_and(|error| error.code() != Some(Code::Forbidden))
             && let Ok(material) = context.client.material(id).await

@@ -10,12 +10,12 @@ mod erase;
 pub(super) mod find;
 mod holds;
 mod import;
-pub(super) mod move_and_trash;
 mod place_holds;
 mod placement;
 pub(super) mod population;
 pub(super) mod put;
 pub(super) mod remove;
+pub(super) mod rename_and_move;
 pub(super) mod replication_wait;
 mod unattach;
 pub(super) mod watch;
@@ -25,7 +25,6 @@ use super::{
     deletions::{self, DeletionsCommand},
     table,
 };
-use crate::commands::arguments::selection::ChosenFiles;
 use clap::Subcommand;
 
 #[derive(Debug, Subcommand)]
@@ -33,8 +32,8 @@ pub(crate) enum MaterialsCommand {
     /// Show a material's details, replicas and slide properties
     Show(daily_verbs::ShowArgs),
     /// Rename a material
-    Rename(move_and_trash::RenameArgs),
-    /// Change the attributes of materials
+    Rename(rename_and_move::RenameArgs),
+    /// Change the attributes or the expiry of materials
     Set(attributes::SetArgs),
     /// Add the columns of a spreadsheet to slides, as attributes
     Attach(Box<attach::AttachArgs>),
@@ -45,11 +44,9 @@ pub(crate) enum MaterialsCommand {
     /// Join files, attributes and results in one table
     Table(table::TableArgs),
     /// Move materials to a case
-    Mv(move_and_trash::MoveArgs),
-    /// Move materials to the trash, for 24 hours if the cluster has it turned off. The usual way is 'microtome rm'
-    Trash(ChosenFiles),
-    /// Restore materials from the trash
-    Untrash(ChosenFiles),
+    Mv(rename_and_move::MoveArgs),
+    /// Another name of 'microtome rm'
+    Trash(remove::RmArgs),
     #[command(flatten)]
     Deletions(DeletionsCommand),
     /// Erase a patient's cases or files for good, and say what remains elsewhere
@@ -75,15 +72,14 @@ pub(crate) enum MaterialsCommand {
 pub(super) async fn run(context: &Context, command: MaterialsCommand) -> anyhow::Result<()> {
     match command {
         MaterialsCommand::Show(options) => daily_verbs::show(context, options).await,
-        MaterialsCommand::Rename(options) => move_and_trash::rename(context, options).await,
+        MaterialsCommand::Rename(options) => rename_and_move::rename(context, options).await,
         MaterialsCommand::Set(options) => attributes::set(context, options).await,
         MaterialsCommand::Attach(options) => Box::pin(attach::run(context, *options)).await,
         MaterialsCommand::Unattach(options) => unattach::run(context, options).await,
         MaterialsCommand::Columns(options) => columns::run(context, options).await,
         MaterialsCommand::Table(options) => table::run(context, options).await,
-        MaterialsCommand::Mv(options) => move_and_trash::move_to_case(context, options).await,
-        MaterialsCommand::Trash(options) => move_and_trash::trash(context, options).await,
-        MaterialsCommand::Untrash(options) => move_and_trash::untrash(context, options).await,
+        MaterialsCommand::Mv(options) => rename_and_move::move_to_case(context, options).await,
+        MaterialsCommand::Trash(options) => Box::pin(remove::run(context, options)).await,
         MaterialsCommand::Deletions(command) => Box::pin(deletions::run(context, command)).await,
         MaterialsCommand::Erase(options) => Box::pin(erase::run(context, options)).await,
         MaterialsCommand::Archive(options) => archive::archive(context, options).await,

@@ -2,7 +2,7 @@
 
 use super::{
     holds::{self, overdue_deletion, own_hold},
-    move_and_trash::{describe_hold, print_change},
+    rename_and_move::{describe_hold, print_change},
 };
 use crate::{
     commands::{Context, arguments::names::Names},
@@ -70,7 +70,6 @@ pub(super) async fn release(
         return Err(NotFound(message).into());
     }
     confirm_single(context, &single)?;
-    confirm_overdue(context, &files)?;
     let after = spread(context, place, &change).await?;
     for file in &single {
         let patch = holds::with_other_reasons(context, &file.id, patch, change.release.as_deref()).await?;
@@ -113,19 +112,6 @@ fn confirm_single(context: &Context, files: &[Material]) -> anyhow::Result<()> {
     ));
     anyhow::ensure!(context.terminal.goes_on()?, "nothing was changed");
     Ok(())
-}
-
-fn confirm_overdue(context: &Context, files: &[Material]) -> anyhow::Result<()> {
-    let is_overdue = |file: &&Material| {
-        let released = Material { hold: Hold::default(), ..(*file).clone() };
-        overdue_deletion(&released, Timestamp::now()).is_some()
-    };
-    let count = files.iter().filter(is_overdue).count() as u64;
-    if count == 0 {
-        return Ok(());
-    }
-    let files = pluralise(count, "file has", "files have");
-    context.terminal.confirm(&format!("{files} expired, and will be deleted for good when the last hold ends"))
 }
 
 /// Makes a change, and waits until it has reached all files.

@@ -1,22 +1,19 @@
-//! `rm`.
+//! `rm`, and its other name `materials trash`.
 
-use super::{
-    holds::is_held,
-    move_and_trash::{announce_results, note_results},
-};
+use super::holds::is_held;
 use crate::{
     commands::arguments::selection::in_trash,
     commands::{Context, arguments::selection::ChosenFiles, deletions::note_way_back},
-    terminal::{note, time},
+    terminal::{note, pluralise},
 };
-use anyhow::{Context as _, bail, ensure};
+use anyhow::{Context as _, bail};
 use clap::{ArgGroup, Args};
 use microtome_client::{ClientError, transfer::failure::OutcomeCounter};
 use microtome_proto::{
     DeletionId, MaterialId, Timestamp,
     deletion::{DeleteOptions, DeletedMaterial},
     limits::PAGE_ITEMS_MAX,
-    {Code, material::Material, selection::Selection},
+    {Code, material::Material, run::ResultCounts, selection::Selection},
 };
 
 pub(super) const PART: &str = "part";
@@ -55,15 +52,16 @@ pub(crate) async fn run(context: &Context, args: RmArgs) -> anyhow::Result<()> {
     let mut tally = context.transfers().outcome_counter();
     let mut outcome = Ok(());
     let mut one_by_one = ids.as_slice();
-    // A named file may be in the trash already, and then a person is asked.
-    if !args.dry_run && !are_named && ids.len() > 1 {
+    // Only a single request learns the path, by which earlier versions in the trash are found.
+    let names_earlier_versions = are_named && args.for_good;
+    if !args.dry_run && !names_earlier_versions && ids.len() > 1 {
         one_by_one = delete_many(context, &ids, &mut options, &mut tally).await?;
     }
     for id in one_by_one {
         outcome = if args.dry_run {
             preview(context, id, args.for_good).await
         } else {
-            delete(context, id, &mut options, are_named).await
+            delete(context, id, &mut options, names_earlier_versions).await
         };
         if ids.len() > 1 {
             outcome = tally.count(id.as_str(), outcome);
@@ -92,7 +90,13 @@ async fn delete_many<'i>(
         let (now, later) = ids.split_at(ids.len().min(PAGE_ITEMS_MAX as usize));
         let Ok(fates) = context.client.delete_materials(now, options).await else { break };
         for (id, fate) in now.iter().zip(fates) {
-            tally.count(id.as_str(), report(context, id, fate, options))?;
+            // Only a single request follows the id of a repeated upload to its file.
+            let outcome = if fate.problem.as_ref().is_some_and(|problem| problem.code == Code::Conflict) {
+                delete(context, id, options, false).await
+            } else {
+                report(context, id, fate, options)
+            };
+            tally.count(id.as_str(), outcome)?;
         }
         ids = later;
     }
@@ -108,7 +112,7 @@ fn report(
     if let Some(problem) = fate.problem {
         return Err(ClientError::Problem(problem)).with_context(|| format!("cannot delete {id}"));
     }
-    note_results(id, fate.results, "deleted");
+    note_results(id, fate.results);
     if fate.is_in_source {
         note_source(id);
     }
@@ -116,6 +120,27 @@ fn report(
         options.with.clone_from(&fate.deletion);
     }
     print(context, id, fate.deletion, options)
+}
+
+/// Says what will become of a material's results.
+async fn announce_results(context: &Context, id: &MaterialId) -> anyhow::Result<()> {
+    let counts = match context.client.result_counts(id).await {
+        // An upload's part has none.
+        Err(error) if error.code() == Some(Code::NotFound) => return Ok(()),
+        counts => counts?,
+    };
+    note_results(id, counts);
+    Ok(())
+}
+
+fn note_results(id: &MaterialId, ResultCounts { removed, kept }: ResultCounts) {
+    let results = |count: usize| pluralise(count as u64, "result", "results");
+    if removed > 0 {
+        note(&format!("{} of {id} will be deleted with it", results(removed)));
+    }
+    if kept > 0 {
+        note(&format!("{} of {id} will stay: published or held results are kept", results(kept)));
+    }
 }
 
 fn note_source(id: &MaterialId) {
@@ -144,29 +169,23 @@ async fn preview(context: &Context, id: &MaterialId, for_good: bool) -> anyhow::
 }
 
 /// Has the next file join the deletion that this one begins.
-async fn delete(context: &Context, id: &MaterialId, options: &mut DeleteOptions, is_named: bool) -> anyhow::Result<()> {
+async fn delete(
+    context: &Context,
+    id: &MaterialId,
+    options: &mut DeleteOptions,
+    names_earlier_versions: bool,
+) -> anyhow::Result<()> {
     let found = context.client.material(id).await;
     // The server refuses a held file, and gives the reason.
     if !found.as_ref().is_ok_and(|material| is_held(material, Timestamp::now())) {
-        announce_results(context, id, "deleted").await.with_context(|| format!("cannot delete {id}"))?;
-    }
-    if options.for_good.is_none() && found.as_ref().is_ok_and(|material| material.trashed_until.is_some()) {
-        note(&format!("{id} is in the trash already, so this deletes it for good"));
-        ensure!(context.terminal.goes_on()?, "{id} stays in the trash");
+        announce_results(context, id).await.with_context(|| format!("cannot delete {id}"))?;
     }
     let deletion =
         context.client.delete_material_with(id, options).await.with_context(|| format!("cannot delete {id}"))?;
     if let Ok(material) = &found
-        && options.for_good == Some(true)
-        && is_named
+        && names_earlier_versions
     {
         note_earlier_versions(context, material).await;
-    }
-    if let Some(end) = found.as_ref().ok().and_then(|material| material.terms.expires_at)
-        && deletion.is_some()
-        && is_named
-    {
-        note(&format!("{id} expires at {}, also in the trash", time(end)));
     }
     if found.is_ok_and(|material| material.source.is_some()) {
         note_source(id);

@@ -88,6 +88,7 @@ mod tests {
             used_at: None,
             content: None,
             trashed_until: None,
+            follows_place: false,
             archive: None,
             hold: Default::default(),
             check: None,

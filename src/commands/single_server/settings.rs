@@ -17,7 +17,6 @@ const FIRST_TEXT: &str = "\
 
 [cluster]
 population = 1
-keep_deleted = \"14d\"
 heartbeat_ms = 250
 relay = true
 

@@ -10,9 +10,9 @@ use super::{
         names::{self, Names},
         new_space,
         optional_limit::{OptionalLimit, or_none},
-        stored_expiry::StoredExpiryArgs,
     },
-    materials::move_and_trash::describe_hold,
+    materials::rename_and_move::describe_hold,
+    place_expiry::{PlaceExpiry, SHOWN_FILES_MAX, note_exceptions_in_space},
 };
 use crate::{
     commands::arguments::lifetime::{self, Lifetime},
@@ -103,15 +103,13 @@ pub(crate) struct SetSpaceArgs {
     /// Maximum total size per owner, or 'none'
     #[arg(long, value_name = "SIZE", value_parser = or_none::<Size>)]
     quota_per_owner: Option<OptionalLimit<Size>>,
-    /// Delete materials after this time, such as 30min, 12h, 7d or 6mo, or 'none'
+    /// Delete materials this long after they arrive, such as 30min, 12h, 7d or 6mo, or 'none'
     #[arg(long, value_name = "TIME", value_parser = or_none::<Lifetime>)]
     expires_in: Option<OptionalLimit<Lifetime>>,
     /// Delete materials that have not been read for this time, or 'none'
     #[arg(long, value_name = "TIME", value_parser = or_none::<Lifetime>)]
     idle_expires_in: Option<OptionalLimit<Lifetime>>,
-    #[command(flatten)]
-    stored: StoredExpiryArgs,
-    /// Delete and overwrite the space's files for good, although the cluster has a trash
+    /// Bypass the trash, so that the space's deleted, overwritten and expired files are gone at once
     #[arg(long, value_name = "true|false")]
     skip_trash: Option<bool>,
     /// URL path at which a previous system served the files, such as /v1/AUTH_lab/reports; requests below it are routed
@@ -154,7 +152,7 @@ pub(crate) async fn run(context: &Context, command: SpacesCommand) -> anyhow::Re
         SpacesCommand::Detach(SpaceNameArgs { name }) => sources::detach(context, &name).await,
         SpacesCommand::Sources => sources::list(context).await,
         SpacesCommand::Ls => list(context).await,
-        SpacesCommand::Show(SpaceNameArgs { name }) => print_space(context, &context.client.space(&name).await?).await,
+        SpacesCommand::Show(SpaceNameArgs { name }) => show(context, &name).await,
         SpacesCommand::Set(args) => Box::pin(set(context, &args)).await,
         SpacesCommand::Export(options) => Box::pin(export::run(context, *options)).await,
         SpacesCommand::Rm(SpaceNameArgs { name }) => remove(context, &name).await,
@@ -179,8 +177,17 @@ async fn set(context: &Context, args: &SetSpaceArgs) -> anyhow::Result<()> {
         changed => changed?,
     };
     print_space(context, &changed).await?;
-    if args.stored.is_given() || args.expires_in.is_some() || args.idle_expires_in.is_some() {
-        args.stored.in_space(context, &changed.name).await?;
+    if args.expires_in.is_some() || args.idle_expires_in.is_some() {
+        note_exceptions_in_space(context, &changed, u64::MAX).await?;
+    }
+    Ok(())
+}
+
+async fn show(context: &Context, name: &str) -> anyhow::Result<()> {
+    let space = context.client.space(name).await?;
+    print_space(context, &space).await?;
+    if !context.terminal.json && PlaceExpiry::of_space(&space).is_set() {
+        note_exceptions_in_space(context, &space, SHOWN_FILES_MAX).await?;
     }
     Ok(())
 }
@@ -268,11 +275,10 @@ async fn print_space(context: &Context, space: &Space) -> anyhow::Result<()> {
         ("quota", bytes(settings.quota_bytes)),
         ("quota per owner", bytes(settings.quota_bytes_per_owner)),
     ];
-    pairs.extend(settings.expires_in_s.map(|seconds| ("expiry", lifetime::after_arrival(seconds))));
-    pairs.extend(settings.idle_expires_in_s.map(|seconds| ("idle expiry", lifetime::after_last_read(seconds))));
+    pairs.extend(PlaceExpiry::of_space(space).rows(context).await?);
     pairs.extend(space.hold.as_ref().and_then(describe_hold).map(|hold| ("hold", hold)));
     if space.skips_trash {
-        pairs.push(("trash", "skipped: deletions and overwrites are final".to_owned()));
+        pairs.push(("trash", "skipped: deleting, overwriting and expiry are final".to_owned()));
     }
     pairs.extend(settings.former_addresses.iter().map(|address| ("former address", address.clone())));
     pairs.extend((!settings.hide.is_nothing()).then(|| ("hides", settings.hide.to_string())));

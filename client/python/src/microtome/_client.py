@@ -154,7 +154,7 @@ class Client:
         return content.getvalue()
 
     def delete(self, material: MaterialRef, *, for_good: bool = False) -> None:
-        """Deletes a material. A cluster with a trash keeps it there for a while, unless `for_good` is set."""
+        """Deletes a material. The trash keeps it for a while, unless `for_good` is set."""
         query = "?for_good=true" if for_good else ""
         self._transport.send(Request("DELETE", _material_path(material) + query))
 

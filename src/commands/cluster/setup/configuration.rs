@@ -15,8 +15,6 @@ const FIRST: &str = "\
 name = \"microtome\"
 # Number of replicas per material.
 population = 2
-# How long deleted and overwritten files can be brought back.
-keep_deleted = \"14d\"
 ";
 
 /// Sections and keys that a new server does not inherit.

@@ -1,4 +1,4 @@
-//! `rename`, `mv`, `trash` and `untrash`.
+//! `rename` and `mv`, and how a changed material is printed.
 
 use crate::{
     commands::{
@@ -6,26 +6,21 @@ use crate::{
         arguments::{
             names::{self, Names},
             selection::ChosenFiles,
-            stored_expiry::StoredExpiryArgs,
         },
         intake::confirm_mismatches,
     },
-    terminal::{note, pluralise, time},
+    terminal::time,
 };
 use anyhow::{Context as _, bail};
 use clap::Args;
 use microtome_proto::{
-    CaseId, Code, MaterialId, Timestamp,
+    CaseId, MaterialId, Timestamp,
     hold::Hold,
     intake::MismatchQuery,
     material::{Content, Material, MoveMaterial, PatchMaterial},
-    run::ResultCounts,
     search::CaseSearch,
 };
-use std::{
-    collections::BTreeMap,
-    sync::{Mutex, PoisonError},
-};
+use std::collections::BTreeMap;
 
 #[derive(Debug, Args)]
 pub(crate) struct RenameArgs {
@@ -45,8 +40,6 @@ pub(crate) struct MoveArgs {
     /// Move each file to the case that is named at the start of its name or barcode
     #[arg(long, conflicts_with = "case")]
     by_name: bool,
-    #[command(flatten)]
-    stored: StoredExpiryArgs,
 }
 
 pub(crate) async fn rename(context: &Context, RenameArgs { id, name }: RenameArgs) -> anyhow::Result<()> {
@@ -56,22 +49,15 @@ pub(crate) async fn rename(context: &Context, RenameArgs { id, name }: RenameArg
 
 pub(crate) async fn move_to_case(context: &Context, options: MoveArgs) -> anyhow::Result<()> {
     let given = names::optional(context, options.case.as_deref(), names::case).await?;
-    let arrived = Mutex::new(BTreeMap::<CaseId, Vec<MaterialId>>::new());
     let change = async |id: &MaterialId| {
         let case = match &given {
             Some(case) => case.clone(),
             None => matching_case(context, context.client.material(id).await?).await?,
         };
         confirm_mismatches(context, &case, &MismatchQuery { names: Vec::new(), materials: vec![id.clone()] }).await?;
-        let moved = context.client.move_material(id, &MoveMaterial { case: Some(case.clone()) }).await?;
-        arrived.lock().unwrap_or_else(PoisonError::into_inner).entry(case).or_default().push(id.clone());
-        Ok(moved)
+        Ok(context.client.move_material(id, &MoveMaterial { case: Some(case) }).await?)
     };
-    let outcome = change_each(context, &options.materials.ids(context, "move").await?, "moved", change).await;
-    for (case, files) in arrived.into_inner().unwrap_or_else(PoisonError::into_inner) {
-        options.stored.in_case(context, &case, &files).await?;
-    }
-    outcome
+    change_each(context, &options.materials.ids(context, "move").await?, "moved", change).await
 }
 
 /// Refuses to choose among several cases, because a slide in the wrong case belongs to the wrong patient.
@@ -94,42 +80,6 @@ async fn matching_case(context: &Context, material: Material) -> anyhow::Result<
         ),
         _ => bail!("no case matches '{}': create it with 'microtome cases add', or use --case", material.name),
     }
-}
-
-pub(crate) async fn trash(context: &Context, files: ChosenFiles) -> anyhow::Result<()> {
-    let trash = async |id: &MaterialId| {
-        announce_results(context, id, "moved to the trash").await?;
-        Ok(context.client.trash_material(id).await?)
-    };
-    change_each(context, &files.ids(context, "move to the trash").await?, "trashed", trash).await
-}
-
-/// Says what will become of a material's results.
-pub(crate) async fn announce_results(context: &Context, id: &MaterialId, fate: &str) -> anyhow::Result<()> {
-    let counts = match context.client.result_counts(id).await {
-        // An upload's part has none.
-        Err(error) if error.code() == Some(Code::NotFound) => return Ok(()),
-        counts => counts?,
-    };
-    note_results(id, counts, fate);
-    Ok(())
-}
-
-pub(crate) fn note_results(id: &MaterialId, ResultCounts { removed, kept }: ResultCounts, fate: &str) {
-    let results = |count: usize| pluralise(count as u64, "result", "results");
-    if removed > 0 {
-        note(&format!("{} of {id} will be {fate} with it", results(removed)));
-    }
-    if kept > 0 {
-        note(&format!("{} of {id} will stay: published or held results are kept", results(kept)));
-    }
-}
-
-pub(crate) async fn untrash(context: &Context, files: ChosenFiles) -> anyhow::Result<()> {
-    change_each(context, &files.ids_in_trash(context).await?, "restored", async |id| {
-        Ok(context.client.restore_material(id).await?)
-    })
-    .await
 }
 
 pub(crate) async fn change_each(
@@ -181,7 +131,7 @@ pub(super) async fn print_change(
 }
 
 pub(crate) fn describe_trash(until: Timestamp) -> String {
-    format!("'microtome materials untrash' restores it until {}", time(until))
+    format!("'microtome materials undo' restores it until {}", time(until))
 }
 
 /// Says why a file or a place cannot be deleted, if so.
