@@ -50,7 +50,7 @@ fn documented() -> Vec<Limit> {
         "results in a filter": RESULT_COLUMNS_MAX "different";
         "a table of results": TABLE_COLUMNS_MAX "columns", TABLE_BATCHES_MAX "batches";
         "time until expiry": LIFE_S_MAX "years";
-        "time in the trash": TRASH_KEPT_S "hours";
+        "time in the trash": TRASH_KEPT_S "days";
         "`Upload-Metadata`": UPLOAD_METADATA_LEN_MAX "KiB", UPLOAD_METADATA_KEPT_LEN_MAX "KiB";
         "`Upload-Concat`": UPLOAD_CONCAT_LEN_MAX "KiB", CONCAT_PARTS_MAX "distinct parts";
         "uploads in progress": UPLOADS_MAX "";

@@ -17,9 +17,6 @@ pytestmark = pytest.mark.needs("bwrap", "curl", "openssl")
 
 SCENES = Path(__file__).parent / "manual_scenes"
 PAGES = sorted(str(page.relative_to(DOCS)) for page in DOCS.rglob("*.md") if blocks(page, "console"))
-# Settings of the section [cluster], which a scene's file cannot open a second time.
-WITH_TRASH = {"MICROTOME_CLUSTER_KEEP_DELETED": "14d"}
-VARIABLES = {"reference/alerts.md": WITH_TRASH, "reference/deleting.md": WITH_TRASH}
 
 
 @pytest.mark.parametrize("page", PAGES)
@@ -33,7 +30,7 @@ def test_page(page, tmp_path):
     configured = settings.read_text().replace("$PWD", str(tmp_path)) if settings.exists() else ""
     differences = []
     with (
-        Cluster(tmp_path, configured, **VARIABLES.get(page, {})) as cluster,
+        Cluster(tmp_path, configured) as cluster,
         Terminal(tmp_path, cluster.environment) as terminal,
     ):
         terminal.prepare(f"source '{SCENES}/common.sh'")
