@@ -2,7 +2,7 @@
 
 use super::{
     Context,
-    arguments::selection::{ChosenFiles, SelectionArgs},
+    arguments::selection::{ChangeArgs, ChosenFiles},
     deletions::{add_step, describe_done, find, in_steps, note_reach, report},
 };
 use crate::{
@@ -15,13 +15,11 @@ use microtome_proto::{DeletionId, MaterialId, deletion::DeletionStep, limits::PA
 #[derive(Debug, Args)]
 pub(crate) struct UndoArgs {
     /// Deletion IDs (see 'microtome materials deletions') or material IDs (see 'microtome find --trashed')
-    #[arg(required_unless_present_any = ["filter", "space"], conflicts_with_all = ["filter", "space"], value_parser = parse_id)]
+    #[arg(required_unless_present_any = ["filter", "space"], conflicts_with_all = ["filter", "space"])]
+    #[arg(value_parser = parse_id)]
     ids: Vec<Removed>,
     #[command(flatten)]
-    selection: SelectionArgs,
-    /// Let --filter take files of several spaces or teams
-    #[arg(long, requires = "filter")]
-    everywhere: bool,
+    change: ChangeArgs,
 }
 
 #[derive(Debug, Clone)]
@@ -53,8 +51,9 @@ async fn undo(context: &Context, args: UndoArgs) -> anyhow::Result<()> {
             Removed::File(id) => files.push(id),
         }
     }
-    if args.selection.is_given() {
-        files = ChosenFiles::selected(args.selection, args.everywhere).ids_in_trash(context).await?;
+    let ChangeArgs { selection, everywhere } = args.change;
+    if selection.is_given() {
+        files = ChosenFiles::selected(selection, everywhere).ids_in_trash(context).await?;
     }
     // A case must be back before the files that were deleted from it earlier.
     deletions.sort_by_key(|deletion| std::cmp::Reverse(deletion.at));

@@ -44,7 +44,7 @@ pub(crate) struct LsArgs {
     /// List only materials in this space
     #[arg(long, value_name = "NAME")]
     space: Option<String>,
-    /// List the space's files whose paths begin like this, sorted by path; '' lists all files that have a path
+    /// List this folder of the space, or the file with this path, sorted by path; '' lists all files that have a path
     #[arg(long, value_name = "PREFIX", requires = "space")]
     prefix: Option<String>,
     /// List the files that meet these conditions, such as 'diagnosis in (ILC, IDC) and age >= 50', sorted by path
@@ -181,7 +181,7 @@ fn expiry(material: &Material) -> String {
     if expiry.is_empty() { "-".to_owned() } else { expiry.join(", or ") }
 }
 
-/// Prints the files in a space whose keys start with `prefix`.
+/// Prints the files of a space under `prefix`.
 async fn files(context: &Context, space: &str, prefix: &str) -> anyhow::Result<()> {
     let files = context.client.all_files(space, prefix).await?;
     if context.terminal.json {

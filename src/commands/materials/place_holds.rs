@@ -5,7 +5,10 @@ use super::{
     rename_and_move::{describe_hold, print_change},
 };
 use crate::{
-    commands::{Context, arguments::names::Names},
+    commands::{
+        Context,
+        arguments::{names::Names, selection::why_final},
+    },
     progress::Progress,
     terminal::{note, pluralise, time},
 };
@@ -70,6 +73,7 @@ pub(super) async fn release(
         return Err(NotFound(message).into());
     }
     confirm_single(context, &single)?;
+    confirm_overdue(context, place, &files).await?;
     let after = spread(context, place, &change).await?;
     for file in &single {
         let patch = holds::with_other_reasons(context, &file.id, patch, change.release.as_deref()).await?;
@@ -112,6 +116,23 @@ fn confirm_single(context: &Context, files: &[Material]) -> anyhow::Result<()> {
     ));
     anyhow::ensure!(context.terminal.goes_on()?, "nothing was changed");
     Ok(())
+}
+
+/// Asks only if no trash would take the expired files.
+async fn confirm_overdue(context: &Context, place: &ChangePlaceHold, files: &[Material]) -> anyhow::Result<()> {
+    let is_overdue = |file: &&Material| {
+        let released = Material { hold: Hold::default(), ..(*file).clone() };
+        overdue_deletion(&released, Timestamp::now()).is_some()
+    };
+    let count = files.iter().filter(is_overdue).count() as u64;
+    if count == 0 {
+        return Ok(());
+    }
+    let Some(reason) = why_final(context, place.space.as_deref().into_iter()).await? else { return Ok(()) };
+    let files = pluralise(count, "file has", "files have");
+    context.terminal.confirm_final(&format!(
+        "{files} expired, and will be deleted for good when the last hold ends, because {reason}"
+    ))
 }
 
 /// Makes a change, and waits until it has reached all files.

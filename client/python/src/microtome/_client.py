@@ -16,7 +16,7 @@ from ._errors import RunFailedError
 from ._files import distinct_names, safe_name
 from ._records import Material, MaterialRef, Run, Share, SpaceFile, id_of
 from ._retries import growing_delays
-from ._selection import CORRECTED_PIXEL_SIZE, Selection, set_attributes
+from ._selection import CORRECTED_PIXEL_SIZE, Selection, set_attributes, whole_names
 from ._slide import Slide
 from ._slide_address import SlideAddress, write_pointer
 from ._transport import DEFAULT_TIMEOUT_S, Request, Transport, default_ca
@@ -82,8 +82,9 @@ class Client:
         self.set_attributes(material, {CORRECTED_PIXEL_SIZE: microns})
 
     def files(self, space: str, prefix: str | None = None) -> Iterator[SpaceFile]:
-        """Yields the files of a space in the order of their keys."""
-        return map(SpaceFile.from_json, self._transport.items(f"/v1/spaces/{segment(space)}/files", prefix=prefix))
+        """Yields the files of a space in the order of their keys. `prefix` is a folder, or a whole key."""
+        items = self._transport.items(f"/v1/spaces/{segment(space)}/files", prefix=prefix, **whole_names(prefix))
+        return map(SpaceFile.from_json, items)
 
     def search(
         self,
