@@ -55,7 +55,7 @@ def measure(program: str, slide: str, minutes: int, clients: int, url: str, pids
         session.patch(created["upload_url"], os.urandom(20_000), headers=headers)
         stored.append(created["id"])
         if len(stored) > MATERIALS:
-            session.delete(f"{url}/v1/materials/{stored.popleft()}")
+            session.delete(f"{url}/v1/materials/{stored.popleft()}?for_good=true")
 
     def view(_: requests.Session) -> None:
         tiles = [f"{url}/tiles/{slide_id}/0/[0-7]_[0-7].jpg"] * (TILES_PER_S // 64)

@@ -2,7 +2,7 @@
 
 use crate::{
     chaos::{invariants, multipart_uploads::PartUploader},
-    support::harness::{Bytes, Cluster, noise, token},
+    support::harness::{Bytes, Cluster, for_good, noise, token},
 };
 use microtome_client::Client;
 use microtome_proto::{Code, MaterialId, material::CreateMaterial};
@@ -184,7 +184,7 @@ async fn delete(client: Client, history: Arc<History>, seed: u64) {
             }
         };
         mark(|file| file.deleting = true);
-        if client.delete_material(&id).await.is_ok() {
+        if client.delete_material_with(&id, &for_good()).await.is_ok() {
             mark(|file| file.deleted = true);
         }
     }

@@ -156,8 +156,14 @@ async fn team_members_can_read_its_cases_until_removed() {
         (result.0 == 403).then_some(())
     })
     .await;
-    // Deleting the case deletes its materials and all their replicas.
-    call_api(&cluster, &team_admin, &format!("DELETE /v1/cases/{}", case["id"].as_str().unwrap()), Value::Null).await;
+    // Deleting the case for good deletes its materials and all their replicas.
+    call_api(
+        &cluster,
+        &team_admin,
+        &format!("DELETE /v1/cases/{}?for_good=true", case["id"].as_str().unwrap()),
+        Value::Null,
+    )
+    .await;
     cluster.wait_until_gone(&id).await;
 }
 

@@ -1,6 +1,6 @@
 //! Concatenation of upload parts, including crashes at each stage.
 
-use crate::support::harness::{Cluster, blake3, eventually, noise};
+use crate::support::harness::{Cluster, blake3, eventually, noise, without_trash};
 use microtome_proto::{
     MaterialId,
     material::{Material, MaterialState},
@@ -124,7 +124,8 @@ async fn parts_on_two_nodes_are_concatenated() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn deleting_a_final_upload_deletes_its_parts() {
-    let cluster = Cluster::start(1, 1).await;
+    let specs = without_trash(2);
+    let cluster = Cluster::start_at(&specs[..1], &specs[1..], None).await;
     let bytes = noise(100_000, 3);
     let mut parts = Vec::new();
     for piece in bytes.chunks(50_000) {

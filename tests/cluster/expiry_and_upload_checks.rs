@@ -1,6 +1,6 @@
 //! Material lifecycle: expiry, idle expiry and upload checks.
 
-use crate::support::harness::{Cluster, ServerSpec, blake3, eventually, loopback, noise};
+use crate::support::harness::{Cluster, ServerSpec, blake3, eventually, loopback, noise, without_trash};
 use microtome_proto::{
     Code, MaterialId,
     material::{CreateMaterial, Material, MaterialState, PatchMaterial},
@@ -21,7 +21,8 @@ fn expire_in(seconds: u64) -> PatchMaterial {
 /// One node is down at expiry. The others delete their replicas at once; it does so when it returns.
 #[tokio::test(flavor = "multi_thread")]
 async fn an_expired_material_is_also_deleted_on_a_node_that_returns_later() {
-    let mut cluster = Cluster::start(1, 3).await;
+    let specs = without_trash(4);
+    let mut cluster = Cluster::start_at(&specs[..1], &specs[1..], None).await;
     let material = cluster.put("short.svs", &noise(300_000, 1), 2).await;
     let whole = cluster.wait_until_replicated(&material.id).await;
     let (away, other) = (whole.replicas[0].url.clone(), whole.replicas[1].url.clone());
@@ -49,7 +50,8 @@ async fn an_expired_material_is_also_deleted_on_a_node_that_returns_later() {
 #[tokio::test(flavor = "multi_thread")]
 async fn reads_prevent_idle_expiry_across_leader_changes() {
     const IDLE: Duration = Duration::from_secs(6);
-    let mut cluster = Cluster::start(3, 2).await;
+    let specs = without_trash(5);
+    let mut cluster = Cluster::start_at(&specs[..3], &specs[3..], None).await;
     let bytes = noise(100_000, 2);
     let params = CreateMaterial {
         name: "read.svs".to_owned(),
@@ -94,13 +96,13 @@ async fn reads_prevent_idle_expiry_across_leader_changes() {
 async fn expiry_can_be_set_changed_and_cleared() {
     let cluster = Cluster::start(1, 1).await;
     fs::write(cluster.dir.path().join("a.svs"), noise(1000, 1)).unwrap();
-    let put = ["put", "a.svs", "--population", "1", "--expires-in", "30m", "--idle", "10m"];
+    let put = ["put", "a.svs", "--population", "1", "--expires-in", "30min", "--idle", "10min"];
     let created = cluster.command_json(&put);
     assert_eq!(created["idle_s"], 600);
     let id: MaterialId = created["id"].as_str().unwrap().parse().unwrap();
     let material = cluster.wait_until_arrived(&id).await;
     let lives_ms = material.terms.expires_at.unwrap().millis_since(material.created_at);
-    assert!((1_790_000..=1_800_000).contains(&lives_ms), "{lives_ms}");
+    assert!((1_800_000..1_860_000).contains(&lives_ms), "{lives_ms}");
     assert!(material.used_at.is_some(), "the upload counts as a use");
     for (arguments, word) in
         [(vec!["ls"], "unread for 10 minutes"), (vec!["materials", "show", id.as_str()], "last read")]
@@ -125,6 +127,68 @@ async fn expiry_can_be_set_changed_and_cleared() {
     for wrong in [r#"{"expires_in_s":0}"#, r#"{"idle_expires_in_s":9999999999}"#, r#"{"expires_in_s":-1}"#] {
         assert_eq!(patch(wrong).await.0, 400, "{wrong}");
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_short_lived_file_arrives_late_expires_into_the_trash_and_returns() {
+    let cluster = Cluster::start(1, 1).await;
+    let says = |line: &str| {
+        let output = cluster.command(&line.split(' ').collect::<Vec<_>>());
+        assert!(output.status.success(), "{line}: {output:?}");
+        String::from_utf8([output.stdout, output.stderr].concat()).unwrap()
+    };
+    let expired = async |id: &MaterialId| {
+        eventually(&format!("{id} expires"), || async { saw(cluster.client.material(id).await).err() }).await;
+    };
+    let bytes = noise(100_000, 1);
+    let begin = async |name: &str, space: &str, expires_in_s: Option<u64>| {
+        let request = CreateMaterial {
+            name: name.to_owned(),
+            size: bytes.len() as u64,
+            space: Some(space.to_owned()),
+            expires_in_s,
+            ..CreateMaterial::default()
+        };
+        let material = cluster.client.create_material(&request).await.unwrap();
+        let url = material.upload_url.unwrap();
+        assert_eq!(cluster.patch(&url, 0, bytes[..1000].to_vec()).await.status(), 204);
+        (material.id, url)
+    };
+    let finish = async |url: &str| assert_eq!(cluster.patch(url, 1000, bytes[1000..].to_vec()).await.status(), 204);
+    says("users add ada --service");
+    says("teams add lab --administrator ada");
+    says("cases add lab S26-1");
+    says("spaces set brief --expires-in 1h");
+    let (moved, url) = begin("moved", "brief", None).await;
+    finish(&url).await;
+    cluster.wait_until_arrived(&moved).await;
+    says(&format!("materials mv {moved} --case S26-1"));
+    let rule = says("spaces set brief --expires-in 1s");
+    assert!(rule.contains("to the trash 1 second after they arrive, and are gone for good 2 weeks later"), "{rule}");
+
+    let (following, following_url) = begin("following", "brief", None).await;
+    let (own, own_url) = begin("own", "other", Some(1)).await;
+    // A file that began later has come and gone, so both uploads have outlasted their periods.
+    let (quick, url) = begin("quick", "brief", None).await;
+    finish(&url).await;
+    expired(&quick).await;
+    finish(&following_url).await;
+    finish(&own_url).await;
+    expired(&following).await;
+    expired(&own).await;
+    assert!(says("materials deletions").contains("expired file in other"));
+
+    says("spaces set brief --expires-in none");
+    assert!(says("materials undo --space brief").contains("restored 2 files"));
+    for id in [&following, &moved] {
+        assert_eq!(cluster.client.material(id).await.unwrap().terms.expires_at, None);
+        assert_eq!(cluster.get(&format!("{}/v1/materials/{id}/file", cluster.coordinators[0].url)).await, bytes);
+    }
+
+    says(&format!("materials set {following} --expires-in never"));
+    assert!(says("spaces set brief --expires-in 1d").contains("which can be 'never': 1."));
+    says("materials set --space brief --expires-in place");
+    assert!(cluster.client.material(&following).await.unwrap().terms.expires_at.is_some());
 }
 
 /// An abandoned upload expires, and the coordinators see its reservation released.

@@ -56,7 +56,7 @@ async fn files_that_are_newer_than_a_restored_coordinator_are_kept_and_recovered
     cluster.wait_until_replicated(&deleted.id).await;
     // One node misses the deletion until after the backup.
     cluster.nodes[1].kill();
-    cluster.client.delete_material(&deleted.id).await.unwrap();
+    cluster.delete_for_good(&deleted.id).await;
     cluster.coordinators[0].kill();
     let (folder, backup) = (cluster.coordinators[0].data_dir.clone(), cluster.dir.path().join("backup"));
     copy_folder(&folder, &backup);
@@ -84,7 +84,7 @@ async fn files_that_are_newer_than_a_restored_coordinator_are_kept_and_recovered
         .await;
     }
     let (dropped, _) = old.remove(2);
-    cluster.client.delete_material(&dropped.id).await.unwrap();
+    cluster.delete_for_good(&dropped.id).await;
     cluster.wait_until_gone(&dropped.id).await;
 
     cluster.coordinators[0].kill();

@@ -3,7 +3,7 @@
 use crate::{
     crash::disk::{self, Disk, UnsyncedOdds},
     support::{
-        harness::{Cluster, Server, ServerSpec, TEST_TIMEOUT, loopback},
+        harness::{Cluster, Server, ServerSpec, TEST_TIMEOUT, without_trash},
         preload,
     },
 };
@@ -92,7 +92,7 @@ impl Recorder {
     }
 
     fn specs(&self, count: usize, nth: usize) -> Vec<ServerSpec> {
-        let mut specs = loopback(count);
+        let mut specs = without_trash(count);
         let path = |path: PathBuf| path.to_str().unwrap().to_owned();
         let mut environment = vec![
             self.preload.clone(),
@@ -100,7 +100,7 @@ impl Recorder {
             ("MICROTOME_DISK_JOURNAL".to_owned(), path(self.journal())),
         ];
         environment.extend(self.fault.clone().map(|fault| ("MICROTOME_DISK_FAULT".to_owned(), fault)));
-        specs[nth].environment = environment;
+        specs[nth].environment.extend(environment);
         specs[nth].data_dir = Some(self.folder());
         specs
     }

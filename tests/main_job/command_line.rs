@@ -50,7 +50,7 @@ async fn basic_commands_work() {
     let restored = cluster.command_json(&["cluster", "restore", "cluster.backup", "--data-dir", "restored"]);
     assert_eq!(restored["coordinator"], 1);
 
-    assert!(cluster.command(&["rm", &id]).status.success());
+    assert!(cluster.command(&["rm", &id, "--for-good"]).status.success());
     cluster.wait_until_gone(&id.parse().unwrap()).await;
     let missing = cluster.command(&["get", &id]);
     assert_eq!(missing.status.code(), Some(3));
@@ -82,7 +82,7 @@ async fn put_refuses_a_file_that_grows_while_it_is_sent() {
             assert!(!output.status.success() && message.contains("changed while it was sent"), "{message}");
             return cluster.wait_until_gone(&material.id).await;
         }
-        cluster.client.delete_material(&material.id).await.unwrap();
+        cluster.delete_for_good(&material.id).await;
         cluster.wait_until_gone(&material.id).await;
     }
     panic!("every file was sent before it could be written to");

@@ -79,7 +79,7 @@ async fn replicas_follow_population_changes_and_deletion() {
         })
         .await;
     }
-    cluster.client.delete_material(&material.id).await.unwrap();
+    cluster.delete_for_good(&material.id).await;
     cluster.wait_until_gone(&material.id).await;
 }
 
@@ -90,7 +90,7 @@ async fn a_deleted_material_does_not_return_with_its_node() {
     let material = cluster.put("gone.bin", &noise(200_000, 3), 2).await;
     cluster.wait_until_replicated(&material.id).await;
     cluster.nodes[1].kill();
-    cluster.client.delete_material(&material.id).await.unwrap();
+    cluster.delete_for_good(&material.id).await;
     eventually("deleted on the running node", || async {
         (!Cluster::holds(&cluster.nodes[0], &material.id)).then_some(())
     })

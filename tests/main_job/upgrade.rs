@@ -233,6 +233,6 @@ async fn grants_and_results_of_protocol_7_work_within_the_new_rules() {
     ]);
     let copies = target.client.materials(&PageQuery::default()).await.unwrap().items;
     assert_eq!(copies.iter().map(|copy| copy.size).sum::<u64>(), "firstgone".len() as u64);
-    cluster.client.delete_material(&second).await.unwrap();
+    cluster.delete_for_good(&second).await;
     cluster.wait_until_gone(&made("/joined").parse().unwrap()).await;
 }

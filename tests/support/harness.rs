@@ -3,6 +3,7 @@
 use microtome_client::{Client, Source};
 use microtome_proto::{
     Code, MaterialId,
+    deletion::DeleteOptions,
     material::{CreateMaterial, Material, MaterialState, ReplicaState},
     node::Node,
     page::PageQuery,
@@ -308,7 +309,12 @@ impl Cluster {
         .await
     }
 
-    /// Waits until a deleted material's record is removed, which happens after all nodes confirm the deletion.
+    /// Deletes a material, bypassing the trash.
+    pub async fn delete_for_good(&self, id: &MaterialId) {
+        self.client.delete_material_with(id, &for_good()).await.unwrap();
+    }
+
+    /// Waits until the record of a material that was deleted for good is removed, after all nodes have confirmed that.
     pub async fn wait_until_gone(&self, id: &MaterialId) {
         eventually(&format!("{id} gone"), || async {
             saw(self.client.material(id).await).is_err_and(|error| error.code() == Some(Code::NotFound)).then_some(())
@@ -465,6 +471,22 @@ pub fn with_short_timers(subject: &str, count: usize) -> Vec<ServerSpec> {
         spec.environment.push(("TEST_SHORT_TIMERS".to_owned(), subject.to_owned()));
     }
     specs
+}
+
+/// [`loopback`], for tests of what happens once a file is gone for good.
+pub fn without_trash(count: usize) -> Vec<ServerSpec> {
+    let mut specs = loopback(count);
+    for spec in &mut specs {
+        spec.environment.push(("MICROTOME_CLUSTER_KEEP_DELETED".to_owned(), "0s".to_owned()));
+    }
+    specs
+}
+
+/// The options of a deletion that bypasses the trash.
+pub fn for_good() -> DeleteOptions {
+    let mut options = DeleteOptions::default();
+    options.for_good = Some(true);
+    options
 }
 
 /// Sends a signal such as `STOP` or `CONT`.

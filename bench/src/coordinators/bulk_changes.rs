@@ -17,7 +17,7 @@ const ETCD_CONNECTIONS: u16 = 64;
 const ETCD_DURATION: Duration = Duration::from_secs(3);
 const COMMANDS: [(&str, &[&str]); 2] = [
     ("set an attribute", &["materials", "set", "--space", SPACE, "--attribute", "Cohort=A"]),
-    ("delete", &["rm", "--space", SPACE, "--filter", "Cohort = A"]),
+    ("delete", &["rm", "--space", SPACE, "--filter", "Cohort = A", "--for-good", "--yes"]),
 ];
 
 #[derive(Debug, Serialize)]

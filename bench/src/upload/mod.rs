@@ -17,6 +17,7 @@ use anyhow::{Context as _, bail, ensure};
 use clap::Args;
 use futures_util::future::try_join_all;
 use microtome_client::Client;
+use microtome_proto::deletion::DeleteOptions;
 use microtome_proto::material::{CreateMaterial, PatchMaterial};
 use microtome_proto::{Code, MaterialId};
 
@@ -317,7 +318,9 @@ async fn wait_for_replicas(cluster: &Client, materials: &[MaterialId], count: u3
 
 /// Deletes materials and waits until their bytes are gone, so that the next round finds free space and a quiet disk.
 async fn remove(cluster: &Client, materials: &[MaterialId]) -> anyhow::Result<()> {
-    try_join_all(materials.iter().map(|id| cluster.delete_material(id))).await?;
+    let mut options = DeleteOptions::default();
+    options.for_good = Some(true);
+    try_join_all(materials.iter().map(|id| cluster.delete_material_with(id, &options))).await?;
     let started = Instant::now();
     for material in materials {
         loop {

@@ -91,7 +91,9 @@ impl World {
             let (verdict, hide) = self.view(credential, file);
             // The audit log keeps the names of deleted files.
             let knows_name = person.is_some_and(|person| person == ADMINISTRATOR || self.sees_upload(person, file));
-            if knows_name || verdict != Refuse && hide != Hide::Identifiers {
+            let sees_in_trash =
+                self.state(file) == State::Trashed && person.is_some_and(|person| self.changes(person, file));
+            if knows_name || sees_in_trash || verdict != Refuse && hide != Hide::Identifiers {
                 allowed.extend(self.markers_in_names(file));
             }
             match hide {
@@ -101,7 +103,9 @@ impl World {
                 Hide::Identifiers => allowed.extend([Marker(Content, file)]),
             }
             // The marker is also the attribute's name, which the audit log keeps.
-            if person == Some(ADMINISTRATOR) || verdict != Refuse && self.gets_attributes(credential, file) {
+            if person == Some(ADMINISTRATOR)
+                || (verdict != Refuse || sees_in_trash) && self.gets_attributes(credential, file)
+            {
                 allowed.insert(Marker(Attribute, file));
             }
             if self.reads_annotations(credential, file) != Refuse {

@@ -139,8 +139,7 @@ impl World {
         match self.state(file) {
             State::Stored => allow_if(self.reads_sources(person, file)),
             State::Uploading => Either.and(self.reads_sources(person, file)),
-            State::Trashed => allow_if(self.changes(person, file)),
-            State::Deleted => Refuse,
+            State::Trashed | State::Deleted => Refuse,
         }
     }
 
@@ -180,7 +179,7 @@ impl World {
     pub fn reads_run(&self, person: usize, run: usize) -> Verdict {
         let reads = |input| match self.state(input) {
             // The provenance outlasts the inputs.
-            State::Deleted => Either.and(self.reads_sources(person, input)),
+            State::Trashed | State::Deleted => Either.and(self.reads_sources(person, input)),
             _ => self.reads(person, input),
         };
         all(&self.runs[run].inputs, reads).and(person != ANONYMOUS)

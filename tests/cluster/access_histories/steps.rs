@@ -127,7 +127,7 @@ impl World {
     /// Only a schedule does so.
     fn skip_deleted_inputs(&mut self, run: usize) {
         let Run { inputs, how: Submission::Schedule, succeeded: None, .. } = &self.runs[run] else { return };
-        let left: Vec<_> = inputs.iter().copied().filter(|input| self.state(*input) != State::Deleted).collect();
+        let left: Vec<_> = inputs.iter().copied().filter(|input| self.state(*input) < State::Trashed).collect();
         if !left.is_empty() {
             self.runs[run].inputs = left;
         }

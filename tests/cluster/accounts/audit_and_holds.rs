@@ -81,6 +81,6 @@ async fn a_viewing_is_one_audit_entry_and_a_held_slide_cannot_be_deleted() {
     }
     let releases = audit(&cluster, &["--action", "release_case"]);
     assert!(releases.len() == 2 && releases.iter().all(|entry| entry["by"] == "story"), "{releases:?}");
-    as_admin(&cluster, &["rm", id.as_str()]);
+    as_admin(&cluster, &["rm", id.as_str(), "--for-good"]);
     cluster.wait_until_gone(&id).await;
 }

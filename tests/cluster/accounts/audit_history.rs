@@ -146,6 +146,6 @@ async fn old_entries_move_to_held_files_where_they_are_still_found_and_verified(
     let deletion = cluster.send(&cluster.http.delete(url).bearer_auth(&admin)).await;
     assert_eq!(status_and_code(deletion).await, rejection(409, "on_hold"));
     as_admin(&cluster, &["materials", "release", oldest]);
-    as_admin(&cluster, &["rm", oldest]);
+    as_admin(&cluster, &["rm", oldest, "--for-good"]);
     assert!(faults(&cluster, &[]).contains("the entries before 11 are missing"));
 }

@@ -251,7 +251,7 @@ async fn members_edit_their_own_cases_and_delete_their_own_slides() {
     {
         assert_eq!(status_and_code(cluster.send(&request.bearer_auth(&eve)).await).await, rejection(403, "forbidden"));
     }
-    call_api(&cluster, &bob, &format!("DELETE {material}"), Value::Null).await;
+    call_api(&cluster, &bob, &format!("DELETE {material}?for_good=true"), Value::Null).await;
     cluster.wait_until_gone(&id).await;
 }
 

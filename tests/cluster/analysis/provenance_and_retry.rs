@@ -78,7 +78,7 @@ async fn a_batch_is_retried_tabulated_downloaded_and_keeps_its_provenance() {
     assert_eq!(json_file("exported/copy.info")["provenance"]["inputs"][0]["blake3"], hash(b"short"));
 
     cluster.client.remove_pipeline("copy").await.unwrap();
-    cluster.client.delete_material(&short).await.unwrap();
+    cluster.delete_for_good(&short).await;
     eventually("the input is gone", || async { saw(cluster.client.material(&short).await).err() }).await;
     let provenance = &cluster.command_json(&["runs", "show", run])["provenance"];
     assert_eq!(provenance["package"]["blake3"], hash(&fs::read(folder.join("copy.zip")).unwrap()));

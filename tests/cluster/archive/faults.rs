@@ -133,7 +133,7 @@ async fn a_second_copy_is_added_required_repaired_and_restored_from() {
     wait_until("both are repaired from the replica", || contents(&first) == intact && contents(&second) == intact)
         .await;
     wait_for_evidence(&cluster, "archive", Good, "").await;
-    cluster.client.delete_material(&later).await.unwrap();
+    cluster.delete_for_good(&later).await;
     wait_until("both are deleted", || !first.join(later.as_str()).exists() && !second.join(later.as_str()).exists())
         .await;
 }

@@ -50,7 +50,7 @@ async fn an_unused_slide_is_archived_stays_listed_and_is_restored_by_a_tile_or_a
     assert_eq!(cluster.client.material(&elsewhere).await.unwrap().archive, None);
     assert_eq!(cluster.client.archive_material(&elsewhere).await.unwrap_err().code(), Some(Code::Conflict));
 
-    cluster.client.delete_material(&id).await.unwrap();
+    cluster.delete_for_good(&id).await;
     eventually("the copy is deleted", || async { (!archive.path().join(id.as_str()).exists()).then_some(()) }).await;
 }
 

@@ -55,7 +55,7 @@ async fn the_newest_description_wins_and_no_copy_is_deleted_during_the_review() 
     patch(&cluster, known.as_str(), json!({ "name": "newest" })).await;
     fs::rename(&away, &folder).unwrap();
     wait_for_evidence(&cluster, "archive", Failed, unknown.as_str()).await;
-    cluster.client.delete_material(&unwanted).await.unwrap();
+    cluster.delete_for_good(&unwanted).await;
     assert_eq!(cluster.command_json(&["cluster", "recover", "--archive", "cold", "--dry-run"]), json!([unknown]));
     cluster.command_json(&["cluster", "recover", "--archive", "cold"]);
     for (id, name) in [(&known, "newest"), (&archived_later, "right"), (&unknown, "right")] {

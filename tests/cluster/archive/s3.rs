@@ -118,7 +118,7 @@ async fn nothing_is_freed_with_a_wrong_key_a_full_bucket_or_a_killed_server() {
     drop(other);
     assert!(download(&cluster, &id) == bytes);
     cluster.command_json(&["materials", "archive", id.as_str()]);
-    cluster.client.delete_material(&id).await.unwrap();
+    cluster.delete_for_good(&id).await;
     let has_one = |line: &str| line.split_whitespace().eq(["Objects:", "1"]);
     eventually("only the id file is left", || async {
         saw(garage.run(&format!("bucket info {BUCKET}"))).lines().any(has_one).then_some(())

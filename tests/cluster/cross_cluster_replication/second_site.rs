@@ -72,10 +72,13 @@ async fn what_the_first_site_deletes_overwrites_or_holds_is_kept() {
     }
     let changes = json!({ "copied": 2, "deleted": 1, "held": 1, "held_only_at_target": 1 });
     expect(&main, to, &["--delete", "--keep", "7d"], 0, changes).await;
+    let trashed = annex.command_json(&["find", "--trashed"]);
     for id in [&deleted, &overwritten] {
-        let until = annex.client.material(id).await.unwrap().trashed_until.unwrap();
+        let found = trashed["items"].as_array().unwrap().iter().find(|found| found["material"]["id"] == id.as_str());
+        let until: Timestamp = serde_json::from_value(found.unwrap()["material"]["trashed_until"].clone()).unwrap();
         assert_eq!(until.millis_since(Timestamp::now()).div_ceil(86_400_000), 7);
     }
+    exits(&annex, 0, &format!("materials undo {overwritten}"));
     assert_eq!(read(&annex, &overwritten).await, b"overwritten");
     assert_eq!(annex.client.material(&held).await.unwrap().hold.legal_hold.unwrap(), "claim");
     exits(&annex, 0, &format!("materials untrash {deleted}"));
@@ -139,7 +142,7 @@ async fn an_older_state_is_copied_only_after_the_review_and_on_request() {
     nothing_is_lost(&["--delete", "--force"]).await;
 
     expect(&main, to, &["--delete", "--accept-restore"], 0, json!({ "withheld": 0 })).await;
-    assert_eq!(read(&annex, &newer[0]).await, b"corrected", "it is in the trash");
+    assert!(annex.command_json(&["find", "--trashed"]).to_string().contains(newer[0].as_str()));
     assert_eq!(points(&annex, &under(&annex, "slide").await).await, json!({ "a": 2 }));
     exits(&main, 0, "spaces export lab mirror --delete --force --accept-restore");
     assert_eq!(exported("new"), None);

@@ -138,8 +138,8 @@ def test_cluster_check_builds_the_mail_client(tmp_path):
 
 
 def test_answers_say_what_was_understood(office):
-    assert "for good 6 minutes after" in office.run("spaces", "set", "study", "--expires-in", "6m")
-    assert "for good 6 months (186 days) after" in office.run(
+    assert "to the trash 6 minutes after" in office.run("spaces", "set", "study", "--expires-in", "6min")
+    assert "to the trash 6 months (186 days) after" in office.run(
         "spaces", "set", "study", "--expires-in", "6mo", "--member", "user:reader=writer"
     )
     office.request("/v1/users/u-2", "PATCH", json={"display_name": "Night Shift"}).raise_for_status()

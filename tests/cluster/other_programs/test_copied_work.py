@@ -158,7 +158,7 @@ def test_a_copy_leaves_the_trash_with_its_original(pair, history):
             eventually(lambda: first.content(material) == slide("a.svs"))
         # A restored source is told that it lacks the annotation.
         first.replicate(second, f"{TEAM} --delete --force", status=4 if is_restored else 0)
-        assert ("trashed_until" in second.get(f"materials/{copy}")) == (action == "trash")
+        assert second.request(f"/v1/materials/{copy}").ok == (action == "untrash")
     assert points(second, copy_of(second, "a.svs")) == [[1, 0]]
 
 

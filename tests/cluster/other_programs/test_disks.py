@@ -107,7 +107,7 @@ def test_a_failed_disk_costs_only_its_replicas(folder, failing, sound):
         node.store()
         node.expect_only(sound)
         assert node.processes[0].poll() is None
-        node.request(f"/v1/materials/{deleted}", "DELETE").raise_for_status()
+        node.request(f"/v1/materials/{deleted}?for_good=true", "DELETE").raise_for_status()
         del node.stored[deleted]
         node.restart()
         node.expect(failing, "failed", "unmounted")
@@ -219,7 +219,8 @@ def test_a_random_history_of_disks_loses_and_doubles_nothing(folder):
                 node.store(size)
             node.reload("a" + "".join(chance.sample("bcm", chance.randrange(3))))
             time.sleep(chance.uniform(0, 2.5))
-            node.request(f"/v1/materials/{(deleted := chance.choice(list(node.stored)))}", "DELETE").raise_for_status()
+            deleted = chance.choice(list(node.stored))
+            node.request(f"/v1/materials/{deleted}?for_good=true", "DELETE").raise_for_status()
             del node.stored[deleted]
             if chance.random() < 0.4:
                 node.restart()

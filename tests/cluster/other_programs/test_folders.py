@@ -151,4 +151,5 @@ def test_watch_follows_swapped_names_and_leaves_the_trash_alone(room):
     room.run("materials", "trash", before["b"])
     room.write("swap/a", b"b, and more")
     assert "replaces" not in room.watch("swap", "swap")
+    room.run("materials", "undo", before["b"])
     assert room.content(before["b"]) == b"b"

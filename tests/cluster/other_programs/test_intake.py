@@ -175,7 +175,7 @@ def test_a_held_archived_or_trashed_slide_is_filed_and_consulted_only_while_it_e
     assert len(consulted()) == len(lab.request(f"/v1/lookup?accession={number}").json()[0]["slides"]) == exists
     assert lab.by("reader", "POST teams/t-1/intake/filings", material=slide, accession="S26-00019").ok == exists
     assert consulted() == [] and not requests.get(tile).ok
-    assert lab.request(f"/v1/materials/{slide}", "DELETE").ok != action.startswith("hold")
+    assert lab.request(f"/v1/materials/{slide}?for_good=true", "DELETE").ok != action.startswith("hold")
 
 
 def test_a_consultation_gives_no_more_than_it_says(lab):

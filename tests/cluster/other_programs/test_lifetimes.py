@@ -11,15 +11,31 @@ def room(tmp_path_factory):
         yield room.found()
 
 
-def test_an_overwritten_file_is_not_called_restored(room):
+def test_an_overwritten_file_returns_beside_the_newer_one(room):
     room.write("first.txt", b"first")
     room.write("second.txt", b"second")
     first = room.put("first.txt", "--space", "notes", "--path", "a.txt")
     assert room.request(f"/v1/materials/{first}/restore", "POST").ok
-    room.put("second.txt", "--space", "notes", "--path", "a.txt")
-    refusal = room.request(f"/v1/materials/{first}/restore", "POST")
-    assert refusal.status_code == 409
-    assert "was overwritten" in refusal.text
+    second = room.put("second.txt", "--space", "notes", "--path", "a.txt")
+    assert "a newer file has" in room.says("materials", "undo", first)[1]
+    assert (room.content(first), room.keys("notes")["a.txt"]) == (b"first", second)
+
+
+def test_a_second_deletion_changes_nothing_and_undo_names_what_it_cannot_bring_back(room):
+    files = [room.scan(f"twice-{number}.svs") for number in range(3)]
+    room.run("materials", "trash", *files)
+    room.says("rm", files[0])
+    room.run("rm", files[2], "--for-good")
+    status, printed = room.says("materials", "untrash", *files)
+    assert (status, "restored 2 files" in printed, files[2] in printed) == (4, True, True), printed
+    assert room.content(files[0]) == slide("twice-0.svs")
+
+
+def test_undo_names_an_empty_case(room):
+    room.run("cases", "add", "lab", "S26-3")
+    room.run("cases", "rm", "S26-3")
+    [deletion] = [it["id"] for it in room.json("materials", "deletions") if "case" in it]
+    assert "restored the case S26-3" in room.run("materials", "undo", deletion)
 
 
 def test_a_move_tells_the_deletion_date_that_the_file_keeps(room):

@@ -38,7 +38,7 @@ def test_a_new_space_does_not_inherit_the_link_of_a_removed_one(lab):
     earlier = {name: lab.put("Doe.svs", "--space", name) for name in ["removed", "kept"]}
     links = {name: lab.json("shares", "add", name)["url"] for name in earlier}
     lab.run("rm", earlier["removed"])
-    lab.run("spaces", "rm", "removed")
+    lab.run("spaces", "rm", "removed", "--yes")
     for name in earlier:
         lab.run("spaces", "set", name)
         lab.put("Doe.svs", "--space", name)

@@ -237,7 +237,7 @@ def test_after_an_erasure_markers_are_only_where_the_receipt_says(tmp_path_facto
         calls = list(ward.admit().calls())
         ward.replicate(standby)
         ward.run("materials", "hold", ward.slide, "--legal", "Claim 17")
-        assert "nothing was erased, because of a hold" in ward.says("materials", "erase", "--case", NUMBER)[1]
+        assert "nothing was erased, because of a hold" in ward.says("materials", "erase", "--yes", "--case", NUMBER)[1]
         ward.run("materials", "release", ward.slide)
         ward.run("cases", "rm", NUMBER)
         assert f"the case {NUMBER} with" in ward.says("cases", "find", "markannounced")[1]
@@ -246,7 +246,7 @@ def test_after_an_erasure_markers_are_only_where_the_receipt_says(tmp_path_facto
         in_study = ward.scan("copy.svs", "--space", "study", "--attribute", "pid=MARKANNOUNCED")
         copy = ward.put("copy.svs", "--space", "study", "--path", "again.svs")
         ward.run("rm", copy)
-        printed = ward.run("materials", "erase", "--case", other)
+        printed = ward.run("materials", "erase", "--yes", "--case", other)
         assert f"same patient: {ward.case}." in printed
         assert f"in an attribute: {in_study}." in printed
         assert f"same bytes: {copy}." in ward.run("materials", "erase", in_study)
@@ -255,7 +255,7 @@ def test_after_an_erasure_markers_are_only_where_the_receipt_says(tmp_path_facto
 
         ward.kill(0)
         eventually(lambda: ward.get("nodes/n-1")["availability"] != "up")
-        receipt = ward.json("materials", "erase", "--case", NUMBER)
+        receipt = ward.json("materials", "erase", "--yes", "--case", NUMBER)
         places = [remainder["place"] for remainder in receipt["remains"]]
         assert {"the node node-0", "the audit log"} <= set(places)
         assert any(place.startswith("the second site") for place in places), places
@@ -304,7 +304,7 @@ def test_every_coordinator_rewrites_its_folder_also_one_that_was_off(tmp_path):
         trio.run("cases", "notes", "S26-1", "--add", "MARKNOTE")
         eventually(lambda: trio.folders_with_markers() == {"c1", "c2", "c3"})
         trio.kill("c3")
-        eventually(lambda: trio.run("materials", "erase", "--case", "case-1", check=False))
+        eventually(lambda: trio.run("materials", "erase", "--yes", "--case", "case-1", check=False))
         eventually(lambda: trio.folders_with_markers() == {"c3"})
         trio.start_coordinator("c3")
         eventually(lambda: not trio.folders_with_markers())

@@ -314,7 +314,7 @@ def test_nothing_outside_the_root_is_read(lab, source):
     for outside in lab.folder / "private", lab.root / "../private", f"{lab.root}-other":
         assert "not within a root" in lab.says("spaces", "attach", "outside", outside)[1]
     assert "symbolic link" in lab.says("spaces", "attach", "outside", source.folder / "linked")[1]
-    lab.run("spaces", "rm", "outside")
+    lab.run("spaces", "rm", "outside", "--yes")
 
 
 def test_names_as_people_have_them(lab, source):

@@ -198,7 +198,7 @@ def test_a_second_site_with_copies_becomes_a_standby_without_sending_them_again(
     assert not second.by("reader", f"GET materials/{own}").ok
     assert second.content(own) == slide("own.svs")
     for trashed in second.json("find", "--trashed")["items"]:
-        second.run("rm", trashed["material"]["id"])
+        second.run("rm", trashed["material"]["id"], "--for-good")
     assert second.content(material) == slide("a.svs")
 
 

@@ -113,8 +113,8 @@ def test_notes_are_signed_and_stay_within_the_team(lab):
     assert lab.notices("senior") == ["Invasive?"]
     lab.run("materials", "trash", slide)
     assert lab.notices("senior") == []
-    assert "in the trash" in lab.run("materials", "show", slide)
-    assert "in S26-12 (case-1)" in lab.run("materials", "untrash", slide)
+    assert slide in lab.run("find", "--trashed")
+    assert "restored 1 file" in lab.run("materials", "untrash", slide)
     for _ in range(2):
         requests.post(f"{lab.url}/v1/{notes}", json={"text": "No"}, headers={"Authorization": f"Bearer {lab.tokens['senior']}", "Idempotency-Key": "once"})
     question, answer = lab.by("reader", f"GET {notes}").json()

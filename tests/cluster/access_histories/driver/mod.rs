@@ -174,7 +174,7 @@ impl Driver {
             Action::Trash(file) => (Method::POST, material(file, "/trash"), Value::Null),
             Action::Restore(file) => (Method::POST, material(file, "/restore"), Value::Null),
             Action::Delete(file) if file % 2 == 1 => return self.delete_as_one_of_many(secret, file).await,
-            Action::Delete(file) => (Method::DELETE, material(file, ""), Value::Null),
+            Action::Delete(file) => (Method::DELETE, material(file, "?for_good=true"), Value::Null),
             Action::Hold(file, held) => {
                 (Method::PATCH, material(file, "/hold"), json!({"legal_hold": held.then_some("A claim")}))
             }
