@@ -47,7 +47,7 @@ impl<'de> Deserialize<'de> for Size {
     }
 }
 
-/// A duration in the format of [`parse_duration`].
+/// A duration in the format of [`parse_duration`]. In a server's settings `m` is minutes, so that older ones still start.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
 #[serde(try_from = "String")]
 pub(crate) struct ConfigDuration(pub(crate) Duration);
@@ -56,7 +56,11 @@ impl TryFrom<String> for ConfigDuration {
     type Error = String;
 
     fn try_from(text: String) -> Result<Self, String> {
-        parse_duration(text.trim()).map(Self)
+        let text = text.trim();
+        match count_before_m(text) {
+            Some(count) if text.ends_with('m') => parse_duration(&format!("{count}min")).map(Self),
+            _ => parse_duration(text).map(Self),
+        }
     }
 }
 
@@ -68,23 +72,31 @@ const UNITS: [(u64, &str, &[&str]); 7] = [
     (7 * DAY_S, "week", &["w"]),
     (DAY_S, "day", &["d"]),
     (3_600, "hour", &["h"]),
-    (60, "minute", &["min", "m"]),
+    (60, "minute", &["min"]),
     (1, "second", &["s", "sec"]),
 ];
 const DAY_S: u64 = 86_400;
+
+fn count_before_m(text: &str) -> Option<u64> {
+    text.strip_suffix(['m', 'M'])?.trim().parse().ok()
+}
+
+/// Refuses the unit `m`, which is minutes to some people and months to others.
+pub(crate) fn refuse_m(text: &str) -> Result<(), String> {
+    match count_before_m(text) {
+        Some(count) => Err(format!("'{text}' is ambiguous: write {count}min for minutes, or {count}mo for months")),
+        None => Ok(()),
+    }
+}
 
 /// Parses a duration such as `90s`, `30min`, `12h`, `7d`, `6mo` or `10 years`.
 pub(crate) fn parse_duration(text: &str) -> Result<Duration, String> {
     let invalid = || {
         format!("'{text}' is not a valid duration: expected a value such as 90s, 30min, 12h, 7d, 6mo (months) or 10y")
     };
+    refuse_m(text)?;
     let (number, unit) = text.split_at(text.find(char::is_alphabetic).ok_or_else(invalid)?);
     let number: u64 = number.trim().parse().map_err(|_| invalid())?;
-    if unit == "M" {
-        return Err(format!(
-            "'{text}' is not a valid duration: write {number}mo for months, or {number}min for minutes"
-        ));
-    }
     let unit = unit.to_lowercase();
     let is_named = |(_, name, short): &&(u64, &str, &[&str])| {
         short.contains(&unit.as_str()) || unit.strip_suffix('s').unwrap_or(&unit) == *name
@@ -136,7 +148,7 @@ mod tests {
         assert!("ten".parse::<Size>().is_err());
         assert_eq!(parse_duration("12h"), Ok(Duration::from_secs(43_200)));
         for (text, words) in [
-            ("6m", "6 minutes"),
+            ("6min", "6 minutes"),
             ("6mo", "6 months (186 days)"),
             ("1 Month", "1 month (31 days)"),
             ("90s", "90 seconds"),
@@ -147,5 +159,15 @@ mod tests {
         for text in ["", "h", "12", "6M", "6ms", "1,5h", "-1h", "é", "99999999999999999999d"] {
             assert!(parse_duration(text).is_err(), "{text}");
         }
+    }
+
+    #[test]
+    fn m_is_refused_except_in_the_settings_of_a_server() {
+        for text in ["6m", "6 m", "6M"] {
+            assert!(parse_duration(text).unwrap_err().ends_with("write 6min for minutes, or 6mo for months"), "{text}");
+        }
+        let setting = |text: &str| ConfigDuration::try_from(text.to_owned()).map(|period| period.0.as_secs());
+        assert_eq!(["6m", " 6 m ", "6min"].map(setting), [Ok(360), Ok(360), Ok(360)]);
+        assert!(setting("6M").is_err());
     }
 }

@@ -1,6 +1,6 @@
 //! Points in time on the command line.
 
-use crate::user_input::values::parse_duration;
+use crate::user_input::values::{parse_duration, refuse_m};
 use microtome_proto::Timestamp;
 
 const DAY_MS: i64 = 86_400_000;
@@ -18,6 +18,7 @@ pub(crate) fn parse_future(text: &str) -> Result<Timestamp, String> {
 
 fn parse(text: &str, ms_into_date: i64, direction: i64) -> Result<Timestamp, String> {
     let text = text.trim();
+    refuse_m(text)?;
     let shift = |time: Timestamp, ms: i64| Timestamp::from_millis(time.as_millis() + ms);
     let found = match parse_duration(text) {
         Ok(duration) => i64::try_from(duration.as_millis())
