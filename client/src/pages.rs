@@ -6,6 +6,7 @@ use microtome_proto::{
     annotation::{AnnotationQuery, AnnotationVersion},
     limits::PAGE_ITEMS_MAX,
     page::{Page, PageQuery},
+    path_prefix::may_end_within_a_name,
     space::{FilesQuery, SpaceFile},
 };
 use std::collections::BTreeMap;
@@ -27,10 +28,14 @@ pub async fn fetch_all_pages<T>(
 }
 
 impl Client {
-    /// Returns all files of a space whose keys begin with `prefix`.
+    /// Returns all files of a space under `prefix`, which is a folder or a whole key.
     pub async fn all_files(&self, space: &str, prefix: &str) -> Result<Vec<SpaceFile>, ClientError> {
-        let mut query =
-            FilesQuery { prefix: Some(prefix.to_owned()), limit: Some(PAGE_ITEMS_MAX), ..FilesQuery::default() };
+        let mut query = FilesQuery {
+            prefix: Some(prefix.to_owned()),
+            whole_names: may_end_within_a_name(prefix),
+            limit: Some(PAGE_ITEMS_MAX),
+            ..FilesQuery::default()
+        };
         let mut all = Vec::new();
         loop {
             let page = self.files(space, &query).await?;

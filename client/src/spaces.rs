@@ -72,8 +72,9 @@ impl Client {
     /// # Errors
     /// Error codes include `forbidden`.
     pub async fn files(&self, space: &str, query: &FilesQuery) -> Result<SpaceFiles, ClientError> {
-        let FilesQuery { prefix, delimiter, limit, cursor } = query;
+        let FilesQuery { prefix, whole_names, delimiter, limit, cursor } = query;
         let call = generated_requests::list_files_of_space(space).query("prefix", prefix.as_deref());
+        let call = call.query("whole_names", whole_names.then_some(true));
         let call = call.query("delimiter", delimiter.as_deref()).query("limit", *limit);
         self.send_json(&call.query("cursor", cursor.as_deref())).await
     }

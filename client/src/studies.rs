@@ -89,7 +89,10 @@ impl Client {
         progress: &(dyn Fn(&str, f64) + Sync),
     ) -> Result<AttachReport, ClientError> {
         // A refusal during the upload would look like a lost connection.
-        self.selection(selection, &PageQuery { limit: Some(1), cursor: None }).await?;
+        let mut candidates = selection.clone();
+        // Only the sheet tells which places will change.
+        candidates.everywhere = Some(true);
+        self.selection(&candidates, &PageQuery { limit: Some(1), cursor: None }).await?;
         self.import_file(
             with_fields(with_fields(generated_requests::attach_sheet(), selection), options),
             file,

@@ -34,6 +34,9 @@ pub struct CreateBatch {
     #[serde(default, skip_serializing_if = "String::is_empty")]
     #[schemars(length(max = FILE_KEY_LEN_MAX))]
     pub prefix: String,
+    /// Whether `prefix` must end at a `/` or be a whole path. One that matches only within a name is then refused.
+    #[serde(default, skip_serializing_if = "Not::not")]
+    pub whole_names: bool,
     /// Parameters, as an object.
     #[serde(default = "empty_object", skip_serializing_if = "is_empty")]
     #[schemars(with = "serde_json::Map<String, serde_json::Value>")]
@@ -80,6 +83,7 @@ impl CreateBatch {
             inputs,
             space: None,
             prefix: String::new(),
+            whole_names: false,
             parameters: empty_object(),
             priority: 0,
             force: false,

@@ -43,6 +43,7 @@ pub mod node;
 pub mod node_operation;
 pub mod note;
 pub mod page;
+pub mod path_prefix;
 pub mod pipeline;
 pub mod placement;
 #[doc(hidden)]

@@ -15,15 +15,25 @@ pub struct Selection {
     pub prefix: Option<String>,
     /// Conditions such as `diagnosis in (ILC, IDC) and age >= 50`.
     pub filter: Option<String>,
-    /// Says that the files are about to be changed or deleted. A filter with an empty value is then refused.
+    /// Whether `prefix` must end at a `/` or be a whole path. One that matches only within a name is then refused.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub whole_names: Option<bool>,
+    /// Says that the files are about to be changed or deleted. A filter is then refused if it has an empty value, or takes
+    /// files in several places that it does not name.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub to_change: Option<bool>,
+    /// With `to_change`: the files may lie in any number of places.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub everywhere: Option<bool>,
+    /// Says that both live files and those in the trash will be changed. Either list is then checked with the other.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub with_trash: Option<bool>,
 }
 
 impl Selection {
     /// Each argument is the field of its name.
     pub const fn new(space: Option<String>, prefix: Option<String>, filter: Option<String>) -> Self {
-        Self { space, prefix, filter, to_change: None }
+        Self { space, prefix, filter, whole_names: None, to_change: None, everywhere: None, with_trash: None }
     }
 }
 

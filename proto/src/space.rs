@@ -303,6 +303,9 @@ pub struct FilesQuery {
     /// Key prefix.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub prefix: Option<String>,
+    /// Whether `prefix` must end at a `/` or be a whole path. One that matches only within a name is then refused.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub whole_names: bool,
     /// If `/`, keys with a further slash after the prefix are grouped into common prefixes.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub delimiter: Option<String>,

@@ -9,6 +9,7 @@ use microtome_client::transfer::failure::{NotFound, WrongUsage};
 use microtome_proto::{
     MaterialId, ScheduleId,
     batch::{CreateBatch, CreateSchedule, Missed, Overlap, PatchSchedule, Schedule},
+    path_prefix::may_end_within_a_name,
 };
 
 #[derive(Debug, Subcommand)]
@@ -63,7 +64,7 @@ pub(crate) struct AddScheduleArgs {
     /// Use the unprocessed files of this space as inputs
     #[arg(long, value_name = "NAME", conflicts_with = "ids")]
     space: Option<String>,
-    /// With --space: process only the files whose paths begin like this
+    /// With --space: process only this folder, or the file with this path
     #[arg(long, value_name = "PREFIX", requires = "space", default_value = "")]
     prefix: String,
     /// Use the unprocessed files that meet these conditions, such as 'stain = Ki-67 and verdict = good'
@@ -164,6 +165,7 @@ async fn build_request(context: &Context, add: AddScheduleArgs) -> anyhow::Resul
             name: None,
             inputs: add.ids,
             space: add.space,
+            whole_names: may_end_within_a_name(&add.prefix),
             prefix: add.prefix,
             parameters,
             priority: add.how.priority,

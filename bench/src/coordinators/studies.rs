@@ -56,7 +56,8 @@ pub(super) async fn measure(
     let url = format!("http://{}", server.address()?);
     write_sheet(folder, attributes)?;
     let started = Instant::now();
-    let arguments = ["materials", "attach", "sheet.csv", "--filter", "kind = slide", "--json", "--server", &url];
+    let arguments =
+        ["materials", "attach", "sheet.csv", "--filter", "kind = slide", "--everywhere", "--json", "--server", &url];
     let attached = json_of(Command::new(program).args(arguments).current_dir(folder)).await?;
     let attach_s = started.elapsed().as_secs_f64();
     ensure!(attached["changes"]["changed"] == rows, "not all rows were attached: {attached}");

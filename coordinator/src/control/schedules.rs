@@ -21,7 +21,7 @@ use crate::{
             owed::HandledArrivals,
             records::{ScheduleRecord, Schedules},
         },
-        selection::{Selected, Selector},
+        selection::Selected,
         state::reader::{StateError, TableReader as _},
     },
 };
@@ -176,9 +176,7 @@ pub(crate) async fn select_action(
 }
 
 async fn selected_files(control: &Control, batch: &BatchSelection) -> Result<Selected, PresentError> {
-    let Some(selection) = batch.selection() else { return Ok(Selected::default()) };
-    let mut selector = Selector::new(&selection)?;
-    selector.allows_unknown_columns = true;
+    let Some(selector) = batch.scheduled_selector()? else { return Ok(Selected::default()) };
     control.select(&batch.caller, Action::Analyse, selector).await
 }
 

@@ -8,25 +8,25 @@ use crate::{
     terminal::{note, pluralise},
 };
 use clap::Args;
-use microtome_client::{ClientError, fetch_all_pages, transfer::failure::WrongUsage};
+use microtome_client::{fetch_all_pages, transfer::failure::WrongUsage};
 use microtome_proto::{
     CaseId, Code, MaterialId,
     limits::PAGE_ITEMS_MAX,
     material::Material,
     page::{Page, PageQuery},
+    path_prefix::may_end_within_a_name,
     search::MaterialSearch,
     selection::{BriefFile, Selection, SelectionOrder, SelectionPage, SelectionRow},
     worklist::VerdictQuery,
 };
-use std::collections::BTreeMap;
-use unicode_normalization::UnicodeNormalization as _;
+use std::collections::{BTreeMap, BTreeSet};
 
 #[derive(Debug, Args)]
 pub(crate) struct SelectionArgs {
     /// Only the files of this space
     #[arg(long, value_name = "NAME")]
     pub(crate) space: Option<String>,
-    /// With --space: only the files whose paths begin like this
+    /// With --space: only this folder, or the file with this path
     #[arg(long, value_name = "PREFIX", requires = "space")]
     pub(crate) prefix: Option<String>,
     /// Only the files that meet these conditions, such as 'diagnosis in (ILC, IDC) and age >= 50'
@@ -40,18 +40,11 @@ impl SelectionArgs {
     }
 
     pub(crate) fn to_request(&self) -> Selection {
-        Selection::new(self.space.clone(), self.prefix.clone(), self.filter.clone())
-    }
-
-    /// Like [`Self::to_request`], but refuses what a variable without a value leaves behind.
-    pub(crate) fn to_change(&self) -> anyhow::Result<Selection> {
-        if self.prefix.as_ref().is_some_and(String::is_empty) {
-            let message = "--prefix is empty, so nothing was changed. If the whole space is meant, leave it out";
-            return Err(WrongUsage(message.to_owned()).into());
+        let mut selection = Selection::new(self.space.clone(), self.prefix.clone(), self.filter.clone());
+        if self.prefix.as_deref().is_some_and(may_end_within_a_name) {
+            selection.whole_names = Some(true);
         }
-        let mut selection = self.to_request();
-        selection.to_change = Some(true);
-        Ok(selection)
+        selection
     }
 
     /// Returns what `keep` makes of each selected file.
@@ -91,6 +84,39 @@ async fn fetch<T>(
 
 pub(crate) const NO_MATCH: &str = "no file matches";
 
+/// A selection of files that will be changed.
+#[derive(Debug, Args)]
+pub(crate) struct ChangeArgs {
+    #[command(flatten)]
+    pub(crate) selection: SelectionArgs,
+    /// With --filter: change the files in however many spaces and teams they are
+    #[arg(long, requires = "filter", conflicts_with = "space")]
+    pub(crate) everywhere: bool,
+}
+
+impl ChangeArgs {
+    /// Refuses what a variable without a value leaves behind.
+    pub(crate) fn to_request(&self) -> anyhow::Result<Selection> {
+        if self.selection.prefix.as_ref().is_some_and(String::is_empty) {
+            let message = "--prefix is empty, so nothing was changed. If the whole space is meant, leave it out";
+            return Err(WrongUsage(message.to_owned()).into());
+        }
+        let mut selection = self.selection.to_request();
+        selection.to_change = Some(true);
+        selection.everywhere = self.everywhere.then_some(true);
+        Ok(selection)
+    }
+
+    /// Asks nothing.
+    pub(crate) async fn ids(&self, context: &Context) -> anyhow::Result<Vec<MaterialId>> {
+        let files = live(context, &self.to_request()?).await?;
+        if files.is_empty() {
+            note(NO_MATCH);
+        }
+        Ok(ids_of(files))
+    }
+}
+
 /// The files that a command changes.
 #[derive(Debug, Args)]
 pub(crate) struct ChosenFiles {
@@ -98,122 +124,135 @@ pub(crate) struct ChosenFiles {
     #[arg(required_unless_present_any = ["filter", "space"], conflicts_with_all = ["filter", "space"])]
     ids: Vec<MaterialId>,
     #[command(flatten)]
-    selection: SelectionArgs,
+    change: ChangeArgs,
 }
 
 impl ChosenFiles {
+    pub(crate) const fn selected(selection: SelectionArgs, everywhere: bool) -> Self {
+        Self { ids: Vec::new(), change: ChangeArgs { selection, everywhere } }
+    }
+
     /// Returns the space, if all of one is chosen.
     pub(crate) fn whole_space(&self) -> Option<&str> {
-        if self.selection.prefix.is_some() || self.selection.filter.is_some() {
+        let SelectionArgs { space, prefix, filter } = &self.change.selection;
+        if prefix.is_some() || filter.is_some() {
             return None;
         }
-        self.selection.space.as_deref()
+        space.as_deref()
     }
 
     pub(crate) const fn has_ids(&self) -> bool {
         !self.ids.is_empty()
     }
 
+    const fn is_selection(&self) -> bool {
+        self.change.selection.is_given()
+    }
+
     /// All are listed before the first is changed, because a change may alter the selection. A person is asked whether to
-    /// do the `action`, such as `delete`.
+    /// do the `action`, such as `move`.
     pub(crate) async fn ids(self, context: &Context, action: &str) -> anyhow::Result<Vec<MaterialId>> {
-        if !self.selection.is_given() {
+        if !self.is_selection() {
             return Ok(self.ids);
         }
-        let files = self.live(context).await?;
-        // The folder that is meant may have been deleted a moment ago.
-        let trashed = match &self.selection.prefix {
-            Some(prefix) if !prefix.ends_with('/') => self.trashed(context).await.unwrap_or_default(),
-            _ => Vec::new(),
+        confirmed(context, action, live(context, &self.change.to_request()?).await?).await
+    }
+
+    /// Like [`Self::ids`], but a program must agree too if the trash will not keep all files. `for_good` adds the
+    /// matching files in the trash, such as earlier versions.
+    pub(crate) async fn ids_to_delete(self, context: &Context, for_good: bool) -> anyhow::Result<Vec<MaterialId>> {
+        if !self.is_selection() {
+            return Ok(self.ids);
+        }
+        let files = self.to_delete(context, for_good).await?;
+        if files.is_empty() {
+            return confirmed(context, "delete", files).await;
+        }
+        let action = if for_good {
+            "delete for good".to_owned()
+        } else if let Some(reason) = why_final(context, files.iter().filter_map(|file| file.space.as_deref())).await? {
+            format!("delete for good, because {reason}")
+        } else {
+            return confirmed(context, "delete", files).await;
         };
-        self.check_prefix(&files, &trashed)?;
-        confirmed(context, action, files).await
+        note_count(&files);
+        context.terminal.confirm_final(&format!("to {action}: {}", places_of(context, &files).await))?;
+        Ok(ids_of(files))
     }
 
-    /// Like [`Self::ids`], with the matching files in the trash, such as earlier versions.
-    pub(crate) async fn ids_to_erase(self, context: &Context, action: &str) -> anyhow::Result<Vec<MaterialId>> {
-        if !self.selection.is_given() {
+    /// Like [`Self::ids_to_delete`], but asks nothing.
+    pub(crate) async fn ids_to_preview(self, context: &Context, for_good: bool) -> anyhow::Result<Vec<MaterialId>> {
+        if !self.is_selection() {
             return Ok(self.ids);
         }
-        confirmed(context, action, self.live_and_trashed(context).await?).await
+        let files = self.to_delete(context, for_good).await?;
+        note_count(&files);
+        Ok(ids_of(files))
     }
 
-    /// Like [`Self::ids_to_erase`], but asks nothing. Also returns the places of a selection in words.
+    /// Returns the live files and those in the trash, and the places of a selection in words. Asks nothing.
     pub(crate) async fn with_trash(self, context: &Context) -> anyhow::Result<(Vec<MaterialId>, Option<String>)> {
-        if !self.selection.is_given() {
+        if !self.is_selection() {
             return Ok((self.ids, None));
         }
-        let files = self.live_and_trashed(context).await?;
+        let files = self.to_delete(context, true).await?;
         let places = places_of(context, &files).await;
-        Ok((files.into_iter().map(|file| file.id).collect(), Some(places)))
+        Ok((ids_of(files), Some(places)))
     }
 
-    async fn live_and_trashed(&self, context: &Context) -> anyhow::Result<Vec<Chosen>> {
-        note_deleted_cases(context, self.selection.filter.as_deref().unwrap_or_default()).await;
-        let mut files = match (self.live(context).await, self.trashed(context).await) {
-            (Ok(live), Ok(trashed)) => live.into_iter().chain(trashed).collect(),
-            // A column may have values on only one side.
-            (Ok(files), Err(error)) | (Err(error), Ok(files)) if is_bad_request(&error) && !files.is_empty() => files,
-            (Ok(none), Err(error)) if is_bad_request(&error) => none,
-            (Err(error), _) | (_, Err(error)) => return Err(error),
-        };
-        self.check_prefix(&files, &[])?;
+    async fn to_delete(&self, context: &Context, for_good: bool) -> anyhow::Result<Vec<Chosen>> {
+        let mut selection = self.change.to_request()?;
+        if !for_good {
+            return live(context, &selection).await;
+        }
+        note_deleted_cases(context, selection.filter.as_deref().unwrap_or_default()).await;
+        selection.with_trash = Some(true);
+        let mut files = live(context, &selection).await?;
+        files.extend(in_trash(context, &selection, Chosen::of).await?);
         // An input takes its results along, so they come first.
         files.sort_by_key(|file| !file.is_result);
         Ok(files)
     }
 
     pub(crate) async fn ids_in_trash(self, context: &Context) -> anyhow::Result<Vec<MaterialId>> {
-        if !self.selection.is_given() {
+        if !self.is_selection() {
             return Ok(self.ids);
         }
-        confirmed(context, "restore", self.trashed(context).await?).await
+        confirmed(context, "restore", in_trash(context, &self.change.to_request()?, Chosen::of).await?).await
     }
 
     /// Counts the files in the trash that a selection would have, as far as that can be told.
     pub(crate) async fn count_in_trash(&self, context: &Context) -> Option<usize> {
-        if !self.selection.is_given() {
+        if !self.is_selection() {
             return None;
         }
-        Some(self.trashed(context).await.map_or(0, |files| files.len()))
-    }
-
-    async fn live(&self, context: &Context) -> anyhow::Result<Vec<Chosen>> {
-        let mut order = SelectionOrder::default();
-        order.brief = Some(true);
-        let files_of = |page: SelectionPage| page.brief.into_iter().map(Chosen::of_brief).collect();
-        fetch(context, &self.selection.to_change()?, &order, files_of).await
-    }
-
-    async fn trashed(&self, context: &Context) -> anyhow::Result<Vec<Chosen>> {
-        in_trash(context, &self.selection.to_change()?, Chosen::of).await
-    }
-
-    /// `P1` for the folder `P1/` would also take `P10/`, which is another patient.
-    fn check_prefix(&self, files: &[Chosen], trashed: &[Chosen]) -> anyhow::Result<()> {
-        let Some(prefix) = self.selection.prefix.as_ref().filter(|prefix| !prefix.ends_with('/')) else {
-            return Ok(());
-        };
-        // The selection compares keys in this form.
-        let prefix: String = prefix.nfc().collect();
-        let folder = format!("{prefix}/");
-        let composed = |file: &Chosen| Some(file.key.as_ref()?.nfc().collect::<String>());
-        let keys = || files.iter().filter_map(composed);
-        if keys().chain(trashed.iter().filter_map(composed)).any(|key| key.starts_with(&folder))
-            && let Some(other) = keys().find(|key| !key.starts_with(&folder) && key.rfind('/') > Some(prefix.len()))
-        {
-            return Err(WrongUsage(format!(
-                "--prefix {prefix} takes the folder {folder}, but also {other}, so nothing was changed. Write --prefix \
-                 {folder}, or for all of them --filter 'path starts with \"{prefix}\"'"
-            ))
-            .into());
-        }
-        Ok(())
+        let files = in_trash(context, &self.change.selection.to_request(), Chosen::of).await;
+        Some(files.map_or(0, |files| files.len()))
     }
 }
 
-fn is_bad_request(error: &anyhow::Error) -> bool {
-    error.downcast_ref::<ClientError>().is_some_and(|error| error.code() == Some(Code::BadRequest))
+async fn live(context: &Context, selection: &Selection) -> anyhow::Result<Vec<Chosen>> {
+    let mut order = SelectionOrder::default();
+    order.brief = Some(true);
+    let files_of = |page: SelectionPage| page.brief.into_iter().map(Chosen::of_brief).collect();
+    fetch(context, selection, &order, files_of).await
+}
+
+/// Says why the trash would not keep all files that are deleted in these spaces, if so.
+pub(crate) async fn why_final(context: &Context, spaces: impl Iterator<Item = &str>) -> anyhow::Result<Option<String>> {
+    let spaces: BTreeSet<_> = spaces.collect();
+    if context.client.trash().await?.keep_s == 0 {
+        return Ok(Some("the cluster's trash keeps nothing".to_owned()));
+    }
+    for name in spaces {
+        match context.client.space(name).await {
+            Ok(space) if space.skips_trash => return Ok(Some(format!("the space '{name}' skips the trash"))),
+            // Whoever has left a space still sees their own files there.
+            Err(error) if error.code() != Some(Code::NotFound) => return Err(error.into()),
+            _ => {}
+        }
+    }
+    Ok(None)
 }
 
 /// Returns what `keep` makes of each selected file in the trash, without the results that go with their slides.
@@ -259,29 +298,40 @@ struct Chosen {
     id: MaterialId,
     key: Option<String>,
     is_result: bool,
+    space: Option<String>,
     place: Place,
 }
 
 impl Chosen {
     fn of(material: Material) -> Self {
-        let place = Place::of(material.terms.case, material.terms.space);
-        Self { id: material.id, key: material.terms.key, is_result: material.origin.is_some(), place }
+        let space = material.terms.space;
+        let place = Place::of(material.terms.case, space.clone());
+        Self { id: material.id, key: material.terms.key, is_result: material.origin.is_some(), space, place }
     }
 
     fn of_brief(file: BriefFile) -> Self {
-        Self { id: file.id, key: file.key, is_result: file.is_result, place: Place::of(file.case, file.space) }
+        let place = Place::of(file.case, file.space.clone());
+        Self { id: file.id, key: file.key, is_result: file.is_result, space: file.space, place }
     }
 }
 
-async fn confirmed(context: &Context, action: &str, files: Vec<Chosen>) -> anyhow::Result<Vec<MaterialId>> {
+fn ids_of(files: Vec<Chosen>) -> Vec<MaterialId> {
+    files.into_iter().map(|file| file.id).collect()
+}
+
+fn note_count(files: &[Chosen]) {
     if files.is_empty() {
         note(NO_MATCH);
     }
     note(&format!("selected files: {}", files.len()));
+}
+
+async fn confirmed(context: &Context, action: &str, files: Vec<Chosen>) -> anyhow::Result<Vec<MaterialId>> {
+    note_count(&files);
     if !files.is_empty() {
         context.terminal.confirm(&format!("to {action}: {}", places_of(context, &files).await))?;
     }
-    Ok(files.into_iter().map(|file| file.id).collect())
+    Ok(ids_of(files))
 }
 
 async fn places_of(context: &Context, files: &[Chosen]) -> String {

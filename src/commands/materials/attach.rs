@@ -2,7 +2,7 @@
 
 use super::columns;
 use crate::{
-    commands::{Context, arguments::selection::SelectionArgs, materials::find::parse_variant},
+    commands::{Context, arguments::selection::ChangeArgs, materials::find::parse_variant},
     progress::Progress,
     terminal::{name_of, pluralise, size},
 };
@@ -27,7 +27,7 @@ pub(crate) struct AttachArgs {
     /// A CSV, TSV or XLSX file with a row for each slide, patient, case or folder
     file: PathBuf,
     #[command(flatten)]
-    selection: SelectionArgs,
+    files: ChangeArgs,
     /// The column that names the slides; by default the one that matches
     #[arg(long, value_name = "COLUMN")]
     by: Option<String>,
@@ -138,7 +138,7 @@ impl AttachArgs {
         let name = self.file.display().to_string();
         let progress = Progress::of_fraction(&name);
         let follow = |step: &str, done| progress.set_fraction(done, if is_dry_run { "checking" } else { step });
-        let report = context.client.attach_sheet(&self.file, &self.selection.to_change()?, &options, &follow).await;
+        let report = context.client.attach_sheet(&self.file, &self.files.to_request()?, &options, &follow).await;
         report.with_context(|| format!("cannot attach {name}"))
     }
 }

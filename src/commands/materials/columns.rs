@@ -1,7 +1,7 @@
 //! `materials columns`: shows and corrects how attributes are read.
 
 use crate::{
-    commands::{Context, arguments::selection::SelectionArgs, materials::find::parse_variant},
+    commands::{Context, arguments::selection::ChangeArgs, materials::find::parse_variant},
     terminal::{name_of, note},
 };
 use anyhow::ensure;
@@ -21,7 +21,7 @@ pub(crate) struct ColumnsArgs {
     #[arg(value_name = "COLUMN")]
     columns: Vec<String>,
     #[command(flatten)]
-    selection: SelectionArgs,
+    files: ChangeArgs,
     /// Their type from now on: text, number, truth or date
     #[arg(long = "type", value_name = "TYPE", requires = "columns", value_parser = parse_variant::<ValueType>)]
     value_type: Option<ValueType>,
@@ -46,7 +46,7 @@ pub(super) async fn run(context: &Context, args: ColumnsArgs) -> anyhow::Result<
         list(context, &args).await?
     } else {
         request.columns = args.columns;
-        context.client.correct_columns(&args.selection.to_change()?, &request).await?
+        context.client.correct_columns(&args.files.to_request()?, &request).await?
     };
     found.notes.iter().for_each(|text| note(text));
     if context.terminal.json {
@@ -63,7 +63,7 @@ async fn list(context: &Context, args: &ColumnsArgs) -> anyhow::Result<Corrected
     let mut order = SelectionOrder::default();
     order.described = Some(true);
     let query = PageQuery { limit: Some(1), cursor: None };
-    let page = context.client.arranged_selection(&args.selection.to_request(), &order, &query).await?;
+    let page = context.client.arranged_selection(&args.files.selection.to_request(), &order, &query).await?;
     let mut found = CorrectedColumns::default();
     found.descriptions = page.descriptions;
     for name in &args.columns {

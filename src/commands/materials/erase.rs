@@ -57,7 +57,12 @@ pub(super) async fn run(context: &Context, args: EraseArgs) -> anyhow::Result<()
         return Ok(());
     }
     places.iter().for_each(|places| note(&format!("selected: {places}")));
-    context.terminal.confirm(&format!("this erases {}, and cannot be undone", describe(&preview)))?;
+    let effect = format!("this erases {}, and cannot be undone", describe(&preview));
+    if places.is_some() || !wanted.cases.is_empty() {
+        context.terminal.confirm_final(&effect)?;
+    } else {
+        context.terminal.confirm(&effect)?;
+    }
     wanted.dry_run = false;
     print(context, &context.client.erase(&wanted).await?)
 }

@@ -1,7 +1,11 @@
 //! `population`: changes the number of replicas of stored materials.
 
 use crate::{
-    commands::{Context, arguments::selection::SelectionArgs, nodes::operation_summary::amount},
+    commands::{
+        Context,
+        arguments::selection::{ChangeArgs, SelectionArgs},
+        nodes::operation_summary::amount,
+    },
     progress::Progress,
     terminal::{note, pluralise, size},
     user_input::values::from_one_to,
@@ -26,6 +30,9 @@ pub(crate) struct PopulationArgs {
     population: u32,
     #[command(flatten)]
     selection: Selection,
+    /// With --filter: change the files in however many spaces and teams they are
+    #[arg(long, requires = "filter", conflicts_with = "space")]
+    everywhere: bool,
     /// Also delete replicas beyond this number, except those of materials on hold
     #[arg(long)]
     lower: bool,
@@ -58,6 +65,7 @@ pub(crate) async fn run(context: &Context, args: PopulationArgs) -> anyhow::Resu
     let PopulationArgs {
         population,
         selection: Selection { ids: mut materials, mut space, filter, all },
+        everywhere,
         lower,
         dry_run,
         force,
@@ -70,8 +78,8 @@ pub(crate) async fn run(context: &Context, args: PopulationArgs) -> anyhow::Resu
         note_later_files(context, space.as_deref(), population).await;
     }
     if filter.is_some() {
-        materials =
-            SelectionArgs { space: space.take(), prefix: None, filter }.fetch(context, |row| row.material.id).await?;
+        let selection = SelectionArgs { space: space.take(), prefix: None, filter };
+        materials = ChangeArgs { selection, everywhere }.ids(context).await?;
         if materials.is_empty() {
             return Ok(());
         }

@@ -2,7 +2,7 @@
 
 use super::attach::overwritten_lines;
 use crate::{
-    commands::{Context, arguments::selection::SelectionArgs},
+    commands::{Context, arguments::selection::ChangeArgs},
     terminal::{pluralise, time},
 };
 use anyhow::ensure;
@@ -13,14 +13,14 @@ use microtome_proto::sheet::{UndoReport, UndoSheet};
 #[command(group(ArgGroup::new("slides").args(["space", "filter"]).required(true).multiple(true)))]
 pub(crate) struct UnattachArgs {
     #[command(flatten)]
-    selection: SelectionArgs,
+    files: ChangeArgs,
     /// Only show what would change
     #[arg(long)]
     dry_run: bool,
 }
 
 pub(super) async fn run(context: &Context, args: UnattachArgs) -> anyhow::Result<()> {
-    let selection = args.selection.to_change()?;
+    let selection = args.files.to_request()?;
     // Who names a part of a space expects that the rest stays.
     ensure!(
         selection.space.is_none() || (selection.prefix.is_none() && selection.filter.is_none()),

@@ -2,7 +2,7 @@
 
 use crate::{commands::Context, terminal::note};
 use anyhow::bail;
-use microtome_proto::{MaterialId, limits::PAGE_ITEMS_MAX, space::FilesQuery};
+use microtome_proto::MaterialId;
 use std::collections::BTreeMap;
 
 /// Unmatched files that are named in a message.
@@ -23,28 +23,17 @@ pub(crate) async fn find(
     prefix: &str,
     patterns: &[(String, String)],
 ) -> anyhow::Result<Vec<MaterialId>> {
-    let mut query =
-        FilesQuery { prefix: Some(prefix.to_owned()), limit: Some(PAGE_ITEMS_MAX), ..FilesQuery::default() };
     let mut groups = BTreeMap::<String, Vec<Option<(String, MaterialId)>>>::new();
-    loop {
-        let page = context.client.files(space, &query).await?;
-        for file in page.items {
-            let below = file.key.strip_prefix(prefix).unwrap_or(&file.key);
-            // The longest pattern wins, so that `*.tif` does not take `a.mask.tif` from `*.mask.tif`.
-            let matches = patterns
-                .iter()
-                .enumerate()
-                .filter_map(|(index, pattern)| Some((index, wildcard_text(below, pattern)?)));
-            if let Some((index, text)) = matches.min_by_key(|(_, text)| text.len()) {
-                let group = groups.entry(text.to_owned()).or_insert_with(|| vec![None; patterns.len()]);
-                if let Some((other, _)) = group[index].replace((file.key.clone(), file.material)) {
-                    bail!("'{other}' and '{}' differ only in letter case: rename or delete one", file.key);
-                }
+    for file in context.client.all_files(space, prefix).await? {
+        let below = file.key.strip_prefix(prefix).unwrap_or(&file.key).trim_start_matches('/');
+        // The longest pattern wins, so that `*.tif` does not take `a.mask.tif` from `*.mask.tif`.
+        let matches =
+            patterns.iter().enumerate().filter_map(|(index, pattern)| Some((index, wildcard_text(below, pattern)?)));
+        if let Some((index, text)) = matches.min_by_key(|(_, text)| text.len()) {
+            let group = groups.entry(text.to_owned()).or_insert_with(|| vec![None; patterns.len()]);
+            if let Some((other, _)) = group[index].replace((file.key.clone(), file.material)) {
+                bail!("'{other}' and '{}' differ only in letter case: rename or delete one", file.key);
             }
-        }
-        query.cursor = page.next_cursor;
-        if query.cursor.is_none() {
-            break;
         }
     }
     let (complete, incomplete): (Vec<_>, Vec<_>) =

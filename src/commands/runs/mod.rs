@@ -21,6 +21,7 @@ use microtome_proto::{
     MaterialId, RunId,
     batch::CreateBatch,
     limits::RUN_PARTS_MAX,
+    path_prefix::may_end_within_a_name,
     provenance::{Provenance, RunFile, RunFolder},
     run::{CreateRun, Destination, Run as RunInfo, RunState},
     wording::period,
@@ -53,7 +54,7 @@ pub(crate) struct RunArgs {
     /// Start one run per file in this space, skipping files that were already processed
     #[arg(long, value_name = "NAME", group = "many", conflicts_with = "ids")]
     space: Option<String>,
-    /// With --space: process only the files whose paths begin like this
+    /// With --space: process only this folder, or the file with this path
     #[arg(long, value_name = "PREFIX", requires = "space", default_value = "")]
     prefix: String,
     /// Start one run per file that meets these conditions, such as 'diagnosis in (ILC, IDC) and age >= 50'
@@ -248,6 +249,7 @@ pub(crate) async fn run(context: &Context, mut options: RunArgs) -> anyhow::Resu
             name,
             inputs: options.ids,
             space: options.space,
+            whole_names: options.pair.is_empty() && may_end_within_a_name(&options.prefix),
             prefix: options.prefix,
             parameters,
             priority,

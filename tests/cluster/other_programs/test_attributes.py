@@ -48,8 +48,7 @@ def random_filter(rng, depth=3):
     if name in ("Größe", "day"):
         tests += [f"< {low}", f"<= {low}", f"> {high}", f">= {high}", f"between {low} and {high}"]
     test = rng.choice(tests)
-    if_empty = test.startswith(("!=", "not"))
-    return f'"{name}" {test}', f'coalesce("{name}" {test.replace("empty", "null")}, {if_empty})'
+    return f'"{name}" {test}', f'("{name}" {test.replace("empty", "null")})'
 
 
 def test_random_filters_agree_with_sqlite(site):

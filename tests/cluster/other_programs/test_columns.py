@@ -66,7 +66,6 @@ def random_filter(rng, frame, depth):
     values = sorted(rng.choices(list(column.dropna()), k=2))
     low, high = (literal(value) for value in values)
     choices = [
-        (f"{name} is empty", column.isna()),
         (f"{name} = {low}", column == values[0]),
         (f"{name} != {low}", column != values[0]),
         (f"{name} in ({low}, {high})", column.isin(values)),
@@ -76,7 +75,9 @@ def random_filter(rng, frame, depth):
             (f"{name} < {high}", column < values[1]),
             (f"{name} between {low} and {high}", column.between(*values)),
         ]
-    return rng.choice(choices)
+    # A comparison with a missing value is neither true nor false.
+    choices = [(text, met.astype("boolean").mask(column.isna())) for text, met in choices]
+    return rng.choice([(f"{name} is empty", column.isna().astype("boolean")), *choices])
 
 
 def literal(value):
@@ -96,7 +97,7 @@ def test_selections_and_tables_equal_those_of_pandas(site, client, seed):
     for _ in range(60):
         text, expected = random_filter(rng, meant, 2)
         found = [row["cells"]["name"] for row in select(site, space="drawn", filter=text)["items"]]
-        assert found == [f"{name}.svs" for name in pandas.Series(SLIDES)[expected]], text
+        assert found == [f"{name}.svs" for name in pandas.Series(SLIDES)[expected.fillna(False)]], text
     for name in (f"size{seed}", f"day{seed}"):
         found = [row["cells"]["name"] for row in select(site, space="drawn", sort=name)["items"]]
         assert found == [f"{SLIDES[row]}.svs" for row in meant.sort_values(name, kind="stable").index]

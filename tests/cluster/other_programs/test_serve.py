@@ -159,7 +159,7 @@ def test_each_backup_that_is_asked_for_is_taken(tmp_path):
         assert run("serve", "--backups=backups").returncode == 0
         [second] = set((tmp_path / "backups").iterdir()) - {backup}
         assert backup.read_bytes() == first != second.read_bytes()
-        assert "[sources" in run("spaces", "rm", "my slides", "--server", url).stderr
+        assert "[sources" in run("spaces", "rm", "my slides", "--yes", "--server", url).stderr
     with serving("serve", "--restore=backups", "--data=rehearsal", listen()) as url:
         assert only_slide(url) and "backups =" not in (tmp_path / "rehearsal/cluster.toml").read_text()
 

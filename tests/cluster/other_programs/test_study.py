@@ -147,7 +147,7 @@ def test_a_filter_with_two_meanings_is_refused(site):
     assert "#REF! in D3" in attach(site, "clash", book)
     for text in "case != S1", '"ER percent" != null':
         assert site.says("rm", "--space", "clash", "--filter", text)[0] == 4
-    for text, total in ("attribute.case != S1", 1), ("file.case != S1", 2), ('"ER percent" = 90', 1):
+    for text, total in ("attribute.case = S1", 1), ("file.case is empty", 2), ('"ER percent" = 90', 1):
         assert select(site, space="clash", filter=text)["total"] == total
 
 

@@ -20,14 +20,18 @@ _POLL_S = 0.5
 
 
 class Selection:
-    """Made by `Client.select`. Each use asks the cluster anew. Whatever is left out gives a warning."""
+    """Made by `Client.select`. Each use asks the cluster anew. Whatever is left out gives a warning.
+
+    A change to files in several places is refused, unless the filter names those or `everywhere` is true.
+    """
 
     def __init__(self, transport: Transport, query: Json) -> None:
         self._transport = transport
-        self._query = {name: value for name, value in query.items() if value is not None}
+        self._fields = {name: value for name, value in query.items() if value is not None}
+        self._query = self._fields | whole_names(self._fields.get("prefix"))
 
     def __repr__(self) -> str:
-        return f"Selection({self._query})"
+        return f"Selection({self._fields})"
 
     def __len__(self) -> int:
         return int(self._page(1)["total"])
@@ -45,14 +49,17 @@ class Selection:
     def _page(self, limit: int, cursor: str | None = None) -> Json:
         return self._transport.get(with_query("/v1/selection", {**self._query, "limit": limit, "cursor": cursor}))
 
-    def set_attributes(self, values: Mapping[str, object]) -> int:
+    def _to_change(self, everywhere: bool) -> Json:
+        return {**self._query, "to_change": "true", "everywhere": "true" if everywhere else None}
+
+    def set_attributes(self, values: Mapping[str, object], *, everywhere: bool = False) -> int:
         """Gives all files these attributes. None removes one. Returns the number of files that have changed."""
-        to_change = Selection(self._transport, {**self._query, "to_change": "true"})
+        to_change = Selection(self._transport, self._to_change(everywhere))
         return set_attributes(self._transport, [material.id for material in to_change], values)
 
-    def set_pixel_size(self, microns: float | None) -> int:
+    def set_pixel_size(self, microns: float | None, *, everywhere: bool = False) -> int:
         """Corrects the pixel size of all slides. None returns to the files' own. Returns how many have changed."""
-        return self.set_attributes({CORRECTED_PIXEL_SIZE: microns})
+        return self.set_attributes({CORRECTED_PIXEL_SIZE: microns}, everywhere=everywhere)
 
     def attach(
         self,
@@ -73,6 +80,7 @@ class Selection:
         encoding: str | None = None,
         dry_run: bool = False,
         partial: bool = False,
+        everywhere: bool = False,
         progress: OnProgress = None,
     ) -> Json:
         """Attaches a CSV, TSV or XLSX file, or a pandas table. Returns the report of what matches."""
@@ -107,7 +115,8 @@ class Selection:
             "dry_run": "true" if dry_run else None,
             "partial": "true" if partial else None,
         }
-        report = import_file(self._transport, "/v1/attributes/import", body, self._query | options, progress)
+        query = self._to_change(everywhere) | options
+        report = import_file(self._transport, "/v1/attributes/import", body, query, progress)
         doubts = _describe(
             {"rows that match twice": report["ambiguous"], "files that cannot be changed": report["changes"]["refused"]}
         )
@@ -119,9 +128,10 @@ class Selection:
         _warn(doubts + gaps + [_overwritten(column) for column in report.get("overwritten", [])] + report["notes"])
         return report
 
-    def unattach(self, *, dry_run: bool = False) -> Json:
+    def unattach(self, *, dry_run: bool = False, everywhere: bool = False) -> Json:
         """Undoes the last sheet of the files' space or team, on all files that it has changed. Returns the report."""
-        report = self._transport.post(with_query("/v1/attributes/undo", self._query), {"dry_run": dry_run})
+        path = with_query("/v1/attributes/undo", self._to_change(everywhere))
+        report = self._transport.post(path, {"dry_run": dry_run})
         _warn(report["notes"])
         return report
 
@@ -137,6 +147,7 @@ class Selection:
         missing: Iterable[str] = (),
         not_missing: Iterable[str] = (),
         position: int | None = None,
+        everywhere: bool = False,
     ) -> list[Json]:
         """Corrects how these attributes are read, or else all that have such a mark. Returns their descriptions."""
         request = {
@@ -146,7 +157,7 @@ class Selection:
             "words": _texts(not_missing),
             "position": position,
         }
-        corrected = self._transport.post(with_query("/v1/columns", self._query), request)
+        corrected = self._transport.post(with_query("/v1/columns", self._to_change(everywhere)), request)
         _warn(corrected["notes"])
         return list(corrected["descriptions"])
 
@@ -160,7 +171,9 @@ class Selection:
         progress: OnProgress = None,
     ) -> Json:
         """Runs a pipeline on each file that lacks its result, and returns the batch. Failed runs give a warning."""
-        fields = {**self._query, "pipeline": pipeline, "parameters": dict(parameters or {}), "force": force}
+        fields = {**self._fields, "pipeline": pipeline, "parameters": dict(parameters or {}), "force": force}
+        if "whole_names" in self._query:
+            fields["whole_names"] = True
         batch = self._transport.post("/v1/batches", fields)
         _warn(batch.get("notes", []))
         while wait and "ended_at" not in batch:
@@ -195,6 +208,11 @@ class Selection:
         end = lines.pop()["end"]
         _warn(end["notes"], depth=4)
         return frame_of(pandas, end["columns"], [line["row"] for line in lines])
+
+
+def whole_names(prefix: str | None) -> Json:
+    """Returns the parameter with which the prefix P1 does not take P10."""
+    return {"whole_names": "true"} if prefix and not prefix.endswith("/") else {}
 
 
 def set_attributes(transport: Transport, ids: list[str], values: Mapping[str, object]) -> int:

@@ -8,6 +8,7 @@ use super::{
 };
 use crate::{
     access::{Action, Decision, Resource, Subject, decide},
+    listing::pagination::PresentError,
     materials::records::Materials,
     pipelines::{commands::NewBatch, resolve::ResolvedPipeline},
     runs::records::RunOptions,
@@ -30,6 +31,7 @@ use microtome_proto::{
     batch::CreateBatch,
     limits::{BATCH_FILES_MAX, BATCH_INPUTS_MAX, BATCH_LEN_MAX, INPUT_FOLDER_FILES_MAX},
     material::Owner,
+    path_prefix::may_end_within_a_name,
     pipeline::Inputs,
     selection::Selection,
 };
@@ -56,6 +58,8 @@ pub struct BatchSelection {
     /// Set if the pipeline takes a folder.
     folder: Option<FolderScan>,
     pub handled: HandledArrivals,
+    /// See [`crate::schedules::records::ScheduleRecord::leaves_out_missing`].
+    pub(crate) negation_takes_missing: bool,
 }
 
 impl BatchSelection {
@@ -77,6 +81,7 @@ impl BatchSelection {
             backlog: NewBacklog { takes_only_slides, ..NewBacklog::default() },
             folder,
             handled: HandledArrivals::default(),
+            negation_takes_missing: false,
         }
     }
 
@@ -85,7 +90,19 @@ impl BatchSelection {
         if self.request.space.is_none() && self.request.filter.is_none() {
             return None;
         }
-        Some(Selection::new(self.request.space.clone(), Some(self.request.prefix.clone()), self.request.filter.clone()))
+        let CreateBatch { space, prefix, whole_names, filter, .. } = &self.request;
+        let mut selection = Selection::new(space.clone(), Some(prefix.clone()), filter.clone());
+        selection.whole_names = Some(*whole_names);
+        Some(selection)
+    }
+
+    /// Returns what selects the files for a schedule, or `None` if the request lists its inputs.
+    pub fn scheduled_selector(&self) -> Result<Option<Selector>, PresentError> {
+        let Some(selection) = self.selection() else { return Ok(None) };
+        let mut selector = Selector::new(&selection)?;
+        selector.is_scheduled = true;
+        selector.filter.negation_takes_missing = self.negation_takes_missing;
+        Ok(Some(selector))
     }
 
     /// Takes the files of [`Self::selection`], if there is one. It may take long.
@@ -104,7 +121,15 @@ impl BatchSelection {
         if let Some(scan) = &self.folder
             && let Some(space) = &self.request.space
         {
-            let (folder, largest) = scan.finish(space, &self.request.prefix);
+            let mut prefix = self.request.prefix.clone();
+            // The node lists all keys that begin with it.
+            if self.request.whole_names
+                && may_end_within_a_name(&prefix)
+                && selected.files.iter().all(|file| file.path != prefix)
+            {
+                prefix.push('/');
+            }
+            let (folder, largest) = scan.finish(space, &prefix);
             self.options.input_folder = Some(Box::new(folder));
             self.request.inputs = Vec::from_iter(largest);
         }
@@ -167,7 +192,7 @@ impl BatchSelection {
     /// Adds the files that have left the schedule's space since it was created.
     fn add_owed(&mut self, state: &impl SharedState) -> Result<(), StateError> {
         let Some(schedule) = self.schedule.clone() else { return Ok(()) };
-        let Ok(selector) = Selector::new(&self.selection().unwrap_or_default()) else { return Ok(()) };
+        let Ok(Some(selector)) = self.scheduled_selector() else { return Ok(()) };
         let taken: BTreeSet<_> = self.backlog.sequences.iter().copied().collect();
         let prefix = key_encoding::numbered(schedule.as_str());
         let mut places = DescriptionReader::default();

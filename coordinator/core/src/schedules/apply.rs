@@ -26,6 +26,7 @@ use microtome_proto::{
     batch::{BatchState, CreateSchedule, Overlap},
     limits::{BATCH_INPUTS_MAX, SCHEDULES_MAX},
     material::Owner,
+    protocol::ONE_TRASH,
     token::Parent,
 };
 
@@ -68,6 +69,7 @@ pub(crate) fn create(
         reason: None,
         request,
         created_at: at,
+        leaves_out_missing: definition.batch.filter.is_some() && meta(txn)?.protocol() >= ONE_TRASH,
     };
     store(txn, &schedule, None, Some(&record))?;
     for space in record.spaces() {

@@ -161,7 +161,9 @@ pub fn prepare(
         }
     }
     request.inputs = inputs;
-    Ok(Ok(BatchSelection::new(owner, request, options, &pipeline)))
+    let mut selection = BatchSelection::new(owner, request, options, &pipeline);
+    selection.negation_takes_missing = !record.leaves_out_missing;
+    Ok(Ok(selection))
 }
 
 /// Converts a finished selection into the schedule's action.

@@ -45,6 +45,10 @@ pub struct ScheduleRecord {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub request: Option<String>,
     pub created_at: Timestamp,
+    /// Whether a missing value meets no comparison of its filter. An older schedule keeps the meaning that it was made
+    /// with, in which `!=` and `not` take such files.
+    #[serde(default, skip_serializing_if = "Not::not")]
+    pub leaves_out_missing: bool,
 }
 
 /// An event that fires a schedule.
@@ -74,7 +78,10 @@ impl ScheduleRecord {
     }
 
     pub(super) fn covers_key(&self, key: Option<&str>) -> bool {
-        key.unwrap_or_default().nfc().to_string().starts_with(&self.definition.batch.prefix.nfc().to_string())
+        let batch = &self.definition.batch;
+        let key: String = key.unwrap_or_default().nfc().collect();
+        let prefix: String = batch.prefix.nfc().collect();
+        microtome_proto::path_prefix::covers(&prefix, &key, batch.whole_names)
     }
 
     /// Returns the triggering event, or `None` for a cron schedule.

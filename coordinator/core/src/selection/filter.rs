@@ -28,6 +28,8 @@ pub struct Filter {
     pub(super) conditions: Vec<(String, Test)>,
     /// The values that have letters and no quotes, each after the position of its condition.
     pub(super) bare_words: Vec<(usize, String)>,
+    /// For a schedule of version 0.9.0 or older: `!=` and `not` take the files without a value.
+    pub(crate) negation_takes_missing: bool,
 }
 
 impl Default for Filter {
@@ -43,6 +45,7 @@ impl Filter {
             logic: Logic::All((0..entries.len()).map(Logic::Condition).collect()),
             conditions: entries.into_iter().map(|(name, value)| (name, Test::Exactly(value))).collect(),
             bare_words: Vec::new(),
+            negation_takes_missing: false,
         }
     }
 
@@ -64,7 +67,7 @@ impl Filter {
     }
 
     pub(super) fn bind(&self, known: &KnownColumns, allows_unknown: bool) -> Result<BoundFilter<'_>, String> {
-        let mut bound = BoundFilter { logic: &self.logic, conditions: Vec::new(), notes: BTreeSet::new() };
+        let mut bound = BoundFilter { filter: self, conditions: Vec::new(), notes: BTreeSet::new() };
         for (name, test) in &self.conditions {
             let column = if matches!(test, Test::Exactly(_)) {
                 Column { spellings: vec![format!("{ATTACHED_MARK}{name}"), name.clone()], ..Column::default() }
@@ -114,7 +117,7 @@ fn has_percent_sign(test: &Test) -> bool {
 }
 
 pub(super) struct BoundFilter<'a> {
-    logic: &'a Logic,
+    filter: &'a Filter,
     conditions: Vec<BoundCondition<'a>>,
     notes: BTreeSet<String>,
 }
@@ -134,16 +137,25 @@ struct BoundCondition<'a> {
 
 impl BoundFilter<'_> {
     pub(super) fn matches(&mut self, file: &SelectedFile) -> bool {
-        self.holds(self.logic, file)
+        let filter = self.filter;
+        self.comes_out(&filter.logic, true, file)
     }
 
-    fn holds(&mut self, logic: &Logic, file: &SelectedFile) -> bool {
-        match logic {
-            Logic::All(parts) => parts.iter().all(|part| self.holds(part, file)),
-            Logic::Any(parts) => parts.iter().any(|part| self.holds(part, file)),
-            Logic::Not(part) => !self.holds(part, file),
-            Logic::Condition(position) => self.conditions[*position].holds(file),
-            Logic::Words(words) => words.are_in(file),
+    /// Whether `logic` is known to be `wanted`. A comparison with a missing value is neither true nor false, as in SQL.
+    fn comes_out(&mut self, logic: &Logic, wanted: bool, file: &SelectedFile) -> bool {
+        match (logic, wanted) {
+            (Logic::All(parts), true) | (Logic::Any(parts), false) => {
+                parts.iter().all(|part| self.comes_out(part, wanted, file))
+            }
+            (Logic::Any(parts), true) | (Logic::All(parts), false) => {
+                parts.iter().any(|part| self.comes_out(part, wanted, file))
+            }
+            (Logic::Not(part), _) => self.comes_out(part, !wanted, file),
+            (Logic::Condition(position), _) => match self.conditions[*position].holds(file) {
+                Some(holds) => holds == wanted,
+                None => !wanted && self.filter.negation_takes_missing,
+            },
+            (Logic::Words(words), _) => words.are_in(file) == wanted,
         }
     }
 
@@ -169,35 +181,36 @@ impl BoundFilter<'_> {
 }
 
 impl BoundCondition<'_> {
-    fn holds(&mut self, file: &SelectedFile) -> bool {
+    /// Returns `None` if the file has no value to compare.
+    fn holds(&mut self, file: &SelectedFile) -> Option<bool> {
         let holds_for = |text: &str| self.comparison.holds(text, None) == Some(true);
         if matches!(self.comparison, Comparison::Exactly(_)) {
-            return file.attribute(&self.column.spellings).is_some_and(holds_for);
+            return Some(file.attribute(&self.column.spellings).is_some_and(holds_for));
         }
         if self.column.field == Some(Field::Barcode) && file.barcodes.iter().any(|code| holds_for(code)) {
-            return true;
+            return Some(true);
         }
         let cell = self.column.of(file);
         if cell.is_empty() && self.comparison.holds("", None) != Some(true) {
             let typed = file.attribute(&self.column.spellings).map(str::trim);
             if typed.is_none() && self.column.field == Some(Field::Stain) && holds_for(&file.stain) {
                 self.guessed += 1;
-                return true;
+                return Some(true);
             }
             // `= NA` finds the files with that very mark.
             if matches!(self.comparison, Comparison::OneOf(_)) && typed.is_some_and(holds_for) {
-                return true;
+                return Some(true);
             }
             self.lacking += u64::from(file.kind == MaterialKind::Slide && self.column.description(file).is_some());
-            return false;
+            return None;
         }
         if let Some(holds) = self.comparison.holds(&cell, self.column.description(file)) {
-            return holds;
+            return Some(holds);
         }
         self.unreadable += 1;
         if self.example.is_empty() {
             self.example = cell.into_owned();
         }
-        false
+        Some(false)
     }
 }

@@ -10,6 +10,7 @@ mod overview;
 pub mod page;
 pub mod page_cells;
 mod parser;
+mod places;
 mod rescans;
 mod result_cache;
 mod result_columns;
@@ -26,12 +27,13 @@ use self::{
     rows::{SelectedFile, Standing},
 };
 use crate::{
+    attributes::records::ColumnPlace,
     listing::pagination::{PresentError, bad_query},
     search::{material_group::IndexedMaterial, visible::VisibleIndex},
     state::reader::SharedState,
 };
-use microtome_proto::{limits::RESULT_COLUMNS_MAX, search::MaterialKind, selection::Selection};
-use std::sync::Arc;
+use microtome_proto::{limits::RESULT_COLUMNS_MAX, path_prefix, search::MaterialKind, selection::Selection};
+use std::{collections::BTreeSet, sync::Arc};
 use unicode_normalization::UnicodeNormalization as _;
 
 /// The files among which a selection chooses.
@@ -48,11 +50,16 @@ pub enum Among {
 pub struct Selector {
     space: Option<String>,
     prefix: String,
+    whole_names: bool,
     to_change: bool,
+    everywhere: bool,
+    with_trash: bool,
+    /// For a sheet, which changes only some of the files. Its caller uses [`Selected::check_places`].
+    pub defers_places: bool,
     pub filter: Filter,
     pub among: Among,
-    /// For a schedule, whose space may lack a column for a while. Its filter has no results.
-    pub allows_unknown_columns: bool,
+    /// A schedule's space may lack a column or a folder for a while. Its filter has no results.
+    pub is_scheduled: bool,
     /// The column by which the files will be sorted.
     pub sort: Option<String>,
     /// The columns whose values will be counted or plotted.
@@ -66,6 +73,8 @@ pub struct Selected {
     /// Files in the place that cannot be judged yet.
     pub uploading: u32,
     pub notes: Vec<String>,
+    /// The places in which a change must be asked for by name, if it reaches several.
+    unnamed_places: BTreeSet<ColumnPlace>,
 }
 
 impl Selector {
@@ -76,30 +85,37 @@ impl Selector {
         Ok(Self {
             space: selection.space.clone(),
             prefix: selection.prefix.as_deref().unwrap_or_default().nfc().collect(),
+            whole_names: selection.whole_names == Some(true),
             to_change,
+            everywhere: selection.everywhere == Some(true),
+            with_trash: selection.with_trash == Some(true),
+            defers_places: false,
             filter: filter.unwrap_or_default(),
             among: Among::Current,
-            allows_unknown_columns: false,
+            is_scheduled: false,
             sort: None,
             summarised: Vec::new(),
         })
     }
 
     pub fn select(&self, index: &VisibleIndex<'_>, state: &impl SharedState) -> Result<Selected, PresentError> {
-        let takes_results = self.among != Among::Current || self.filter.names_outputs();
-        let is_wanted = |material: &IndexedMaterial| {
-            material.is_trashed == (self.among == Among::Trash)
-                && (takes_results || material.has_key || material.kind != MaterialKind::Output)
-        };
-        let mut files = index.files(self.space.as_deref(), &is_wanted, state)?;
-        rescans::mark(&mut files);
+        let mut files = self.files_among(self.among, index, state)?;
+        // They count for the checks, and are left out at the end.
+        let mut other_side = BTreeSet::new();
+        if self.with_trash {
+            let among = if self.among == Among::Trash { Among::Current } else { Among::Trash };
+            let others = self.files_among(among, index, state)?;
+            other_side.extend(others.iter().map(|file| file.sequence));
+            files.extend(others);
+        }
         let columns = KnownColumns::of(&files);
         let mut selected = Selected { files, columns, ..Selected::default() };
-        self.keep_candidates(&mut selected);
-        if !self.allows_unknown_columns {
+        self.keep_under_prefix(&mut selected.files)?;
+        self.keep_candidates(&mut selected, &other_side);
+        if !self.is_scheduled {
             self.load_results(&mut selected, index, state)?;
         }
-        let mut filter = self.filter.bind(&selected.columns, self.allows_unknown_columns).map_err(bad_filter)?;
+        let mut filter = self.filter.bind(&selected.columns, self.is_scheduled).map_err(bad_filter)?;
         let mistaken_column = self.filter.mistaken_column(&selected.columns, &selected.files);
         if self.to_change
             && let Some(reason) = mistaken_column
@@ -111,6 +127,13 @@ impl Selector {
         }
         selected.files.retain(|file| filter.matches(file));
         selected.notes.extend(filter.notes());
+        if self.to_change && !self.everywhere && self.space.is_none() {
+            selected.unnamed_places = self.filter.unnamed_places(&selected.columns, &selected.files);
+        }
+        if !self.defers_places {
+            selected.check_places(selected.files.iter().filter(|file| self.counts_by_itself(file)))?;
+        }
+        selected.files.retain(|file| !other_side.contains(&file.sequence));
         selected.notes.extend(mistaken_column);
         selected.notes.extend(rescans::note(&selected.files));
         if selected.uploading > 0 {
@@ -121,19 +144,54 @@ impl Selector {
         Ok(selected)
     }
 
+    fn files_among(
+        &self,
+        among: Among,
+        index: &VisibleIndex<'_>,
+        state: &impl SharedState,
+    ) -> Result<Vec<SelectedFile>, PresentError> {
+        let takes_results = among != Among::Current || self.filter.names_outputs();
+        let is_wanted = |material: &IndexedMaterial| {
+            material.is_trashed == (among == Among::Trash)
+                && (takes_results || material.has_key || material.kind != MaterialKind::Output)
+        };
+        let mut files = index.files(self.space.as_deref(), &is_wanted, state)?;
+        rescans::mark(&mut files);
+        Ok(files)
+    }
+
+    /// A result without a key goes with its slide.
+    fn counts_by_itself(&self, file: &SelectedFile) -> bool {
+        file.has_key || file.kind != MaterialKind::Output || self.filter.names_outputs()
+    }
+
+    fn keep_under_prefix(&self, files: &mut Vec<SelectedFile>) -> Result<(), PresentError> {
+        if self.prefix.is_empty() {
+            return Ok(());
+        }
+        files.retain(|file| file.has_key && file.path.starts_with(&self.prefix));
+        let is_covered = |file: &SelectedFile| path_prefix::covers(&self.prefix, &file.path, self.whole_names);
+        if !self.is_scheduled
+            && !files.iter().any(is_covered)
+            && let Some(other) = files.first()
+        {
+            return Err(bad_query(path_prefix::within_a_name(&self.prefix, &other.path)));
+        }
+        files.retain(is_covered);
+        Ok(())
+    }
+
     /// Leaves out the files that no filter can choose.
-    fn keep_candidates(&self, selected: &mut Selected) {
+    fn keep_candidates(&self, selected: &mut Selected, other_side: &BTreeSet<u64>) {
         // An earlier version of a source's file has lost its key, but can be asked for.
         let takes_offline = self.filter.names_column("file.offline");
         selected.files.retain(|file| {
-            let key: &str = if file.has_key { &file.path } else { "" };
-            if !key.starts_with(&self.prefix) {
-                return false;
-            }
-            if self.among == Among::Current
-                && file.standing != Standing::Current
-                && (file.offline.is_empty() || !takes_offline)
-            {
+            let must_be_current = if other_side.contains(&file.sequence) {
+                self.among == Among::Trash
+            } else {
+                self.among == Among::Current
+            };
+            if must_be_current && file.standing != Standing::Current && (file.offline.is_empty() || !takes_offline) {
                 selected.uploading += u32::from(file.standing == Standing::Uploading);
                 return false;
             }

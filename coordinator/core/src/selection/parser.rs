@@ -27,7 +27,7 @@ pub(super) fn parse(text: &str, to_change: bool) -> Result<Filter, String> {
     if split_first(parser.rest)?.0 != Token::End {
         return Err(parser.expected("'and' or 'or'"));
     }
-    Ok(Filter { logic, conditions: parser.conditions, bare_words: parser.bare_words })
+    Ok(Filter { logic, conditions: parser.conditions, bare_words: parser.bare_words, negation_takes_missing: false })
 }
 
 struct Parser<'a> {

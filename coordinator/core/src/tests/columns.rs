@@ -161,7 +161,7 @@ fn filters_and_sorting_read_a_column_as_it_is_described() {
     for (filter, keys) in [
         ("days is not empty", "013"),
         ("days = '[not available]'", "2"),
-        ("days != 40", "012"),
+        ("days != 40", "01"),
         ("days contains a", ""),
         ("train = no", "12"),
         ("train is empty", "3"),

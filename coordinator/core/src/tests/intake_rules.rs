@@ -72,6 +72,18 @@ fn a_short_number_or_two_numbers_need_a_person() {
 }
 
 #[test]
+fn the_cases_of_a_team_are_one_place() {
+    let mut laboratory = laboratory();
+    for name in ["S26-00040_A1_HE.svs", "S26-00041_A1_HE.svs"] {
+        laboratory.take_in(name, None).unwrap();
+    }
+    let mut selection = Selection::new(None, None, Some("stain = HE".to_owned()));
+    selection.to_change = Some(true);
+    let selected = laboratory.world.select(&Subject::administrator(), &Selector::new(&selection).unwrap());
+    assert_eq!(selected.unwrap().files.len(), 2);
+}
+
+#[test]
 fn a_selection_marks_and_counts_the_earlier_scans_of_a_glass() {
     let mut laboratory = laboratory();
     let names = ["A1_HE", "A1_HE (1)", "A1_HE (2)", "A2_HE"];

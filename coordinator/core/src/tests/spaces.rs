@@ -55,7 +55,9 @@ impl TestCluster {
 
     fn files(&self, prefix: &str, delimiter: &str, limit: u32, cursor: Option<String>) -> SpaceFiles {
         let (prefix, delimiter) = (Some(prefix.to_owned()), Some(delimiter.to_owned()));
-        self.snapshot().files(SPACE, &FilesQuery { prefix, delimiter, limit: Some(limit), cursor }).unwrap()
+        self.snapshot()
+            .files(SPACE, &FilesQuery { prefix, whole_names: false, delimiter, limit: Some(limit), cursor })
+            .unwrap()
     }
 }
 

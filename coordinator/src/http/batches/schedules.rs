@@ -71,9 +71,13 @@ pub(crate) async fn create(
         )));
     }
     app.check_batch(&subject, &params.batch)?;
-    if params.batch.filter.is_some() {
-        // Only now is somebody there to correct a misspelt column.
-        let selection = Selection::new(params.batch.space.clone(), None, params.batch.filter.clone());
+    if params.batch.filter.is_some() || params.batch.whole_names {
+        // Only now is somebody there to correct a misspelt column, or a prefix that ends within a name.
+        let mut selection = Selection::new(params.batch.space.clone(), None, params.batch.filter.clone());
+        if params.batch.whole_names {
+            selection.prefix = Some(params.batch.prefix.clone());
+            selection.whole_names = Some(true);
+        }
         let selector = Selector::new(&selection).map_err(list_problem)?;
         let selected = app.control.select(&subject, Action::Analyse, selector).await.map_err(list_problem)?;
         if let Some(name) = selected.compared_result() {

@@ -28,7 +28,7 @@ impl App {
         let Some(space) = share.keyed_space() else { return Ok(entries) };
         let is_folder = delimiter.is_some() && after.ends_with('/') && after != prefix;
         let cursor = (after >= prefix && !after.is_empty()).then(|| files_cursor_after(after, is_folder));
-        let mut query = FilesQuery { prefix: Some(prefix.to_owned()), delimiter, limit: None, cursor };
+        let mut query = FilesQuery { prefix: Some(prefix.to_owned()), delimiter, cursor, ..FilesQuery::default() };
         loop {
             query.limit = u32::try_from((count - entries.len()).clamp(PAGE_ITEMS_MIN, PAGE_ITEMS_MAX as usize)).ok();
             let page = match share.record.s3 {

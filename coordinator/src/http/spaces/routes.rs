@@ -117,12 +117,15 @@ fn put() -> Operation {
 fn list_files() -> Operation {
     let prefix = json!({ "type": "string", "maxLength": FILE_KEY_LEN_MAX });
     let delimiter = json!({ "type": "string", "enum": ["/", ""] });
+    let whole_names =
+        "Whether `prefix` must end at a `/` or be a whole path. One that matches only within a name is then refused.";
     let delimits = "With `/`, keys that contain a slash after the prefix are grouped in `prefixes`.";
     Operation::get("/v1/spaces/{space}/files", "listFilesOfSpace", "Lists the files of a space by their keys")
         .handler(Requires::Space(Action::Read), Gives::Names, files::list)
         .with([
             space(),
             Parameter::query("prefix", "Filters by key prefix.", SchemaRef::Inline(prefix)),
+            Parameter::query("whole_names", whole_names, SchemaRef::Inline(json!({ "type": "boolean" }))),
             Parameter::query("delimiter", delimits, SchemaRef::Inline(delimiter)),
         ])
         .with(page())

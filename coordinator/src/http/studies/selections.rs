@@ -37,7 +37,11 @@ pub(super) async fn list(
     let subject = app.subject(&caller)?;
     let prefix = selection.prefix.clone().unwrap_or_default();
     let space = selection.space.clone();
-    let mut selected = app.select_for_page(&caller, selection, Among::Current, &order).await?;
+    let arrange = |selector: &mut Selector| {
+        selector.sort.clone_from(&order.sort);
+        selector.summarised = [&order.values, &order.plot, &order.against].into_iter().flatten().cloned().collect();
+    };
+    let mut selected = app.select_with(&caller, selection, arrange).await?;
     if let Some(batch) = &order.batch {
         let inputs = inputs_of(&app, &subject, batch.clone()).await?;
         selected.files.retain(|file| inputs.contains(&file.id));
@@ -102,15 +106,14 @@ impl App {
         selection: Selection,
         among: Among,
     ) -> Result<Selected, Problem> {
-        self.select_for_page(caller, selection, among, &SelectionOrder::default()).await
+        self.select_with(caller, selection, |selector| selector.among = among).await
     }
 
-    async fn select_for_page(
+    pub(super) async fn select_with(
         &self,
         caller: &Caller,
         mut selection: Selection,
-        among: Among,
-        order: &SelectionOrder,
+        adjust: impl FnOnce(&mut Selector),
     ) -> Result<Selected, Problem> {
         self.group.linearize().await?;
         let subject = self.subject(caller)?;
@@ -129,9 +132,7 @@ impl App {
             }
         }
         let mut selector = Selector::new(&selection).map_err(list_problem)?;
-        selector.among = among;
-        selector.sort.clone_from(&order.sort);
-        selector.summarised = [&order.values, &order.plot, &order.against].into_iter().flatten().cloned().collect();
+        adjust(&mut selector);
         let mut selected = self.control.select(&subject, Action::Read, selector).await.map_err(list_problem)?;
         if self.read_state(|view| awaits_review(view))? {
             selected.notes.push(String::from(

@@ -9,7 +9,7 @@ use crate::{
             entries::check_names,
         },
         command::Actor,
-        selection::{Among, Selected, rows::SelectedFile},
+        selection::{Selected, rows::SelectedFile},
     },
     http::{
         App, Shared,
@@ -17,6 +17,7 @@ use crate::{
         audit::clinical_data::Reader,
         compute,
         json_lines::{self, ProgressQuery},
+        list_problem,
         spaces::unicode::nfc,
         spool::SpooledFile,
         validate::bad_request,
@@ -115,7 +116,7 @@ impl Attachment {
     }
 
     async fn select(&self) -> Result<Selected, Problem> {
-        self.app.select(&self.caller, self.selection.clone(), Among::Current).await
+        self.app.select_with(&self.caller, self.selection.clone(), |selector| selector.defers_places = true).await
     }
 
     fn plan(
@@ -149,6 +150,7 @@ impl Attachment {
                 accepted.push(assignment);
             }
         }
+        selected.check_places(accepted.iter().map(|it| &selected.files[it.target])).map_err(list_problem)?;
         plan.report.changes = counts;
         let written: Vec<_> = changes.iter().map(|(_, assignment)| *assignment).collect();
         plan.report.overwritten = plan.overwritten(&written, &targets, &stored);
