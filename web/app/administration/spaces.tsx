@@ -1,19 +1,19 @@
 // Spaces and their settings.
 
-import type { PatchSpace, Space, Visibility } from "../api/generated.ts";
+import type { Hold, PatchSpace, Space, Visibility } from "../api/generated.ts";
 import { Edit } from "../api/edits.ts";
 import { serverPages } from "../api/paging.ts";
 import { inputProblem, Problem } from "../api/problem.ts";
-import { holdText, isExpiryChanged, offerExpiry } from "../files/place_rules.ts";
 import { folderPath } from "../files/folder_path.ts";
 import { createS3Key, HIDDEN, SHARE_ACTION, shareFiles } from "../files/share_dialog.ts";
-import { bytes, count, duration } from "../format.ts";
+import { bytes, count, duration, localTime } from "../format.ts";
 import { isAdministrator } from "../live/identity.ts";
 import { api, navigate } from "../services.ts";
+import { ExpiryNote, trashPath } from "../trash/rule.tsx";
 import { type Actions, Pending } from "../ui/actions.tsx";
 import type { Child } from "../ui/controls.tsx";
 import { confirm, openForm } from "../ui/dialog.tsx";
-import { choice, DAY_S, fixed, limit, text } from "../ui/dialog_fields.tsx";
+import { choice, DAY_S, fixed, limit, text, withNote } from "../ui/dialog_fields.tsx";
 import { useLive } from "../ui/hooks.ts";
 import type { TableOptions } from "../ui/table.tsx";
 import { itemLink, itemPath, properties, Section, tableSection } from "./layout.tsx";
@@ -31,6 +31,11 @@ const apiPath = (name: string): string => `/v1/spaces/${encodeURIComponent(name)
 
 function usage({ bytes: used, quota_bytes: quota }: Space): string {
   return quota === undefined ? bytes(used) : `${bytes(used)} of ${bytes(quota)}`;
+}
+
+function holdText(hold: Hold | undefined): string | undefined {
+  if (hold?.legal_hold) return `Legal hold: ${hold.legal_hold}`;
+  return hold?.keep_until ? `Kept at least until ${localTime(hold.keep_until)}` : undefined;
 }
 
 /** They include the files that a policy hides. Only managers are shown the members. */
@@ -67,6 +72,7 @@ export function SpaceDetails({ id: name }: { id: string }): Child {
   const manages = isAdministrator() || space.members !== undefined;
   const actions: Actions = [
     !needsLink && ["Open the files", () => navigate(folderPath(name))],
+    !needsLink && ["Trash", () => navigate(trashPath(name))],
     (manages || needsLink) && [SHARE_ACTION, () => shareFiles(api, { space: name }, name, space.hide)],
     (space.hide !== undefined || manages || mayRead) && ["S3 key pair", () => createS3Key(api, name)],
     isAdministrator() && ["Edit", () => editSpace(space)],
@@ -79,12 +85,14 @@ export function SpaceDetails({ id: name }: { id: string }): Child {
     "Files, with results": showsTotals(space) ? count(space.materials) : undefined,
     Used: showsTotals(space) ? usage(space) : undefined,
     "Quota per person": ifSet(space.quota_bytes_per_owner, bytes),
-    "New files are deleted after": ifSet(space.expires_in_s, duration),
-    "New files are deleted if unread for": ifSet(space.idle_expires_in_s, duration),
+    "Files expire after": ifSet(space.expires_in_s, duration),
+    "Files expire if unread for": ifSet(space.idle_expires_in_s, duration),
+    "Skips the trash": space.skips_trash ? "Yes, so deleting, replacing and expiry are final" : undefined,
     Held: holdText(space.hold),
     "Former addresses": space.former_addresses?.join(" "),
   });
-  return [<Section title={space.name} buttons={actions}>{facts}</Section>, manages && <SpaceMembers space={space} />, isAdministrator() && <SpaceSource space={name} />];
+  const expires = space.expires_in_s !== undefined || space.idle_expires_in_s !== undefined;
+  return [<Section title={space.name} buttons={actions}>{facts}{expires && <ExpiryNote space={name} />}</Section>, manages && <SpaceMembers space={space} />, isAdministrator() && <SpaceSource space={name} />];
 }
 
 async function editSpace(space?: Space): Promise<void> {
@@ -97,8 +105,8 @@ async function editSpace(space?: Space): Promise<void> {
       hide: choice("Hide from readers and in links", HIDDEN, space?.hide),
       quota_bytes: limit("Quota (GB)", GB, space?.quota_bytes),
       quota_bytes_per_owner: limit("Quota per person (GB)", GB, space?.quota_bytes_per_owner),
-      expires_in_s: limit("Delete new files after (days)", DAY_S, space?.expires_in_s),
-      idle_expires_in_s: limit("Delete new files if unread for (days)", DAY_S, space?.idle_expires_in_s),
+      expires_in_s: limit("Days until files expire", DAY_S, space?.expires_in_s),
+      idle_expires_in_s: withNote(limit("Days without use until files expire", DAY_S, space?.idle_expires_in_s), <ExpiryNote space={space?.name} />),
       former: text("Former addresses", {
         value: space?.former_addresses?.join(" "),
         optional: true,
@@ -111,9 +119,7 @@ async function editSpace(space?: Space): Promise<void> {
       return edit ? edit.save(settings) : createSpace(name, settings);
     },
   });
-  if (!saved) return;
-  navigate(itemPath("spaces", saved.name));
-  if (space && isExpiryChanged(space, saved)) await offerExpiry({ space: saved.name });
+  if (saved) navigate(itemPath("spaces", saved.name));
 }
 
 function settingsOf(space: Space) {

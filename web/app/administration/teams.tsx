@@ -43,7 +43,7 @@ export function TeamDetails({ me, id }: { me: Me; id: string }): Child {
   const actions: Actions = [
     manages && ["Rename", () => renameTeam(team)],
     own && ["Leave", () => confirm(`Leave ${team.name}?`, "You lose access to its cases.", "Leave", deleteAndReturn(`/members/${own.user}`))],
-    manages && ["Delete", () => confirm(`Delete ${team.name}?`, "Only a team without cases can be deleted.", "Delete", deleteAndReturn(""))],
+    manages && ["Delete", () => confirm(`Delete ${team.name}?`, "Only a team without cases can be deleted. Those in the trash count too.", "Delete", deleteAndReturn(""))],
   ];
   const memberActions = (member: TeamMember): Actions => [
     ["Change role", () => setMember(team, member)],

@@ -64,8 +64,10 @@ export type AnySchema =
   | PatchCase
   | PatchCaseStatus
   | PatchMaterial
-  | ApplyExpiry
-  | ExpiryChanges
+  | DeleteMaterials
+  | DeletedMaterial
+  | RestoreMaterials
+  | Trash
   | Deletion
   | DeletionStep
   | Leftover
@@ -189,7 +191,7 @@ export type DefectKind =
 export type Verdict = "good" | "look";
 export type CasePriority = "routine" | "urgent";
 export type CaseState = "open" | "in_progress" | "closed";
-export type DeletionKind = "files" | "overwritten" | "case";
+export type DeletionKind = "files" | "overwritten" | "case" | "expired" | "first_site";
 export type EvidenceState = "failed" | "unknown" | "not_set_up" | "good";
 export type AlertKind =
   | "no_leader"
@@ -323,6 +325,7 @@ export interface CreateBatch {
   space?: string;
   to?: Destination;
   together?: boolean;
+  whole_names?: boolean;
 }
 export interface Destination {
   key: string;
@@ -408,6 +411,7 @@ export interface Material {
   created_at: Timestamp;
   deletion?: DeletionId;
   expires_at?: Timestamp;
+  follows_place?: boolean;
   id: MaterialId;
   identity?: LastingId;
   idle_s?: number;
@@ -1198,24 +1202,34 @@ export interface PatchCaseStatus {
 }
 export interface PatchMaterial {
   expires_in_s?: number | null;
+  follows_place?: boolean;
   idle_expires_in_s?: number | null;
   name?: string | null;
   population?: number | null;
 }
-export interface ApplyExpiry {
-  apply?: boolean;
-  case?: CaseId;
-  cursor?: number;
-  materials?: MaterialId[];
-  space?: string;
+export interface DeleteMaterials {
+  materials: MaterialId[];
 }
-export interface ExpiryChanges {
-  extended: number;
-  first_new_end?: Timestamp;
-  first_old_end?: Timestamp;
-  next_cursor?: number;
-  refused: number;
-  shortened: number;
+export interface DeletedMaterial {
+  deletion?: DeletionId;
+  is_in_source?: boolean;
+  problem?: Problem;
+  results: ResultCounts;
+}
+export interface Problem {
+  code: string;
+  detail: string;
+  status: number;
+  title: string;
+  type: string;
+  way_out: string;
+}
+export interface RestoreMaterials {
+  materials: MaterialId[];
+}
+export interface Trash {
+  keep_s: number;
+  reaches_back_to?: Timestamp;
 }
 export interface Deletion {
   at: Timestamp;
@@ -1223,6 +1237,7 @@ export interface Deletion {
   bytes: number;
   case?: CaseId;
   files: number;
+  gave_way?: number;
   id: DeletionId;
   is_own: boolean;
   kind: DeletionKind;

@@ -23,7 +23,6 @@ export interface MaterialQuery extends Query {
   case?: string;
   in_case?: boolean;
   sender?: string;
-  trashed?: boolean;
   verdict?: string;
 }
 

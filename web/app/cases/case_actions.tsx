@@ -3,14 +3,11 @@
 import type { Case, CaseState, CreateCase, FoundCase, Me, PatchAssignment, PatchCase, PatchCaseStatus, Team } from "../api/generated.ts";
 import { Edit } from "../api/edits.ts";
 import { fetchAll } from "../api/paging.ts";
-import { inputProblem } from "../api/problem.ts";
 import { findCases } from "../api/search.ts";
-import { offerWayBack } from "../files/deletions.tsx";
-import { isExpiryChanged, offerExpiry } from "../files/place_rules.ts";
-import { plural } from "../format.ts";
 import { api, navigate, searches } from "../services.ts";
+import { ExpiryNote } from "../trash/rule.tsx";
 import { openForm, showMessage } from "../ui/dialog.tsx";
-import { choice, DAY_S, limit, prose, text } from "../ui/dialog_fields.tsx";
+import { choice, DAY_S, limit, prose, text, withNote } from "../ui/dialog_fields.tsx";
 import { offerUndo } from "../ui/notices.tsx";
 import { caseName } from "../ui/privacy.ts";
 import { refuseTypedText } from "./case_changes.ts";
@@ -70,13 +67,13 @@ function caseSaver(edited: Case) {
 
 export async function editCase(edited: Case): Promise<void> {
   const save = caseSaver(edited);
-  const saved = await openForm({
+  await openForm({
     title: `Edit ${edited.name}`,
     fields: {
       name: text("Case number", { value: edited.name, hint: `If you change it, the next slide with the number ${edited.name} opens a new case` }),
       description: prose("Description", edited.description),
-      expires_in_s: limit("Days until new files expire", DAY_S, edited.expires_in_s),
-      idle_expires_in_s: limit("Days without use until new files expire", DAY_S, edited.idle_expires_in_s),
+      expires_in_s: limit("Days until files expire", DAY_S, edited.expires_in_s),
+      idle_expires_in_s: withNote(limit("Days without use until files expire", DAY_S, edited.idle_expires_in_s), <ExpiryNote />),
     },
     action: "Save",
     send: (values) => {
@@ -85,7 +82,6 @@ export async function editCase(edited: Case): Promise<void> {
       return save(values, `${edited.name} is saved${values.name === edited.name ? "" : ` as ${values.name}`}.`);
     },
   });
-  if (saved && isExpiryChanged(edited, saved)) await offerExpiry({ case: edited.id });
 }
 
 export function describeCase(edited: Case): Promise<unknown> {
@@ -112,18 +108,6 @@ export function expectSlides(found: FoundCase): Promise<unknown> {
   });
 }
 
-export function deleteCase({ case: { id, name }, slide_count: slides }: FoundCase): Promise<unknown> {
-  return openForm({
-    title: `Delete ${name}?`,
-    text: [`This deletes its ${plural(slides, "slide")}, its other files and its notes. Only a cluster that keeps deleted files can undo that.`],
-    fields: { typed: text("Type the case number") },
-    action: "Delete",
-    danger: true,
-    send: async ({ typed }) => {
-      if (typed !== name.trim()) throw inputProblem("Nothing was deleted", "the number does not match", `Type ${name}.`);
-      const deletion = await api.delete(`/v1/cases/${id}`);
-      navigate("/");
-      offerWayBack(deletion, `${name} was deleted.`);
-    },
-  });
+export async function deleteCase(found: FoundCase): Promise<void> {
+  await (await import("../trash/delete.tsx")).deleteCase(found);
 }

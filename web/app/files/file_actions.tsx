@@ -1,18 +1,16 @@
-// Renames, moves, archives, deletes and restores a file, and sets its expiry, hold and number of copies.
+// Renames, moves, archives and deletes a file, and sets its expiry, hold and number of copies.
 
 import { startRestore } from "../api/archive.ts";
 import { Edit } from "../api/edits.ts";
-import type { PatchHold, PatchMaterial } from "../api/generated.ts";
-import { describeResults } from "../api/result_counts.ts";
+import type { PatchHold } from "../api/generated.ts";
 import type { Material } from "../api/types.ts";
 import { localDate } from "../format.ts";
 import { isAdministrator } from "../live/identity.ts";
 import { api, searches } from "../services.ts";
 import { type Action, ActionButtons, type Actions, available } from "../ui/actions.tsx";
-import { confirm, Dialog, openDialog, openForm } from "../ui/dialog.tsx";
-import { choice, DAY_S, limit, text } from "../ui/dialog_fields.tsx";
-import { changeEach, moveFiles, nameEdit, restoreFiles, trashFiles } from "./selection_actions.tsx";
-import { deletionInSource } from "./sources.ts";
+import { Dialog, openDialog, openForm } from "../ui/dialog.tsx";
+import { choice, text } from "../ui/dialog_fields.tsx";
+import { changeEach, deleteFiles, moveFiles, nameEdit } from "./selection_actions.tsx";
 
 /** The server's limit. */
 const COPIES_MAX = 16;
@@ -25,20 +23,18 @@ export function showFileActions(material: Material): void {
 }
 
 function actionsOn(material: Material): Actions {
-  const forGood = ["Delete for good", () => deleteForGood(material)] as const;
-  if (material.trashed_until !== undefined) return [["Restore", () => restoreFiles([material])], forGood];
   // An unfinished upload can go neither to the trash nor to another case.
-  if (material.state === "receiving") return [forGood];
+  if (material.state === "receiving") return [["Delete for good", () => deleteFiles([material])]];
   return [
     ["Rename", () => rename(material)],
     ["Move to a case", () => moveFiles([material])],
-    ["Set expiry", () => setExpiry(material)],
+    ["Set expiry", async () => (await import("./expiry_dialog.tsx")).setExpiry(material)],
     isAdministrator() && ["Set number of copies", () => setCopies(material)],
     isAdministrator() && ["Protect against deletion", () => setHold(material)],
     material.state === "archived" || material.archive?.state === "archiving"
       ? ["Restore from the archive", () => searches.after(startRestore(api, material.id))]
       : isAdministrator() && ["Archive now", () => searches.after(api.post(`/v1/materials/${material.id}/archive`))],
-    ["Delete", () => trashFiles([material])],
+    ["Delete", () => deleteFiles([material])],
   ];
 }
 
@@ -46,35 +42,6 @@ function rename(file: Material): Promise<unknown> {
   const edit = nameEdit(file.id, file.name);
   const send = ({ name }: { name: string }): Promise<void> => changeEach([file], "renamed", () => edit.save({ name }), () => nameEdit(file.id, name).save({ name: file.name }));
   return openForm({ title: `Rename ${file.name}`, fields: { name: text("Name", { value: file.name }) }, action: "Rename", send });
-}
-
-async function deleteForGood(material: Material): Promise<unknown> {
-  const { id, name } = material;
-  const send = (): Promise<unknown> => searches.after(api.delete(`/v1/materials/${id}?for_good=true`));
-  return confirm(`Delete ${name} for good?`, `The file and its annotations cannot be restored. ${await describeResults(api, id)} ${deletionInSource([material])}`.trim(), "Delete for good", send);
-}
-
-function setExpiry(file: Material): Promise<unknown> {
-  const secondsUntil = (date: string): number => Math.round((Date.parse(date) - Date.now()) / 1000);
-  const leftS = file.expires_at === undefined ? undefined : secondsUntil(file.expires_at);
-  const valuesOf = ({ expires_at, idle_s }: Material) => ({ expires_at: expires_at ?? null, idle_expires_in_s: idle_s ?? null });
-  const edit = new Edit(api, `/v1/materials/${file.id}`, valuesOf(file), valuesOf, ({ expires_at: date, ...idle }) => {
-    const body: PatchMaterial = { ...idle };
-    if (date !== undefined) body.expires_in_s = date === null ? null : secondsUntil(date);
-    return { body };
-  });
-  const dateIn = (seconds: number | null): string | null => {
-    // Sending an unchanged period would start it again.
-    if (seconds === leftS) return file.expires_at ?? null;
-    return seconds === null ? null : new Date(Date.now() + seconds * 1000).toISOString();
-  };
-  return openForm({
-    title: `Expiry of ${file.name}`,
-    text: ["An expired file is deleted for good. Leave both fields empty to keep it."],
-    fields: { fixed: limit("Days from now", DAY_S, leftS), idle: limit("Days without use", DAY_S, file.idle_s) },
-    action: "Save",
-    send: ({ fixed, idle }) => searches.after(edit.save({ expires_at: dateIn(fixed), idle_expires_in_s: idle })),
-  });
 }
 
 function setHold(file: Material): Promise<unknown> {

@@ -7,7 +7,7 @@ import { nameOfLogin } from "../cases/colleagues.ts";
 import { Candidates, IntakeChips } from "../cases/intake/filing.tsx";
 import { Tray } from "../cases/tray/tray.tsx";
 import { openTray, stainOf } from "../cases/tray/tray_slides.ts";
-import { age, dotted, fileSize, localTime } from "../format.ts";
+import { age, dotted, fileSize } from "../format.ts";
 import type { LiveSearch } from "../live/live_search.ts";
 import { openCase, store } from "../services.ts";
 import { ActionButtons } from "../ui/actions.tsx";
@@ -78,7 +78,7 @@ export function FileCards(props: Props): Child {
 
 function cardLink(found: FoundMaterial, { search: { page }, layout, withinCase }: Props): Child {
   const [{ material }, now] = [found, Date.now()];
-  const { id, content, trashed_until: until } = material;
+  const { id, content } = material;
   const origin = !withinCase && dotted(caseNameOf(found), nameOfLogin(material.owner), fileSize(material));
   const { tone, text, progress } = materialState(material);
   return (
@@ -89,7 +89,7 @@ function cardLink(found: FoundMaterial, { search: { page }, layout, withinCase }
       </span>
       <span class="card-text">
         <span class="card-name">{fileName(material)}</span>
-        <span class="card-meta">{dotted(origin, age(material.created_at, now), lifetimeText(material, namesHidden.value), until && `can be restored until ${localTime(until)}`)}</span>
+        <span class="card-meta">{dotted(origin, age(material.created_at, now), lifetimeText(material, namesHidden.value))}</span>
         <span class="card-chips">
           <Chip tone="stain" text={content?.kind !== "other" && !material.origin && stainOf(material, page?.intake?.[id])} />
           <Chip tone={tone} text={text} />

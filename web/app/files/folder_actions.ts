@@ -1,18 +1,16 @@
 // Actions on a folder of a space.
 
-import type { Api } from "../api/api.ts";
 import type { ArrivalNotice } from "../api/generated.ts";
 import { fetchAll } from "../api/paging.ts";
-import { describeResults } from "../api/result_counts.ts";
 import { plural } from "../format.ts";
 import { api } from "../services.ts";
+import { fateText, trashRule } from "../trash/rule.tsx";
 import { confirm, openForm } from "../ui/dialog.tsx";
 import { text } from "../ui/dialog_fields.tsx";
 import { notices } from "../ui/notices.tsx";
 import { pathOf } from "../upload/file_origins.ts";
 import type { Folder } from "../upload/file_upload.ts";
 import { uploads } from "../upload/uploads.ts";
-import { offerWayBack } from "./deletions.tsx";
 
 /** Asks first if a file would replace one of the folder. */
 export async function uploadToFolder(folder: Folder, files: File[]): Promise<void> {
@@ -21,13 +19,8 @@ export async function uploadToFolder(folder: Folder, files: File[]): Promise<voi
   const taken = new Set(existing.map(({ key }) => key.slice(key.lastIndexOf("/") + 1).normalize()));
   const replaced = files.map(pathOf).filter((name) => taken.has(name.normalize()));
   if (replaced.length === 0) return start();
-  await confirm(`Replace ${plural(replaced.length, "file")}?`, `This folder already has ${replaced.join(", ")}. The results of a replaced file are deleted, unless they are published or held.`, "Replace", start);
-}
-
-export async function deleteFile(api: Api, material: string, name: string, remark = ""): Promise<void> {
-  const effect = `It is deleted for all members. ${await describeResults(api, material)} ${remark}`.trim();
-  // By id, because the key may have been given to a newer file.
-  return confirm(`Delete ${name}?`, effect, "Delete", async () => offerWayBack(await api.delete(`/v1/materials/${material}?apart=true`), `${name} was deleted.`));
+  const fate = fateText("Replaced files", await trashRule(folder.space));
+  await confirm(`Replace ${plural(replaced.length, "file")}?`, `This folder already has ${replaced.join(", ")}. ${fate} Their results go with them, unless they are published or held.`, "Replace", start);
 }
 
 export function notifyOfFiles({ space, prefix }: Folder): Promise<void> {

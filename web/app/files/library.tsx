@@ -4,43 +4,45 @@ import { dayPeriod, type MaterialQuery } from "../api/search.ts";
 import { CasePage } from "../cases/case_page.tsx";
 import { LookupPage } from "../cases/intake/lookup_page.tsx";
 import { Worklist } from "../cases/worklist.tsx";
-import { type List, LISTS, parameter } from "../router.ts";
+import { type List, parameter } from "../router.ts";
 import { searches, store } from "../services.ts";
 import { type Child, NavLinks } from "../ui/controls.tsx";
 import { ChoiceFilter, DayFilter, TextFilter } from "../ui/filters.tsx";
 import { useSearch } from "../ui/hooks.ts";
+import { onDemand } from "../ui/on_demand.tsx";
 import { UploadsPanel } from "../upload/uploads_panel.tsx";
-import { Deletions } from "./deletions.tsx";
 import { FileCards } from "./file_cards.tsx";
 
 const FILES_PER_PAGE = 48;
 
-const LIST_PAGES: Record<List, { title: string; empty: string; query: Partial<MaterialQuery> }> = {
+const TrashPage = onDemand(async () => (await import("../trash/trash_page.tsx")).TrashPage);
+
+type ListOfFiles = Exclude<List, "trash">;
+
+const LIST_PAGES: Record<ListOfFiles, { title: string; empty: string; query: Partial<MaterialQuery> }> = {
   slides: { title: "All slides", empty: "No slides yet.", query: { kind: "slide" } },
   files: { title: "Other files", empty: "Uploaded files that are not slides appear here.", query: { kind: "other" } },
-  trash: { title: "Trash", empty: "The trash has no files.", query: { trashed: true } },
 };
 
-const LINKS = { "/": "Worklist", ...Object.fromEntries(LISTS.map((list) => [`/${list}`, LIST_PAGES[list].title])) };
-const SEARCHES = { slides: searches.create("materials"), files: searches.create("materials"), trash: searches.create("materials") };
+const LINKS = { "/": "Worklist", "/slides": LIST_PAGES.slides.title, "/files": LIST_PAGES.files.title, "/trash": "Trash" };
+const SEARCHES = { slides: searches.create("materials"), files: searches.create("materials") };
 
 export function Library(): Child {
   const { route, me, access } = store.state;
   return (
     <div class="library">
       <div class="library-bar">{access === "full" && <NavLinks label="Lists" links={LINKS} current={`/${route.list ?? ""}`} />}<UploadsPanel /></div>
-      {me && (route.list ? <FileList key={route.list} list={route.list} /> : route.case ? <CasePage key={route.case} /> : route.lookup ? <LookupPage /> : <Worklist />)}
+      {me && (route.list === "trash" ? <TrashPage /> : route.list ? <FileList key={route.list} list={route.list} /> : route.case ? <CasePage key={route.case} /> : route.lookup ? <LookupPage /> : <Worklist />)}
     </div>
   );
 }
 
-function FileList({ list }: { list: List }): Child {
+function FileList({ list }: { list: ListOfFiles }): Child {
   const { title, empty, query } = LIST_PAGES[list];
   useSearch(SEARCHES[list], { ...query, q: parameter("q"), sender: parameter("sender"), sort: parameter("sort"), verdict: parameter("verdict"), ...dayPeriod(parameter("day")), limit: FILES_PER_PAGE });
   return (
     <div class="library-page">
       <div class="library-head"><h1>{title}</h1></div>
-      {list === "trash" && <Deletions />}
       <div class="library-filters">
         <TextFilter title="Search" name="q" placeholder="Name, barcode, case or sender" />
         <DayFilter title="Day" name="day" />

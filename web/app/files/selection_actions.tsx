@@ -1,9 +1,8 @@
-// Moves, renames, deletes and restores any number of files, with undo.
+// Moves, renames and deletes any number of files, with undo.
 
 import { changeCurrent, Edit, type Write } from "../api/edits.ts";
 import type { FoundMaterial, MoveMaterial } from "../api/generated.ts";
 import { inputProblem, problemText } from "../api/problem.ts";
-import { describeResults } from "../api/result_counts.ts";
 import type { Material } from "../api/types.ts";
 import { caseInput } from "../cases/case_input.tsx";
 import { confirmCase } from "../cases/intake/filing.tsx";
@@ -12,24 +11,21 @@ import { startAnalysis } from "../runs/form/analysis_dialog.tsx";
 import { api, searches } from "../services.ts";
 import type { Actions } from "../ui/actions.tsx";
 import { type Child, Facts } from "../ui/controls.tsx";
-import { confirm, openForm, showMessage } from "../ui/dialog.tsx";
+import { openForm, showMessage } from "../ui/dialog.tsx";
 import { text } from "../ui/dialog_fields.tsx";
 import { notices, offerUndo } from "../ui/notices.tsx";
 import { namesByPattern } from "./name_pattern.ts";
 import { inNaturalOrder } from "./slide_names.ts";
 import { correctPixelSize } from "./pixel_size.ts";
-import { offerExpiry } from "./place_rules.ts";
-import { deletionInSource } from "./sources.ts";
 
 export function selectionActions(selected: (FoundMaterial & { stain: string })[]): Actions {
   const files = selected.map(({ material }) => material);
-  if (files.some((file) => file.trashed_until)) return [["Restore", () => restoreFiles(files)]];
-  return [["Analyse", () => startAnalysis({ inputs: files.map(({ id }) => id) })], ["Move to a case", () => moveFiles(files)], ["Rename by pattern", () => renameByPattern(selected)], ["Correct pixel size", () => correctPixelSize(files.map(({ id }) => id))], ["Delete", () => trashFiles(files)]];
+  return [["Analyse", () => startAnalysis({ inputs: files.map(({ id }) => id) })], ["Move to a case", () => moveFiles(files)], ["Rename by pattern", () => renameByPattern(selected)], ["Correct pixel size", () => correctPixelSize(files.map(({ id }) => id))], ["Delete", () => deleteFiles(files)]];
 }
 
 type Change<T = Material> = (file: T) => Promise<unknown>;
 
-function subject(files: { name: string }[]): string {
+export function subject(files: { name: string }[]): string {
   return (files.length === 1 && files[0]?.name) || plural(files.length, "file");
 }
 
@@ -76,18 +72,16 @@ export function moveToCase(id: string, caseId: string | undefined): Write {
 export async function moveFiles(files: Material[]): Promise<void> {
   const space = files.find((file) => file.space !== undefined)?.space;
   const undo: Move | undefined = space === undefined ? (file) => moveToCase(file.id, file.case) : undefined;
-  const movedTo = await openForm({
+  await openForm({
     title: `Move ${subject(files)}`,
     text: ["The team of the case will see each file with its annotations, questions and results.", space && `Files leave the space ${space}. This cannot be undone.`],
     fields: { target: caseInput(files.some((file) => file.case)) },
     action: "Move",
     send: async ({ target }) => {
-      if (target && !(await confirmCase(target.id, "materials", files.map(({ id }) => id)))) return undefined;
+      if (target && !(await confirmCase(target.id, "materials", files.map(({ id }) => id)))) return;
       await moveEach(files, target ? `moved to ${target.name}` : "moved out of the case", ({ id }) => moveToCase(id, target?.id), undo);
-      return target?.id;
     },
   });
-  if (movedTo) await offerExpiry({ case: movedTo, materials: files.map(({ id }) => id) });
 }
 
 export function nameEdit(id: string, shown: string): Edit<Material, { name: string }> {
@@ -120,15 +114,7 @@ function renameByPattern(selected: (FoundMaterial & { stain: string })[]): Promi
   return openForm({ title: `Rename ${subject(files)}`, fields, action: "Rename", send: ({ newNames }) => renameFiles(files, newNames) });
 }
 
-const untrash: Change = ({ id }) => api.post(`/v1/materials/${id}/restore`);
-
-export function restoreFiles(files: Material[]): Promise<void> {
-  return changeEach(files, "restored", untrash);
-}
-
-export async function trashFiles(files: Material[]): Promise<void> {
-  const send = (): Promise<void> => changeEach(files, "moved to the trash", ({ id }) => api.post(`/v1/materials/${id}/trash`), untrash);
-  const ofResults = files.length > 1 ? "Their results go with them, unless they are published or held." : await describeResults(api, files[0]?.id ?? "");
-  const effect = `${ofResults} ${deletionInSource(files)}`.trim();
-  await (effect ? confirm(`Delete ${subject(files)}?`, `${effect} You can undo this under Trash.`, "Delete", send) : send());
+/** Asks first. Resolves to whether any file was deleted. */
+export async function deleteFiles(files: Material[]): Promise<boolean> {
+  return (await import("../trash/delete.tsx")).deleteFiles(files);
 }

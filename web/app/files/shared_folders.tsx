@@ -11,6 +11,7 @@ import { api, navigate, store } from "../services.ts";
 import { mayChangeAny } from "../slide_list/actions.tsx";
 import type { Rows } from "../slide_list/rows.ts";
 import { SlideList } from "../slide_list/slide_list.tsx";
+import { trashPath } from "../trash/rule.tsx";
 import { type Actions, Pending } from "../ui/actions.tsx";
 import { Button, type Child } from "../ui/controls.tsx";
 import { filterItems } from "../ui/filters.tsx";
@@ -40,7 +41,7 @@ function SpaceList({ uploading }: { uploading: number }): Child {
   const none = <>No folder is shared with you. Your uploads are under <a href="/slides">All slides</a> and <a href="/files">Other files</a>.</>;
   return (
     <>
-      <header class="board-head"><h1><a href="/spaces">Spaces</a></h1></header>
+      <header class="board-head"><h1><a href="/spaces">Spaces</a></h1><a class="button" href="/trash">Trash</a></header>
       <UploadProgress />
       {filter}
       <div class="cards">{matching.map(row)}</div>
@@ -74,6 +75,7 @@ function FolderPage({ folder, uploading }: { folder: Folder; uploading: number }
       mayUpload && ["Upload files", () => chooseFiles(upload)],
       mayUpload && ["Upload a folder", () => chooseFiles(upload, true)],
       mayUpload && folder.prefix !== "" && ["Notify people", () => notifyOfFiles(folder)],
+      ["Trash", () => navigate(trashPath(folder.space))],
       ["About this space", () => navigate(itemPath("spaces", folder.space))],
     ];
     return { button: mayUpload && <Button kind="wide-only" onClick={() => chooseFiles(upload)}>Upload here</Button>, rare };

@@ -92,7 +92,6 @@ export class LiveSearch<S extends keyof Queries> {
 
   private couldList(material: Material): boolean {
     const query: Partial<MaterialQuery> & { id?: string } = this.query ?? {};
-    if (query.trashed) return material.trashed_until !== undefined;
     if ((material.origin !== undefined) !== (query.kind === "output")) return false;
     const wantedCase = query.case ?? query.id;
     if (wantedCase !== undefined) return wantedCase === material.case;
@@ -153,5 +152,5 @@ export class LiveSearch<S extends keyof Queries> {
 }
 
 function searchedFields(material: Material): string {
-  return JSON.stringify([material.name, material.case, material.content, material.trashed_until, material.state === "deleting"]);
+  return JSON.stringify([material.name, material.case, material.content, material.state === "deleting"]);
 }

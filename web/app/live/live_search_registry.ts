@@ -64,7 +64,7 @@ export class Searches {
   private publish(): void {
     if (this.store.state.materials === undefined && !this.all.some(({ page }) => page)) return;
     const listed = this.all.flatMap(({ materials }) => materials.map(({ material }) => material));
-    const usable = listed.concat(this.store.state.material ?? []).filter((material) => material.trashed_until === undefined);
-    this.store.patch({ materials: [...new Map(usable.map((material) => [material.id, material])).values()] });
+    const shown = listed.concat(this.store.state.material ?? []);
+    this.store.patch({ materials: [...new Map(shown.map((material) => [material.id, material])).values()] });
   }
 }

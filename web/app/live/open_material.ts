@@ -22,11 +22,8 @@ const DELETED = new Problem(
   "deleted",
   "This slide has been deleted",
   "It was deleted, or it expired, while you had it open.",
-  "If you still need it, ask the person who uploaded it.",
+  "If you still need it, look in the trash, or ask the person who uploaded it.",
 );
-
-/** Only those who may restore a file learn that it is in the trash. */
-const TRASHED = new Problem(410, "trashed", "This file is in the trash", "It is deleted for good after 24 hours there.", "Restore it to view it.");
 
 interface PreparedSlide {
   material: Material;
@@ -122,7 +119,6 @@ export class OpenMaterial {
     }
     if (signal.aborted) return;
     if (material.state === "deleting") return this.showFailure(DELETED);
-    if (material.trashed_until !== undefined) return this.store.patch({ problem: TRASHED, material: undefined, slide: undefined });
     await tokenProvider.credentials(); // Links need the token to be cached.
     if (signal.aborted) return;
     this.source.update(holdersOf(material));
@@ -154,7 +150,7 @@ export class OpenMaterial {
       if (!slide && (previous?.retryable ?? true)) this.store.patch({ problem });
       return;
     }
-    const deleted = [404, 410].includes(problem.status) && (material !== undefined || previous === DELETED || previous === TRASHED);
+    const deleted = [404, 410].includes(problem.status) && (material !== undefined || previous === DELETED);
     this.store.patch({ problem: deleted ? DELETED : problem, material: undefined, slide: undefined });
   }
 

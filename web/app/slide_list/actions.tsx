@@ -1,13 +1,11 @@
 // What can be done with a whole list, or with its ticked files. Rare actions are in a menu.
 
-import { deleteFile } from "../files/folder_actions.ts";
 import { correctPixelSize, correctSelection } from "../files/pixel_size.ts";
-import { trashFiles } from "../files/selection_actions.tsx";
-import { deletionInSource } from "../files/sources.ts";
+import { deleteFiles } from "../files/selection_actions.tsx";
 import { count, plural } from "../format.ts";
 import { parameter, setParameters } from "../router.ts";
 import { startAnalysis } from "../runs/form/analysis_dialog.tsx";
-import { api, downloads } from "../services.ts";
+import { downloads } from "../services.ts";
 import { listIn, onlySlides } from "../studies/selection.ts";
 import { downloadTable, tableQuery } from "../studies/table_download.ts";
 import { type Action, ActionButton, ActionButtons, type Actions, available } from "../ui/actions.tsx";
@@ -95,16 +93,14 @@ export function listActions(rows: Rows, columns: Column[]): Actions {
 
 export function TickedBar({ rows, ticks, columns }: { rows: Rows; ticks: Ticks; columns: Column[] }): Child {
   const files = ticks.all.map(({ material }) => material);
-  const [first] = files;
-  if (!first) return null;
+  if (files.length === 0) return null;
   const ids = files.map(({ id }) => id);
   const mayChange = ticks.all.every((row) => row.may_change);
   const download = async (): Promise<void> => {
     for (const id of ids) await downloads.save(id);
   };
   const remove = async (): Promise<void> => {
-    await (files.length > 1 ? trashFiles(files) : deleteFile(api, first.id, first.name, deletionInSource(files)));
-    ticks.clear();
+    if (await deleteFiles(files)) ticks.clear();
   };
   const rare: Actions = [
     ["Download", download],

@@ -27,6 +27,11 @@ export function fixed<T>(value: T): Input<T> {
   return { read: () => value };
 }
 
+/** Shows a note below a field. */
+export function withNote<T>({ element, read }: Input<T>, note: Child): Input<T> {
+  return { element: <>{element}{note}</>, read };
+}
+
 interface TextOptions {
   value?: string | undefined;
   hint?: string;

@@ -15,7 +15,7 @@ export function explainProblem({ code, detail }: Problem): Explanation | undefin
   if (code === "not_found" || code === "gone") {
     return {
       title: "This slide does not exist any more, or the link is incomplete",
-      remedy: "Check the link with the person who sent it.",
+      remedy: "Check the link with the person who sent it. If it was deleted, it may still be in the trash.",
     };
   }
   if (code !== "not_a_slide" && code !== "damaged_slide") return undefined;

@@ -6,8 +6,7 @@ import { CsvCard, isCsv } from "../files/csv_card.tsx";
 import { materialState } from "../files/material_state.ts";
 import { whyOffline } from "../files/sources.ts";
 import { fileSize } from "../format.ts";
-import { api, openMaterial, searches, store } from "../services.ts";
-import { ActionButton } from "../ui/actions.tsx";
+import { openMaterial, store } from "../services.ts";
 import { type Child, Facts, FreshLink, MessageCard, ProgressBar } from "../ui/controls.tsx";
 import { Icon } from "../ui/icons.tsx";
 import { fileName, namesHidden } from "../ui/privacy.ts";
@@ -52,6 +51,7 @@ function problemCard(problem: Problem, material: Material | undefined): Child {
   const plain = file?.content?.kind === "unreadable" ? { title: "This file cannot be shown", remedy: file.content.reason } : explainProblem(problem);
   const { title, remedy } = plain ?? problem;
   const address = (): string | undefined => file && openMaterial.source.url(`/v1/materials/${file.id}/file?download=true`);
+  const mayBeInTrash = ["deleted", "not_found"].includes(code) && store.state.me !== undefined;
   const technical = [plain && !namesHidden.value && detail, `Error code: ${code}`, material?.blake3 && `BLAKE3: ${material.blake3}`];
   return (
     <MessageCard kind="problem" code={code} icon={retryable ? "warning" : material ? "file" : "search"} title={isImage ? "This image cannot be opened as a slide" : title}>
@@ -61,7 +61,7 @@ function problemCard(problem: Problem, material: Material | undefined): Child {
       {file && <Facts of={{ Name: file.name, Size: fileSize(file), Type: file.media_type }} />}
       {file && isImage && <img class="preview" src={address()} alt={file.name} />}
       {file && address() && <FreshLink class="button primary" download={file.name} address={address}><Icon name="download" />Download the file</FreshLink>}
-      {code === "trashed" && <ActionButton label="Restore" run={() => searches.after(api.post(`/v1/materials/${store.state.openId}/restore`))} />}
+      {mayBeInTrash && <a class="button" href="/trash">Open the trash</a>}
       {!material && !retryable && <a class="button primary" href="/">Back to the worklist</a>}
       <details class="muted problem-details"><summary>Technical details</summary>{technical.map((line) => line && <p>{line}</p>)}</details>
     </MessageCard>

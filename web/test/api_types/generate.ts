@@ -15,7 +15,7 @@ const USED = `
   CreateUser CreatedAccessToken CreatedInvitation FoundUser Maintained Operated PatchMe PatchSpace PatchTeam PatchUser PlacementStatus
   PutMember Rebalanced Recover RecoveryPage Revoke AdmissionKey CreateAdmissionKey
   CreateCase FoundCase FoundMaterial MoveMaterial PatchCase PatchCaseStatus PatchMaterial
-  ApplyExpiry ExpiryChanges Deletion DeletionStep Leftover
+  DeleteMaterials DeletedMaterial RestoreMaterials Trash Deletion DeletionStep Leftover
   AnnotationPage AnnotationVersion ChangedAnnotations ImportReport FoundCasePage FoundMaterialPage
   Alerts PatchHold CreateShare CreatedShare Grant ResultCounts Provenance
   Colleague CreateNote NoteNotice PatchAssignment Trends IntakeRule PlannedFiling Mismatch LookupMatch AnnouncedCase Consultation CreatedConsultation LoginOptions BrowserLogin

@@ -77,7 +77,7 @@ test("a slide under a legal hold cannot be deleted until it is released", async 
   await page.locator(".card:visible", { hasText: "legal hold: Claim 17" }).waitFor();
   assert.equal((await material()).keep_until, "2099-12-31T15:00:00.000Z", "the end of that day in Tokyo");
   await chooseAction("Delete");
-  await page.getByRole("alert").filter({ hasText: "under a legal hold" }).waitFor();
+  await submit(page, {}, "under a legal hold");
   await page.keyboard.press("Escape");
   await chooseAction("Protect against deletion");
   await submit(page, { "Reason for a legal hold (optional)": "" });

@@ -7,7 +7,7 @@ import type { Case, FoundMaterial, Material, Run, Team, User } from "../../app/a
 import type { SearchPage } from "../../app/api/search.ts";
 import { AuthCluster, PASSWORD } from "./auth_cluster.ts";
 import { launchBrowser } from "./browser.ts";
-import { assertAccessible, CANVAS, chooseFor, DESKTOP, follow, press, scriptErrors, submit, TIME_ZONE, visit } from "./shared_steps.ts";
+import { assertAccessible, CANVAS, chooseFor, DESKTOP, follow, press, row, scriptErrors, submit, TIME_ZONE, visit } from "./shared_steps.ts";
 import { isInL, makeTiff } from "./tiled_slide_generator.ts";
 import { screenshot, waitForTissue } from "./canvas_and_tile_checks.ts";
 import { eventually, until } from "./waiting.ts";
@@ -205,8 +205,9 @@ test("a slide that goes to the trash is closed for all who view it, and comes ba
   await follow(ada, "All slides");
   await card(ada, B2).getByRole("link").press("Enter");
   await act(ada, B2, "Delete");
-  await ada.getByRole("heading", { name: "This file is in the trash" }).waitFor();
-  await ben.getByRole("heading", { name: "This slide has been deleted" }).waitFor();
+  await press(ada.getByRole("dialog", { name: `Delete ${B2}?` }), "Delete");
+  for (const page of [ada, ben]) await page.getByRole("heading", { name: "This slide has been deleted" }).waitFor();
+  await ada.getByRole("link", { name: "Open the trash" }).waitFor();
   // An earlier notice may still be there.
   await press(ada.locator(".notice", { hasText: "trash" }), "Undo");
   for (const page of [ada, ben]) await page.locator(".scale-bar").waitFor();
@@ -233,16 +234,18 @@ test("the trash restores a file, or deletes it for good", async () => {
   const { id } = await stored("cut.svs");
   for (const name of ["cut.svs", "scan.svs"]) {
     await act(ada, name, "Delete");
+    await submit(ada);
     await card(ada, name).waitFor({ state: "detached" });
   }
   await follow(ada, "Trash");
-  await expectCards(shown(ada), "cut.svs", "scan.svs");
+  await row(ada, "cut.svs").waitFor();
   await screenshot(ada, "75-trash");
-  await act(ada, "scan.svs", "Restore");
-  await act(ada, "cut.svs", "Delete for good");
+  await row(ada, "scan.svs").getByRole("button", { name: /^Undo/ }).click();
+  await row(ada, "scan.svs").waitFor({ state: "detached" });
+  await row(ada, "cut.svs").getByRole("button", { name: /^Delete for good/ }).click();
   await submit(ada);
-  await ada.getByText("The trash has no files.").waitFor();
-  assert.equal((await stored("scan.svs")).trashed_until, undefined);
+  await ada.getByText("The trash has nothing that you may restore.").waitFor();
+  await stored("scan.svs");
   await assert.rejects(cluster.call("POST", `/v1/materials/${id}/restore`), /gone|not_found/);
 });
 
@@ -251,7 +254,7 @@ test("the uploader sets a file's expiry, and only an administrator its copies", 
   await press(ada, "Actions: scan.svs");
   await expectTexts(ada.locator(".action-list button"), ["Rename", "Move to a case", "Set expiry", "Delete"]);
   await press(ada, "Set expiry");
-  await submit(ada, { "Days from now": "3", "Days without use": "1,5" });
+  await submit(ada, { Expiry: "Its own", "Days from now": "3", "Days without use": "1,5" });
   await card(ada, "scan.svs").getByText("expires in 3 days").waitFor();
   const admin = await visit(browser, `${cluster.server}/slides?token=${cluster.token}`);
   await act(admin, "scan.svs", "Set number of copies");

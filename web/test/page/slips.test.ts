@@ -17,7 +17,7 @@ let opened: Case;
 
 before(async () => {
   browser = await launchBrowser();
-  cluster = new AuthCluster({ MICROTOME_CLUSTER_POPULATION: "1", MICROTOME_CLUSTER_KEEP_DELETED: "14d" });
+  cluster = new AuthCluster({ MICROTOME_CLUSTER_POPULATION: "1" });
   await cluster.start(smallSlide());
   await cluster.call("PUT", "/v1/spaces/study", { visibility: "anonymous" });
   page = await visit(browser, `${cluster.server}/manage/spaces/study`, "admin");
@@ -40,23 +40,20 @@ test("saving a quota does not reopen a space that a colleague has closed", async
   assert.deepEqual([space.visibility, space.quota_bytes], ["private", 50e9]);
 });
 
-test("a clash shows the colleague's text and keeps one's own, and a new period is offered to stored files", async () => {
+test("a clash shows the colleague's text and keeps one's own, and a new period applies to stored files", async () => {
   await page.goto(`${cluster.server}/cases/${opened.id}`);
   await press(page, "Edit");
   await cluster.call("PATCH", `/v1/cases/${opened.id}`, { description: "Known melanoma" });
   await submit(
     page,
-    { "Description (optional)": "Skin, left forearm", "Days until new files expire": "30" },
+    { "Description (optional)": "Skin, left forearm", "Days until files expire": "30" },
     "Known melanoma",
   );
+  await page.getByText("Expired files go to the trash").waitFor();
   await screenshot(page, "90-clash");
   assert.equal((await cluster.call<Case>("GET", `/v1/cases/${opened.id}`)).description, "Known melanoma");
   await submit(page);
   assert.equal((await cluster.call<Case>("GET", `/v1/cases/${opened.id}`)).description, "Skin, left forearm");
-
-  await page.getByText("1 file will be deleted for good sooner").waitFor();
-  await screenshot(page, "91-expiry");
-  await submit(page);
   assert.ok((await cluster.call<Material>("GET", `/v1/materials/${cluster.material}`)).expires_at);
 });
 
@@ -67,6 +64,6 @@ test("one button brings back a case with its slide", async () => {
   await assertAccessible(page);
   await screenshot(page, "92-deletions");
   await page.getByRole("button", { name: /^Undo/ }).click();
-  await page.getByText("1 file restored.").waitFor();
+  await page.getByText("The case S26-1 was restored.").waitFor();
   assert.equal((await cluster.call<Material>("GET", `/v1/materials/${cluster.material}`)).case, opened.id);
 });

@@ -49,8 +49,9 @@ async function runNow(id: string): Promise<void> {
   else if (started !== undefined) navigate(`/batches/${started}`);
 }
 
-function describeTarget({ space, prefix, filter, inputs = [] }: NewBatch): string {
+function describeTarget({ space, prefix, filter, whole_names: isWhole, inputs = [] }: NewBatch): string {
   if (filter) return `the files ${space ? `of '${space}/${prefix ?? ""}' ` : ""}with ${filter}`;
   if (space === undefined) return plural(inputs.length, "slide");
+  if (prefix && isWhole) return `the files of '${space}' under '${prefix}'`;
   return prefix ? `the files of '${space}' whose names begin with '${prefix}'` : `all files of '${space}'`;
 }
