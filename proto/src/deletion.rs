@@ -29,6 +29,25 @@ pub struct DeleteMaterials {
     pub materials: Vec<MaterialId>,
 }
 
+/// `POST /v1/deletions/undo`.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct RestoreMaterials {
+    /// Files in the trash, in any order.
+    #[schemars(length(max = PAGE_ITEMS_MAX))]
+    pub materials: Vec<MaterialId>,
+}
+
+/// `GET /v1/trash`.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct Trash {
+    /// For how many seconds it keeps a file.
+    pub keep_s: u64,
+    /// If files that people had deleted gave way for lack of room within that period, when the newest was deleted.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub reaches_back_to: Option<Timestamp>,
+}
+
 /// What has become of one of the files that a request deletes.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[non_exhaustive]
@@ -52,12 +71,13 @@ pub struct DeletedMaterial {
 pub struct DeletionsQuery {
     /// Only the deleted cases that were announced with this patient's id.
     pub patient: Option<String>,
+    /// Only the deletions that have files of this space.
+    pub space: Option<String>,
 }
 
 /// How files came into the trash.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
-#[non_exhaustive]
 pub enum DeletionKind {
     /// Somebody has deleted them.
     Files,
@@ -65,6 +85,10 @@ pub enum DeletionKind {
     Overwritten,
     /// Somebody has deleted their case.
     Case,
+    /// Their expiry has passed.
+    Expired,
+    /// This cluster is or was a standby, and the first site no longer has them.
+    FirstSite,
 }
 
 /// What one command has deleted, as far as it is still in the trash and the caller may bring it back.
@@ -77,7 +101,7 @@ pub struct Deletion {
     pub kind: DeletionKind,
     /// When its last file was deleted.
     pub at: Timestamp,
-    /// When its files begin to be deleted for good: at the end of their time in the trash, or at their own expiry.
+    /// When the first of its files is deleted for good.
     pub until: Timestamp,
     /// Who did it. Empty if that is not known.
     pub by: String,
@@ -94,6 +118,9 @@ pub struct Deletion {
     /// The deleted case.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub case: Option<CaseId>,
+    /// Number of its files and results that were deleted for good for lack of room.
+    #[serde(default)]
+    pub gave_way: u64,
 }
 
 impl Deletion {
@@ -111,6 +138,7 @@ impl Deletion {
             places: Vec::new(),
             names: Vec::new(),
             case: None,
+            gave_way: 0,
         }
     }
 }

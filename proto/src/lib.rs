@@ -30,7 +30,6 @@ pub mod deletion;
 pub mod erasure;
 pub mod event;
 pub mod evidence;
-pub mod expiry;
 pub mod grant;
 pub mod hold;
 pub mod ids;

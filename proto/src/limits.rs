@@ -171,7 +171,7 @@ pub const INPUT_FOLDER_FILES_MAX: usize = 500_000;
 pub const DATABASE_FILES_MAX: usize = 50_000;
 
 /// Seconds for which a material in the trash can be restored.
-pub const TRASH_KEPT_S: u64 = 24 * 3_600;
+pub const TRASH_KEPT_S: u64 = 14 * 86_400;
 /// Maximum number of words in a search.
 pub const SEARCH_WORDS_MAX: usize = 16;
 /// Maximum number of slides that a case search lists for each case.

@@ -262,6 +262,9 @@ pub struct Material {
     /// In the list of the trash, the deletion that has put it there. Its id then leads to nothing.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub deletion: Option<crate::DeletionId>,
+    /// Whether it has no expiry of its own. Its `expires_at` and `idle_s` then follow from its case or space.
+    #[serde(default, skip_serializing_if = "Not::not")]
+    pub follows_place: bool,
 }
 
 impl Material {
@@ -311,7 +314,7 @@ pub struct CreateMaterial {
     /// Whether to store it in the uploader's own space instead of `public`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub private: Option<bool>,
-    /// Seconds until it expires, regardless of use.
+    /// Seconds from its completion until it expires, regardless of use.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = LIFE_S_MAX))]
     pub expires_in_s: Option<u64>,
@@ -377,6 +380,9 @@ pub struct PatchMaterial {
     #[serde(default, deserialize_with = "deserialize_present", skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = LIFE_S_MAX))]
     pub idle_expires_in_s: Option<Option<u64>>,
+    /// Drops its own expiry, so that the periods of its case or space apply, counted from now.
+    #[serde(default, skip_serializing_if = "Not::not")]
+    pub follows_place: bool,
 }
 
 /// Distinguishes null from a missing field with a default: null becomes `Some(None)`.

@@ -1,6 +1,8 @@
 //! The form in which a case leaves its cluster: beside replicas, in archives, and on the way to a second site.
 
-use crate::{CaseId, LastingId, TeamId, Timestamp, UserId, account::CaseState, worklist::CasePriority};
+use crate::{
+    CaseId, LastingId, TeamId, Timestamp, UserId, account::CaseState, space::PeriodsSetAt, worklist::CasePriority,
+};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -19,10 +21,13 @@ pub struct PortableCase {
     pub created_by: String,
     /// When it was created.
     pub created_at: Timestamp,
-    /// Default seconds until its files expire.
+    /// Seconds until its files expire, unless they have an expiry of their own.
     pub expires_in_s: Option<u64>,
-    /// Default seconds without a read until they do.
+    /// Seconds without a read until they do.
     pub idle_expires_in_s: Option<u64>,
+    /// When those two were changed.
+    #[serde(default, skip_serializing_if = "PeriodsSetAt::is_never")]
+    pub periods_set_at: PeriodsSetAt,
     /// How far the work is.
     pub state: CaseState,
     /// Who is to read it.

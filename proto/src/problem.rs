@@ -209,7 +209,7 @@ codes! {
         "Delete materials, add a node, or lower the population. But first see 'microtome status': a failed disk counts as full.";
     /// The space's total or per-owner quota would be exceeded.
     QuotaExceeded = "quota_exceeded", 507, "The space's quota is exceeded",
-        "Delete files in the space (those in the trash still count), or ask its administrator for a larger quota ('microtome spaces set').";
+        "Delete files in the space, or ask its administrator for a larger quota ('microtome spaces set').";
 }
 
 impl fmt::Display for Code {

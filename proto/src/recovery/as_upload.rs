@@ -77,6 +77,7 @@ impl Material {
             placed_at: _,
             source: _,
             deletion: _,
+            follows_place: _,
             // A hold follows in a request of its own.
             hold: _,
             own_hold: _,
