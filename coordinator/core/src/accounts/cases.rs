@@ -14,6 +14,7 @@ use crate::{
     materials::records::Materials,
     old_data::since,
     outcome::Outcome,
+    retention::place_periods,
     spaces::records::CaseOrSpace,
     state::{
         key_encoding,
@@ -53,6 +54,7 @@ pub(crate) fn create(txn: &mut StateTransaction<'_>, at: Timestamp, params: &New
         created_at: at,
         expires_in_s: params.expires_in_s,
         idle_expires_in_s: params.idle_expires_in_s,
+        periods_set_at: Default::default(),
         request: params.request.clone(),
         deleted_at: None,
         state: CaseState::Open,
@@ -71,7 +73,7 @@ pub(crate) fn create(txn: &mut StateTransaction<'_>, at: Timestamp, params: &New
 }
 
 /// Updates a case. A duration of 0 clears the setting.
-pub(crate) fn update(txn: &mut StateTransaction<'_>, changes: &CaseChanges) -> ApplyResult {
+pub(crate) fn update(txn: &mut StateTransaction<'_>, at: Timestamp, changes: &CaseChanges) -> ApplyResult {
     let CaseChanges { case, name, description, .. } = changes;
     let mut record = require_case(txn, case)?;
     if let Some(name) = name {
@@ -89,6 +91,8 @@ pub(crate) fn update(txn: &mut StateTransaction<'_>, changes: &CaseChanges) -> A
         *field = seconds.filter(|seconds| *seconds > 0);
         check_lifetime(*field)?;
     }
+    let place = CaseOrSpace::Case(case.clone());
+    record.periods_set_at = place_periods::set_at(txn, at, &place, record.expires_in_s, record.idle_expires_in_s)?;
     txn.put::<Cases>(case, &record)?;
     Ok(Outcome::Case { case: case.clone() })
 }

@@ -4,6 +4,7 @@ use crate::state::{
     key_encoding,
     tables::{is_default, table},
 };
+use microtome_proto::space::PeriodsSetAt;
 use microtome_proto::{
     CaseId, InvitationId, LastingId, MaterialId, SessionId, TeamId, Timestamp, UserId,
     account::{CaseState, TeamRole},
@@ -196,12 +197,14 @@ pub struct CaseRecord {
     /// The creator's token subject.
     pub created_by: String,
     pub created_at: Timestamp,
-    /// Default lifetime of its materials in seconds.
+    /// The lifetime in seconds of those of its materials that have none of their own.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub expires_in_s: Option<u64>,
-    /// Default idle timeout of its materials in seconds.
+    /// Likewise, their idle timeout.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub idle_expires_in_s: Option<u64>,
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub periods_set_at: PeriodsSetAt,
     #[serde(default, skip_serializing_if = "is_default")]
     pub state: CaseState,
     #[serde(default, skip_serializing_if = "Option::is_none")]

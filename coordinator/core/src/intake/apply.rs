@@ -19,12 +19,13 @@ use crate::{
         views::rules,
     },
     materials::{
-        move_and_trash,
+        moving,
         records::{MaterialRecord, Materials},
-        write_record::{require_material, store_material},
+        write_record::require_material,
     },
-    old_data::since,
+    old_data::{copied_periods, since},
     outcome::Outcome,
+    retention::apply::follow_place,
     schedules::triggers::file_changed,
     spaces::first_use,
     state::{
@@ -128,14 +129,14 @@ fn file(txn: &mut StateTransaction<'_>, at: Timestamp, filing: &Filing) -> Resul
     }
     let case = open_case(txn, at, team, accession, created_by)?;
     let mover = if scan.is_some() { Mover::Rule } else { Mover::Person(at) };
-    move_and_trash::move_to_case(txn, at, material, Some(&case), mover)?;
-    // A space for dropping files often deletes them after days, which must not empty the case.
+    moving::move_to_case(txn, at, material, Some(&case), mover)?;
+    // The expiry with which a file was dropped into a space must not empty the case.
     if record.spec.terms.space.is_some() {
-        let (before, defaults) = (require_material(txn, material)?, cases::require_case(txn, &case)?);
-        let mut after = before.clone();
-        after.spec.terms.expires_at = defaults.expires_in_s.map(|seconds| at.plus_millis(seconds * 1_000));
-        after.spec.terms.idle_s = defaults.idle_expires_in_s;
-        store_material(txn, at, material, Some(&before), after)?;
+        if since::has_one_trash(txn)? {
+            follow_place(txn, at, material)?;
+        } else {
+            copied_periods::copy_from_case(txn, at, material, &case)?;
+        }
     }
     if scan.is_some() || record.scan().is_some() {
         settle(txn, at, material, Some(&case), scan.as_ref(), relation)?;
@@ -198,7 +199,7 @@ pub(crate) fn update_pending(
 
         // The queue is mirrored, but such a file is not.
         let is_aside =
-            after.is_some_and(|record| record.set_aside.is_some()) && meta(txn)?.protocol() >= since::NO_INTAKE_ASIDE;
+            after.is_some_and(MaterialRecord::is_set_aside) && meta(txn)?.protocol() >= since::NO_INTAKE_ASIDE;
         if new.is_some() && !is_aside {
             let is_new = (before.is_none() && after.is_some_and(|record| record.intake.is_none()))
                 || (old.unzip().0 == new.unzip().0 && txn.get_record::<PendingIntake>(id)? == Some(true));

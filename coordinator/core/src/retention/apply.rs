@@ -1,25 +1,27 @@
 //! Applies expiry, recorded reads and upload check results.
 
-use super::{commands::RetentionCommand, idle_expiry::used_by_runs};
+use super::{commands::RetentionCommand, idle_expiry::used_by_runs, lifetime::Lifetime, place_periods};
 use crate::{
     apply_error::{ApplyError, ApplyResult},
     audit::{events::AuditEvent, log::append_automatic},
     cluster::id_allocation::meta,
-    deletions::apply::{keep_overwritten, keep_trashed},
+    deletions::removing::{Deleter, remove},
     materials::{
         apply::update,
         records::{MaterialRecord, Materials},
-        spec::MaterialSpec,
+        state::FileState,
         write_record::{discard, require_material, store_material},
     },
     notifications::{self, NotificationSubject},
+    old_data::{hidden, since, two_trashes},
     outcome::Outcome,
     replicas::apply::require_assignment,
-    spaces::admit_and_publish::OVERWRITE_GRACE_MS,
     standby::records::is_standby,
     state::{reader::TableReader as _, transaction::StateTransaction},
 };
-use microtome_proto::{Code, Generation, MaterialId, NodeId, Timestamp, material::ReplicaState};
+use microtome_proto::{
+    Code, Generation, MaterialId, NodeId, Timestamp, deletion::DeletionKind, material::ReplicaState,
+};
 
 pub(crate) fn apply(txn: &mut StateTransaction<'_>, at: Timestamp, command: &RetentionCommand) -> ApplyResult {
     match command {
@@ -31,7 +33,21 @@ pub(crate) fn apply(txn: &mut StateTransaction<'_>, at: Timestamp, command: &Ret
             let mut after = before.clone();
             after.spec.terms.expires_at = expires_at.unwrap_or(before.spec.terms.expires_at);
             after.spec.terms.idle_s = idle_s.unwrap_or(before.spec.terms.idle_s);
+            if since::has_one_trash(txn)? {
+                if let Some(date) = expires_at {
+                    after.spec.lineage.ignores_period = date.is_none();
+                    after.own_period_since = Some(at);
+                }
+                if let Some(seconds) = idle_s {
+                    after.spec.lineage.ignores_idle_period = seconds.is_none();
+                }
+            }
             store_material(txn, at, material, Some(&before), after)?;
+            Ok(Outcome::Done)
+        }
+        RetentionCommand::FollowPlace { material } => follow_place(txn, at, material).map(|()| Outcome::Done),
+        RetentionCommand::IndexPeriods { records } => {
+            place_periods::catch_up(txn, *records)?;
             Ok(Outcome::Done)
         }
         RetentionCommand::RejectUpload { material, node, generation, reason } => {
@@ -51,43 +67,75 @@ pub(crate) fn apply(txn: &mut StateTransaction<'_>, at: Timestamp, command: &Ret
     }
 }
 
-/// Deletes expired materials. Skips those extended or read since the command was planned. Deletes nothing after a
-/// recent restore, which may also have been detected since.
+pub(crate) fn follow_place(txn: &mut StateTransaction<'_>, at: Timestamp, id: &MaterialId) -> Result<(), ApplyError> {
+    let before = require_material(txn, id)?;
+    let mut after = before.clone();
+    after.follow_place(at);
+    store_material(txn, at, id, Some(&before), after)
+}
+
+/// Skips the materials that were extended or read since the command was planned. Does nothing after a recent restore,
+/// which may also have been detected since.
 fn expire(txn: &mut StateTransaction<'_>, at: Timestamp, due: &[(MaterialId, Timestamp)]) -> ApplyResult {
     if meta(txn)?.suspends_expiry(at) {
         return Ok(Outcome::Done);
     }
     let in_use = used_by_runs(txn)?;
-    for (material, deadline) in due.iter().filter(|(material, _)| !in_use.contains(material)) {
-        let record = txn.get_record::<Materials>(material)?;
-        if let Some(record) = record.filter(|record| record.expiry() == Some(*deadline) && *deadline <= at) {
-            if keep_after_hold(txn, at, material, &record)? || keep_trashed(txn, at, material, &record)? {
-                continue;
-            }
-            discard(txn, at, material)?;
-            let MaterialRecord { spec: MaterialSpec { name, .. }, size, created_at, .. } = record;
-            let detail = format!("{name}, {size} bytes, created {created_at}");
-            append_automatic(txn, at, AuditEvent::new("expire_material", material).with(detail))?;
+    for (id, deadline) in due.iter().filter(|(id, deadline)| !in_use.contains(id) && *deadline <= at) {
+        if !since::has_one_trash(txn)? {
+            two_trashes::expire(txn, at, id, *deadline)?;
+        } else if let Some(file) = txn.get_record::<Materials>(id)?
+            && file.expiry_in(txn)? == Some(*deadline)
+        {
+            end_state(txn, at, id, file)?;
         }
     }
     Ok(Outcome::Done)
 }
 
-/// Moves an overwritten file that has outlasted its key to the trash. Returns whether the trash takes it.
-fn keep_after_hold(
+fn end_state(
     txn: &mut StateTransaction<'_>,
     at: Timestamp,
     id: &MaterialId,
-    record: &MaterialRecord,
-) -> Result<bool, ApplyError> {
-    let end_of_grace = record.left_key_at.map(|left_at| left_at.plus_millis(OVERWRITE_GRACE_MS));
-    if !record.is_overwritten() || record.spec.terms.expires_at != end_of_grace || meta(txn)?.keep_deleted_s.is_none() {
-        return Ok(false);
+    file: MaterialRecord,
+) -> Result<(), ApplyError> {
+    let event = match file.state {
+        FileState::Live => {
+            let detail = format!("{}, {} bytes, created {}", file.spec.name, file.size, file.created_at);
+            let fate = remove_expired(txn, at, id, file)?;
+            AuditEvent::new("expire_material", id).with(format!("{detail}, {fate}"))
+        }
+        FileState::Removed(_) => {
+            discard(txn, at, id)?;
+            AuditEvent::new("delete_material", id).with("for good, at the end of its time in the trash")
+        }
+        FileState::Hidden(_) => return Ok(hidden::move_over(txn, at, id)?),
+        FileState::Receiving | FileState::Gone { .. } => return Ok(()),
+    };
+    Ok(append_automatic(txn, at, event)?)
+}
+
+/// Returns the deletion that has it now, or "for good".
+fn remove_expired(
+    txn: &mut StateTransaction<'_>,
+    at: Timestamp,
+    id: &MaterialId,
+    mut file: MaterialRecord,
+) -> Result<String, ApplyError> {
+    let mut kind = DeletionKind::Expired;
+    if file.has_lost_its_key() {
+        // Its date only stood for the end of its hold, and must not return with it.
+        kind = DeletionKind::Overwritten;
+        let mut undated = file.clone();
+        undated.spec.terms.expires_at = None;
+        store_material(txn, at, id, Some(&file), undated)?;
+        file = require_material(txn, id)?;
     }
-    let mut lasting = record.clone();
-    lasting.spec.terms.expires_at = None;
-    store_material(txn, at, id, Some(record), lasting)?;
-    keep_overwritten(txn, at, "", id, &require_material(txn, id)?)
+    if let Some(deletion) = remove(txn, Deleter::automatic(at), kind, id, &file)? {
+        return Ok(deletion.to_string());
+    }
+    discard(txn, at, id)?;
+    Ok("for good".to_owned())
 }
 
 fn record_reads(txn: &mut StateTransaction<'_>, at: Timestamp, reads: &[(MaterialId, Timestamp)]) -> ApplyResult {
@@ -95,7 +143,7 @@ fn record_reads(txn: &mut StateTransaction<'_>, at: Timestamp, reads: &[(Materia
         let Some(before) = txn.get_record::<Materials>(material)? else { continue };
         // Clamp times in the future, which come from clock skew.
         let read_at = (*read_at).min(at);
-        if !before.is_deleted() && !before.covers(read_at) {
+        if !before.is_deleted() && !Lifetime::of(txn, &before)?.covers(read_at) {
             let after = MaterialRecord { used_at: before.used_at.max(Some(read_at)), ..before.clone() };
             store_material(txn, at, material, Some(&before), after)?;
         }
@@ -117,7 +165,7 @@ fn reject_upload(
     if before.is_complete() {
         return crate::apply_error::reject(Code::StaleGeneration, format!("{material} already has a verified replica"));
     }
-    let mut after = MaterialRecord { deleted_at: Some(at), ..before.clone() };
+    let mut after = before.ended(at);
     after.replicas.retain(|replica| replica.node != *node);
     if let (Some(to), Some(reason)) = (after.spec.notify.take(), reason) {
         let subject = NotificationSubject::File {

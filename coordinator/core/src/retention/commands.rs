@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(tag = "life", rename_all = "snake_case")]
 pub enum RetentionCommand {
-    /// Deletes the materials that are still expired and not used by an unfinished run.
+    /// Removes the materials that are still expired and not used by an unfinished run, or ends their time in the trash.
     #[serde(rename = "end")]
     Expire {
         /// Each material with its deadline at planning time. It is kept if the deadline has changed.
@@ -35,6 +35,10 @@ pub enum RetentionCommand {
         #[serde(default, deserialize_with = "material::deserialize_present", skip_serializing_if = "Option::is_none")]
         idle_s: Option<Option<u64>>,
     },
+    /// Drops a material's own expiry.
+    FollowPlace { material: MaterialId },
+    /// Indexes some files of places whose periods have changed.
+    IndexPeriods { records: usize },
     /// Deletes a complete upload that the node's check rejected, including its parts.
     #[serde(rename = "refuse")]
     RejectUpload {

@@ -1,7 +1,7 @@
 //! Tracks reads, so that a material in use does not expire.
 //!
 //! A material expires as idle only if it was not read for its idle timeout, regardless of leader and node failures. Let
-//! `R` be the last read and `D` the deadline in the state ([`MaterialRecord::idle_expiry`]).
+//! `R` be the last read and `D` the deadline in the state ([`Lifetime::idle_end`]).
 //!
 //! 1. A node keeps each read in memory and reports it in every heartbeat until a leader responds that the *committed*
 //!    state covers it ([`pending_reads`]). A leader change therefore loses no read. Once `R` is covered, `D` is at
@@ -17,7 +17,7 @@
 //!
 //! Nodes report the age of a read, so their clocks do not matter. The coordinators' clocks do, as for expiry by date.
 
-use super::commands::RetentionCommand;
+use super::{commands::RetentionCommand, lifetime::Lifetime};
 use crate::{
     command::Command,
     materials::records::{MaterialRecord, Materials},
@@ -54,8 +54,8 @@ pub(crate) fn extends_lifetime<V: StateReader + ?Sized>(
     material: &MaterialId,
     read_at: Timestamp,
 ) -> Result<bool, StateError> {
-    let record = view.get_record::<Materials>(material)?;
-    Ok(record.is_some_and(|record| !record.is_deleted() && !record.covers(read_at)))
+    let Some(record) = view.get_record::<Materials>(material)? else { return Ok(false) };
+    Ok(!record.is_deleted() && !Lifetime::of(view, &record)?.covers(read_at))
 }
 
 /// Returns a command, if needed, that records a read before replicas are removed. Their node may have unreported reads.
@@ -108,6 +108,7 @@ pub(crate) fn unfinished_runs<V: StateReader + ?Sized>(
 pub(crate) struct ExpiryCheck<'a> {
     pub(crate) material: &'a MaterialId,
     pub(crate) record: &'a MaterialRecord,
+    pub(crate) lifetime: Lifetime,
     pub(crate) deadline: Timestamp,
     /// The current time.
     pub(crate) at: Timestamp,
@@ -154,10 +155,10 @@ impl ExpiryCheck<'_> {
     }
 
     fn is_past_expiry_date(&self) -> bool {
-        [self.record.spec.terms.expires_at, self.record.trashed_until].into_iter().flatten().any(|date| date <= self.at)
+        [self.lifetime.expires_at, self.record.trashed_until()].into_iter().flatten().any(|date| date <= self.at)
     }
 
     fn is_idle_for(&self, ms: u64) -> bool {
-        self.record.idle_ms().is_some_and(|idle_ms| idle_ms <= ms)
+        self.lifetime.idle_ms().is_some_and(|idle_ms| idle_ms <= ms)
     }
 }

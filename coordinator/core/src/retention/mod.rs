@@ -1,4 +1,4 @@
-//! Expiry of materials by age and by idle time.
+//! Expiry of materials by age and by idle time. It leads into the trash, and also ends a file's time there.
 //!
 //! The planner proposes an expiry, and `apply` checks again that it is due. An extension, a read or a run that is
 //! committed in between therefore keeps the material.
@@ -6,7 +6,8 @@
 pub mod apply;
 pub mod commands;
 pub mod idle_expiry;
-pub mod place_rule;
+pub mod lifetime;
+pub mod place_periods;
 pub mod plan;
 pub mod records;
 pub mod reported_reads;

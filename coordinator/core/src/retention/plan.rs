@@ -3,6 +3,8 @@
 use super::{
     commands::RetentionCommand,
     idle_expiry::{ExpiryCheck, extends_lifetime, used_by_runs},
+    lifetime::Lifetime,
+    place_periods::{self, ExpiringWithPlace},
     records::MaterialsByExpiry,
 };
 use crate::{
@@ -11,13 +13,13 @@ use crate::{
     materials::records::Materials,
     plan_context::PlanContext,
     standby::records::is_standby,
-    state::reader::{StateError, TableReader as _},
+    state::reader::{StateError, StateReader, TableReader as _},
 };
 use microtome_proto::{MaterialId, Timestamp};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 pub(crate) fn plan(ctx: &PlanContext<'_>) -> Result<Vec<Command>, StateError> {
-    let mut commands = Vec::new();
+    let mut commands = Vec::from_iter(place_periods::plan(ctx.view)?);
     let reads = reads(ctx)?;
     if !reads.is_empty() {
         commands.push(Command::Retention(RetentionCommand::RecordReads { reads }));
@@ -73,6 +75,7 @@ fn expired(ctx: &PlanContext<'_>) -> Result<Vec<(MaterialId, Timestamp)>, StateE
         let check = ExpiryCheck {
             material: &material,
             record: &record,
+            lifetime: Lifetime::of(ctx.view, &record)?,
             deadline,
             at: ctx.at,
             leader_for_ms: ctx.observations.leader_for_ms(ctx.now_ms),
@@ -93,15 +96,19 @@ fn expired(ctx: &PlanContext<'_>) -> Result<Vec<(MaterialId, Timestamp)>, StateE
 /// Returns the due materials for this round. If there are too many they rotate, so that those in use cannot block the
 /// rest.
 fn due_this_round(ctx: &PlanContext<'_>) -> Result<Vec<(Timestamp, MaterialId)>, StateError> {
-    let is_due = |key: &Result<(Timestamp, MaterialId), StateError>| match key {
-        Ok((deadline, _)) => *deadline <= ctx.at,
-        Err(_) => true,
-    };
-    let due = ctx.view.scan_keys::<MaterialsByExpiry>(&[], None).take_while(is_due).collect::<Result<Vec<_>, _>>()?;
-    let (count, limit) = (due.len(), ctx.limits.expiry_checks_max);
+    let due = due_at(ctx.view, ctx.at)?;
+    let count = due.len();
+    let limit = ctx.limits.expiry_checks_max;
     if count <= limit {
-        return Ok(due);
+        return Ok(Vec::from_iter(due));
     }
     let first = ctx.observations.rounds() % count as u64 * limit as u64 % count as u64;
-    Ok(due.into_iter().cycle().skip(first as usize).take(limit).collect())
+    Ok(due.iter().cycle().skip(first as usize).take(limit).cloned().collect())
+}
+
+/// Returns the materials whose end has come, the earliest first.
+pub(crate) fn due_at(view: &dyn StateReader, at: Timestamp) -> Result<BTreeSet<(Timestamp, MaterialId)>, StateError> {
+    let is_due = |key: &Result<(Timestamp, MaterialId), StateError>| !key.as_ref().is_ok_and(|(end, _)| *end > at);
+    let own = view.scan_keys::<MaterialsByExpiry>(&[], None).take_while(is_due);
+    own.chain(view.scan_keys::<ExpiringWithPlace>(&[], None).take_while(is_due)).collect()
 }

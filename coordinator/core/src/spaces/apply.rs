@@ -11,14 +11,16 @@ use crate::{
     cluster::id_allocation::meta,
     command::Actor,
     deletions::{
-        apply::{Deleter, delete, leave_space},
+        apply::{delete, leave_space},
         commands::Way,
+        removing::Deleter,
     },
     holds::places::{end_with_place, require_free},
     intake::apply::forget_space,
     listing::scope_index::index_space,
     old_data::since,
     outcome::Outcome,
+    retention::place_periods,
     s3, schedules, shares,
     spaces::records::default_space,
     state::{reader::TableReader as _, transaction::StateTransaction},
@@ -84,7 +86,9 @@ fn configure(
         shares::apply::revoke_space(txn, name)?;
     }
     let skips_trash = existing.as_ref().is_some_and(|space| space.skips_trash);
-    let record = SpaceRecord { settings: after, created_at, skips_trash };
+    let place = CaseOrSpace::Space(name.clone());
+    let periods_set_at = place_periods::set_at(txn, at, &place, after.expires_in_s, after.idle_expires_in_s)?;
+    let record = SpaceRecord { settings: after, created_at, skips_trash, periods_set_at };
     txn.put::<Spaces>(name, &record)?;
     index_space(txn, name, existing.as_ref(), Some(&record))?;
     Ok(Outcome::Done)
@@ -110,8 +114,7 @@ pub(crate) fn require_removable(
             1 => format!("1 material is still in the space '{name}': delete it first"),
             count => format!("{count} materials are still in the space '{name}': delete them first"),
         };
-        let trash = format!("Files from 'materials trash' count too: see 'microtome find --trashed --space {name}'");
-        return reject(Code::Conflict, format!("{detail}. {trash}"));
+        return reject(Code::Conflict, detail);
     }
     Ok(record)
 }

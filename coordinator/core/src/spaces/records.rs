@@ -8,6 +8,7 @@ use crate::{
         tables::{is_default, table},
     },
 };
+use microtome_proto::space::PeriodsSetAt;
 use microtome_proto::{
     CaseId, MaterialId, Timestamp,
     material::{Owner, StorageOptions},
@@ -31,9 +32,11 @@ pub struct SpaceRecord {
     /// When it was first configured.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub created_at: Option<Timestamp>,
-    /// Whether its files are deleted for good despite `keep_deleted`.
+    /// Whether removing one of its files is final.
     #[serde(skip_serializing_if = "is_default")]
     pub skips_trash: bool,
+    #[serde(skip_serializing_if = "is_default")]
+    pub periods_set_at: PeriodsSetAt,
 }
 
 /// A place that can have rules for its files.

@@ -25,8 +25,9 @@ use std::collections::BTreeSet;
 /// Reading changes these at any site.
 const TIMES_OF_USE: [&str; 5] = ["used_at", "accessed_at", "last_login_at", "last_active_at", "unused_reported_at"];
 /// These are no work of a person, so a difference is no conflict.
-const BOOKKEEPING: [&str; 10] = [
+const BOOKKEEPING: [&str; 11] = [
     "findings",
+    "periods_set_at",
     LINEAGE_ENTRY,
     "left_key_at",
     "is_complete",
