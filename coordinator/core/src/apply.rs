@@ -15,7 +15,7 @@ use super::{
     archive, audit, batches, cluster,
     command::{Actor, Command, Proposal},
     concatenation, idempotency, last_backup, listing,
-    materials::{self, move_and_trash},
+    materials::{self, moving},
     nodes, notifications,
     outcome::Outcome,
     pipelines::{self, commands::PipelineCommand},
@@ -29,7 +29,7 @@ use super::{
 };
 use crate::{
     arrivals::{self, apply::Mover},
-    deletions::{self, apply::Deleter, commands::Way},
+    deletions::{self, commands::Way, removing::Deleter},
     holds, standby, worklist,
 };
 use microtome_proto::Timestamp;
@@ -50,6 +50,7 @@ pub fn apply(view: &dyn StateReader, proposal: &Proposal) -> Result<(Vec<StateCh
 fn execute(txn: &mut StateTransaction<'_>, proposal: &Proposal) -> ApplyResult {
     let outcome = dispatch(txn, proposal, &proposal.command)?;
     recovery::described_cases::track(txn, proposal.at)?;
+    retention::place_periods::track(txn)?;
     audit::apply::record(txn, proposal, &outcome)?;
     standby::guard::check(txn, &proposal.command)?;
     Ok(outcome)
@@ -60,7 +61,7 @@ fn dispatch(txn: &mut StateTransaction<'_>, proposal: &Proposal, command: &Comma
     let by = proposal.by.as_ref();
     match command {
         Command::FoundCluster { cluster, name } => cluster::apply::create_cluster(txn, cluster, name),
-        Command::RaiseProtocol { protocol } => cluster::apply::raise_protocol(txn, *protocol),
+        Command::RaiseProtocol { protocol } => cluster::apply::raise_protocol(txn, at, *protocol),
         Command::IndexScopes { records } => listing::scope_index::backfill(txn, *records),
         Command::RegisterNode(params) => nodes::apply::register(txn, at, params),
         Command::ScheduleNode { node, scheduling } => nodes::apply::schedule(txn, node, *scheduling),
@@ -86,10 +87,12 @@ fn dispatch(txn: &mut StateTransaction<'_>, proposal: &Proposal, command: &Comma
         }
         Command::Deletion(command) => deletions::apply::apply(txn, at, by, command),
         Command::MoveToCase { material, case } => {
-            move_and_trash::move_to_case(txn, at, material, case.as_ref(), Mover::Person(at))
+            moving::move_to_case(txn, at, material, case.as_ref(), Mover::Person(at))
         }
-        Command::TrashMaterial { material } => move_and_trash::trash(txn, at, material),
-        Command::RestoreMaterial { material } => move_and_trash::restore(txn, at, material),
+        Command::TrashMaterial { material } => {
+            deletions::apply::trash(txn, Deleter::new(at, by, &Way::Recent), material)
+        }
+        Command::RestoreMaterial { material } => deletions::undo::restore(txn, at, material),
         Command::RecordContents { contents, shows_tissue, dicom } => {
             materials::pending_inspections::record_contents(txn, contents, shows_tissue, dicom)
         }
@@ -218,7 +221,7 @@ fn dispatch_account(
         AccountCommand::SetMember { team, user, role } => teams::set_member(txn, team, user, *role),
         AccountCommand::RemoveMember { team, user } => teams::remove_member(txn, team, user),
         AccountCommand::CreateCase(params) => cases::create(txn, at, params),
-        AccountCommand::UpdateCase(changes) => cases::update(txn, changes),
+        AccountCommand::UpdateCase(changes) => cases::update(txn, at, changes),
         AccountCommand::DeleteCase { case } => {
             deletions::cases::delete(txn, Deleter::new(at, by, &Way::Apart), case).map(|_| Outcome::Done)
         }

@@ -193,7 +193,7 @@ pub enum Command {
         space: String,
         step: SourceCommand,
     },
-    /// Moves a material to the trash.
+    /// Like [`Self::DeleteMaterial`], but only for a complete file.
     TrashMaterial {
         material: MaterialId,
     },

@@ -2,8 +2,11 @@
 //!
 //! A new step or field within one of these commands needs an arm of its own, above the others.
 
-use crate::command::Command;
-use microtome_proto::protocol::OLDEST_SUPPORTED;
+use crate::{
+    command::Command, deletions::commands::DeletionCommand, pipelines::commands::PipelineCommand,
+    retention::commands::RetentionCommand,
+};
+use microtome_proto::protocol::{OLDEST_SUPPORTED, ONE_TRASH};
 
 impl Command {
     /// Returns the protocol version that all coordinators must support before this command is proposed. Otherwise their
@@ -12,6 +15,10 @@ impl Command {
         match self {
             Self::Once { command, .. } => command.protocol(),
             Self::Together { commands } => commands.iter().map(Self::protocol).fold(OLDEST_SUPPORTED, u32::max),
+            Self::Pipeline(PipelineCommand::Schedule { definition, .. }) if definition.batch.whole_names => ONE_TRASH,
+            Self::Retention(RetentionCommand::FollowPlace { .. } | RetentionCommand::IndexPeriods { .. }) => ONE_TRASH,
+            Self::Deletion(DeletionCommand::DropStandIns { .. } | DeletionCommand::EndCutUpload { .. }) => ONE_TRASH,
+            Self::CreateMaterial(upload) if upload.is_single_request => ONE_TRASH,
             Self::FoundCluster { .. }
             | Self::RaiseProtocol { .. }
             | Self::IndexScopes { .. }

@@ -43,8 +43,8 @@ pub struct PlannerLimits {
     pub failure_pause_ms: u64,
     /// How long all holders must be up before surplus replicas are deleted. Prevents churn from a flapping node.
     pub trim_after_ms: u64,
-    /// How long deleted files are to be kept, if at all.
-    pub keep_deleted_s: Option<u64>,
+    /// How long the trash is to keep files.
+    pub keep_deleted_s: u64,
 }
 
 impl Default for PlannerLimits {
@@ -63,7 +63,7 @@ impl Default for PlannerLimits {
             expiry_checks_max: 1_000,
             failure_pause_ms: 60_000,
             trim_after_ms: 5_000,
-            keep_deleted_s: None,
+            keep_deleted_s: microtome_proto::limits::TRASH_KEPT_S,
         }
     }
 }

@@ -8,10 +8,12 @@ use crate::{
     apply_error::{ApplyError, ApplyResult, reject},
     attributes::{describing, records::ColumnPlace},
     cluster::id_allocation::{meta, next_counter},
+    deletions,
     idempotency::{RequestRecord, Requests, key_reused, previous_request},
     intake::records::IntakeRules,
     old_data::since,
     outcome::Outcome,
+    some_of::some_of,
     state::{
         key_encoding,
         reader::{StateError, TableReader as _},
@@ -80,6 +82,16 @@ pub(crate) fn delete(txn: &mut StateTransaction<'_>, team: &TeamId) -> ApplyResu
     let record = require_team(txn, team)?;
     if txn.scan_keys::<CasesOfTeam>(&key_encoding::numbered(team.as_str()), None).next().transpose()?.is_some() {
         return reject(Code::Conflict, format!("'{}' ({team}) has cases: delete them first", record.name));
+    }
+    let in_trash = deletions::cases::kept_of_team(txn, team)?;
+    if !in_trash.is_empty() && since::has_one_trash(txn)? {
+        let detail = format!(
+            "'{}' ({team}) has cases in the trash, which could not return without it: {}. Wait until their time there \
+             has ended, or make it final with 'microtome materials purge'",
+            record.name,
+            some_of(&in_trash)
+        );
+        return reject(Code::Conflict, detail);
     }
     for user in record.members.keys() {
         txn.remove::<TeamsOfUser>(&(user.clone(), team.clone()));

@@ -6,7 +6,7 @@ use crate::{
     attributes::entries::check_size,
     cluster::id_allocation::meta,
     materials::{
-        move_and_trash::move_to_case,
+        moving::move_to_case,
         records::MaterialRecord,
         write_record::{release_key, require_complete, require_material, store_material},
     },

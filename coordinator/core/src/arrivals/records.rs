@@ -2,6 +2,7 @@
 
 use crate::{
     materials::{records::MaterialRecord, spec::MaterialSpec},
+    spaces::records::MaterialsByHash,
     spaces::records::owner_text,
     state::{index_updates::IndexEntries, key_encoding, reader::StateError, tables::table},
 };
@@ -77,7 +78,7 @@ impl MaterialRecord {
 
     /// Whether this is an upload that the cluster still has, in its latest form.
     pub fn is_current_upload(&self) -> bool {
-        self.is_complete_upload() && self.trashed_until.is_none() && self.spec.lineage.completed_by.is_none()
+        self.is_complete_upload() && !self.is_trashed() && self.spec.lineage.completed_by.is_none()
     }
 }
 
@@ -127,6 +128,27 @@ table!(
     },
     index_of: Materials,
 );
+
+/// A second site finds its copies in the trash, and so need not have them sent again.
+pub(crate) fn add_removed_copy_to_index(
+    index: &mut IndexEntries,
+    id: &MaterialId,
+    record: &MaterialRecord,
+) -> Result<(), StateError> {
+    let MaterialSpec { lineage, terms, .. } = &record.spec;
+    if record.removal().is_none() || lineage.completed_by.is_some() {
+        return Ok(());
+    }
+    if let Some(identity) = &lineage.identity {
+        index.add::<InheritedIdentities>(&(identity.to_string(), id.clone()), &())?;
+    }
+    if let Some(hash) = &record.blake3
+        && (record.is_set_aside() || terms.metadata.contains_key(REPLICATED_FROM))
+    {
+        index.add::<MaterialsByHash>(&(terms.space.clone().unwrap_or_default(), hash.clone(), id.clone()), &())?;
+    }
+    Ok(())
+}
 
 pub(crate) fn add_to_index(
     index: &mut IndexEntries,

@@ -184,6 +184,10 @@ fn renew_terms(at: Timestamp, file: &mut MaterialRecord, repeat: &MaterialRecord
     file.used_at = Some(at);
     terms.expires_at = asked.terms.expires_at;
     terms.idle_s = asked.terms.idle_s;
+    file.in_place_since = repeat.in_place_since.map(|_| at);
+    file.own_period_since = repeat.own_period_since;
+    file.spec.lineage.ignores_period = false;
+    file.spec.lineage.ignores_idle_period = false;
     terms.metadata.extend(asked.terms.metadata.clone());
     // A derived key overwrites nothing, so its metadata is only added.
     let states_all = asked.lineage.path.is_none();

@@ -11,12 +11,14 @@ use crate::{
     apply_error::ApplyError,
     attributes::entries::keep_attached,
     audit::{events::AuditEvent, log::append_automatic},
+    deletions::removing::{Deleter, remove},
     holds,
     materials::{
         lineage::Lineage,
         records::MaterialRecord,
         write_record::{release_key, require_material, store_material},
     },
+    old_data::since,
     shares::file_tree::Found,
     spaces::{
         admit_and_publish::{OVERWRITE_GRACE_MS, retire_overwritten},
@@ -24,11 +26,13 @@ use crate::{
     },
     state::{reader::TableReader as _, transaction::StateTransaction},
 };
-use microtome_proto::{MaterialId, Timestamp, internal::ReplicaContents, site::REPLICATED_FROM};
+use microtome_proto::{
+    MaterialId, Timestamp, deletion::DeletionKind, internal::ReplicaContents, site::REPLICATED_FROM,
+};
 use serde::{Deserialize, Serialize};
 use std::mem;
 
-/// Time for a completed slide to get its replicas.
+/// Time for a completed slide to get its replicas. Its predecessor stays this long even where files skip the trash.
 const PREDECESSOR_KEPT_MS: u64 = 3_600_000;
 
 /// How an upload relates to the earlier one.
@@ -115,6 +119,10 @@ fn take_place(
     upload.spec.population = upload.spec.population.max(earlier.spec.population);
     upload.spec.terms.expires_at = earlier.spec.terms.expires_at;
     upload.spec.terms.idle_s = earlier.spec.terms.idle_s;
+    upload.own_period_since = earlier.own_period_since;
+    upload.spec.lineage.ignores_period = earlier.spec.lineage.ignores_period;
+    upload.spec.lineage.ignores_idle_period = earlier.spec.lineage.ignores_idle_period;
+    upload.in_place_since = earlier.in_place_since.and(upload.in_place_since);
     if upload.spec.lineage.identity.is_some() && stated_metadata.contains_key(REPLICATED_FROM) {
         // A copy from another site names its new original.
         upload.spec.terms.metadata.clone_from(&stated_metadata);
@@ -138,13 +146,18 @@ fn take_place(
     }
 
     predecessor.request = None;
-    if predecessor.hold_reason(at).is_some() {
+    let is_held = predecessor.hold_reason(at).is_some();
+    if is_held {
         keep_listed(txn, earlier_id, &mut predecessor)?;
-    } else {
-        predecessor.trashed_until = Some(at.plus_millis(PREDECESSOR_KEPT_MS));
+    } else if !since::has_one_trash(txn)? {
+        predecessor.set_trashed_until(Some(at.plus_millis(PREDECESSOR_KEPT_MS)));
         predecessor.left_key_at = predecessor.left_key_at.or(Some(at));
     }
     store_material(txn, at, earlier_id, Some(earlier), predecessor)?;
+    if !is_held && since::has_one_trash(txn)? {
+        let deleter = Deleter { at_least_ms: PREDECESSOR_KEPT_MS, ..Deleter::automatic(at) };
+        remove(txn, deleter, DeletionKind::Overwritten, earlier_id, &require_material(txn, earlier_id)?)?;
+    }
     Ok(append_automatic(txn, at, AuditEvent::new("complete_material", earlier_id).with(format!("now {id}")))?)
 }
 

@@ -22,6 +22,7 @@ use crate::{
 use microtome_proto::{
     LastingId, MaterialId,
     arrival::{ArrivedFile, ArrivedFiles},
+    deletion::DeletionKind,
     limits::PAGE_ITEMS_MAX,
     material::{Material, MaterialState, Owner, StorageOptions},
     space::FilesQuery,
@@ -100,7 +101,7 @@ impl ClusterSnapshot<'_> {
         Ok(lost)
     }
 
-    /// Returns the copies with an identity, and the trashed files of a space with a hash, as far as the caller may read them.
+    /// Returns the copies with an identity, and the trashed files of a space with a hash, as far as the caller may see them.
     pub fn copies(
         &self,
         caller: &Subject,
@@ -121,7 +122,7 @@ impl ClusterSnapshot<'_> {
             for key in self.view.scan_keys::<MaterialsByHash>(&prefix, None).take(PAGE_ITEMS_MAX as usize) {
                 let id = key?.2;
                 if !ids.contains(&id)
-                    && self.view.get_record::<Materials>(&id)?.is_some_and(|record| record.trashed_until.is_some())
+                    && self.view.get_record::<Materials>(&id)?.is_some_and(|record| record.is_trashed())
                 {
                     ids.push(id);
                 }
@@ -129,10 +130,15 @@ impl ClusterSnapshot<'_> {
         }
         let mut found = Vec::new();
         for id in ids {
-            if let Some(record) = self.view.get_record::<Materials>(&id)?
-                && caller.may(self.view, Action::Read, Resource::Material(&id, &record))?
-            {
-                found.extend(self.material(&id)?);
+            let Some(record) = self.view.get_record::<Materials>(&id)? else { continue };
+            let action = match record.removal() {
+                None => Action::Read,
+                // It returns only with its case.
+                Some(removal) if removal.kind == DeletionKind::Case => continue,
+                Some(_) => Action::Delete,
+            };
+            if caller.may(self.view, action, Resource::Material(&id, &record))? {
+                found.push(self.present_record(&Subject::anonymous(), &id, record)?);
             }
         }
         Ok(found)
@@ -164,7 +170,7 @@ pub fn successor(view: &dyn StateReader, former: &MaterialId) -> Result<Option<F
     let Some(id) = view.get_record::<FormerIds>(former)? else { return Ok(None) };
     if let Some(own) = view.get_record::<Materials>(former)?
         && own.is_complete_upload()
-        && own.trashed_until.is_none()
+        && !own.is_trashed()
     {
         return Ok(None);
     }

@@ -5,7 +5,7 @@ use super::{
     records::{Meta, MetaRecord},
 };
 use crate::{apply_error::ApplyResult, old_data::raising, outcome::Outcome, state::transaction::StateTransaction};
-use microtome_proto::{ClusterId, cluster::Bandwidth};
+use microtome_proto::{ClusterId, Timestamp, cluster::Bandwidth};
 
 pub(crate) fn create_cluster(txn: &mut StateTransaction<'_>, cluster: &ClusterId, name: &str) -> ApplyResult {
     let mut meta = meta(txn)?;
@@ -17,14 +17,14 @@ pub(crate) fn create_cluster(txn: &mut StateTransaction<'_>, cluster: &ClusterId
     Ok(Outcome::Done)
 }
 
-pub(crate) fn raise_protocol(txn: &mut StateTransaction<'_>, protocol: u32) -> ApplyResult {
+pub(crate) fn raise_protocol(txn: &mut StateTransaction<'_>, at: Timestamp, protocol: u32) -> ApplyResult {
     let mut meta = meta(txn)?;
     let before = meta.protocol();
     if protocol > before {
         meta.raised_to = protocol;
         // First, because the migrations write by the new rules.
         txn.put::<Meta>(&(), &meta)?;
-        raising::migrate(txn, before, protocol)?;
+        raising::migrate(txn, at, before, protocol)?;
     }
     Ok(Outcome::Done)
 }

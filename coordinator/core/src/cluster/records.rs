@@ -1,7 +1,7 @@
 //! The single record with the cluster's identity and counters.
 
 use crate::{
-    deletions::records::GaveWay,
+    deletions::giving_way::GaveWay,
     last_backup::BackupCheckRecord,
     listing::records::ScopesBuilt,
     old_data::since,
@@ -87,11 +87,17 @@ pub struct MetaRecord {
     pub users_removing: u64,
     #[serde(skip_serializing_if = "is_default")]
     pub bandwidth: Bandwidth,
-    /// How long the trash keeps deleted files. `None` if they are deleted for good.
+    /// How long the trash keeps files, once a leader has recorded its setting.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub keep_deleted_s: Option<u64>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub gave_way: Option<GaveWay>,
+    /// Like `gave_way`, but only for files that people had deleted.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub deleted_gave_way: Option<GaveWay>,
+    /// When [stand-ins](crate::deletions::stand_ins) last made room for other work.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub stand_ins_dropped_at: Option<Timestamp>,
 }
 
 /// The review of the last restore.

@@ -1,9 +1,10 @@
 //! Keeps a deleted case with its notes, and brings it back. Its files follow it one by one.
 
 use super::{
-    apply::{Deleter, join, purge},
+    apply::purge,
     commands::Way,
-    records::{Deletions, KeptCase, KeptCases, KeptCasesByEnd, KeptInPlace, remove_if_empty},
+    records::{DeletionRecord, Deletions, KeptCase, KeptCases, KeptCasesByEnd, KeptInPlace, remove_if_empty},
+    removing::{Deleter, join, period_of_cluster_s},
 };
 use crate::{
     accounts::{
@@ -15,8 +16,8 @@ use crate::{
     apply_error::ApplyError,
     audit::log::automatic,
     intake::{announcements, records::Announcements},
+    old_data::{since, two_trashes},
     recovery::described_cases::CasesToDescribe,
-    shares,
     spaces::records::CaseOrSpace,
     standby::set_aside::show_files_again,
     state::{
@@ -25,9 +26,8 @@ use crate::{
     },
     worklist::records::{Notes, Notices, Topic},
 };
-use microtome_proto::{
-    CaseId, DeletionId, MaterialId, deletion::DeletionKind, portable_case::distinct_name, share::ShareTarget,
-};
+use microtome_proto::{CaseId, DeletionId, MaterialId, TeamId, deletion::DeletionKind, portable_case::distinct_name};
+use std::collections::BTreeSet;
 
 /// Returns the deletion that can undo this.
 pub(crate) fn delete(
@@ -50,14 +50,26 @@ pub(crate) fn kept_files(view: &dyn StateReader, id: &CaseId) -> Result<Vec<Mate
     view.scan_keys::<KeptInPlace>(&CaseOrSpace::Case(id.clone()).encode(), None).map(|key| Ok(key?.1)).collect()
 }
 
+/// Returns the deletions that have a case of this team, each with the case's number.
+pub(crate) fn kept_of_team(view: &dyn StateReader, team: &TeamId) -> Result<BTreeSet<String>, StateError> {
+    let mut found = BTreeSet::new();
+    for entry in view.scan_records::<KeptCases>(&[], None) {
+        let (_, kept) = entry?;
+        if kept.case.team == *team {
+            found.insert(format!("{} ({})", kept.deletion, kept.case.name));
+        }
+    }
+    Ok(found)
+}
+
 fn keep(txn: &mut StateTransaction<'_>, deleter: Deleter<'_>, id: &CaseId) -> Result<Option<DeletionId>, ApplyError> {
     let case = CaseRecord { request: None, ..require_case(txn, id)? };
-    let Some((deletion, mut record)) = join(txn, Deleter { way: &Way::Apart, ..deleter }, DeletionKind::Case, None)?
-    else {
-        return Ok(None);
-    };
-    record.case = Some(id.clone());
-    txn.put::<Deletions>(&deletion, &record)?;
+    let Some(period_s) = period_of_cluster_s(txn.meta()?) else { return Ok(None) };
+    let until = deleter.at.plus_millis(period_s.saturating_mul(1_000));
+    let deletion = join(txn, Deleter { way: &Way::Apart, ..deleter }, DeletionKind::Case, None, until)?;
+    if let Some(record) = txn.get_record::<Deletions>(&deletion)? {
+        txn.put::<Deletions>(&deletion, &DeletionRecord { case: Some(id.clone()), ..record })?;
+    }
     let mut notes = Vec::new();
     for entry in txn.scan_records::<Notes>(&Topic::Case(id.clone()).prefix(), None) {
         let ((_, number), note) = entry?;
@@ -68,8 +80,8 @@ fn keep(txn: &mut StateTransaction<'_>, deleter: Deleter<'_>, id: &CaseId) -> Re
         notes.push((number, note, waits));
     }
     let announcement = txn.get_record::<Announcements>(id)?;
-    txn.put::<KeptCases>(id, &KeptCase { deletion: deletion.clone(), until: record.until, case, notes, announcement })?;
-    txn.put::<KeptCasesByEnd>(&(record.until, id.clone()), &())?;
+    txn.put::<KeptCases>(id, &KeptCase { deletion: deletion.clone(), until, case, notes, announcement })?;
+    txn.put::<KeptCasesByEnd>(&(until, id.clone()), &())?;
     Ok(Some(deletion))
 }
 
@@ -117,6 +129,8 @@ pub(crate) fn bring_back(
     {
         remarks.push(format!("the slides of {} are no longer announced, because another case awaits one", case.name));
     }
-    shares::apply::remove_where(txn, |share| share.target == ShareTarget::Case(id.clone()))?;
+    if !since::has_one_trash(txn)? {
+        two_trashes::end_links_of_case(txn, id)?;
+    }
     Ok(true)
 }

@@ -1,6 +1,6 @@
 //! Commands for the trash.
 
-use microtome_proto::{CaseId, DeletionId, MaterialId};
+use microtome_proto::{CaseId, DeletionId, Generation, MaterialId, NodeId};
 use serde::{Deserialize, Serialize};
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -40,6 +40,15 @@ pub enum DeletionCommand {
     /// Like [`Self::Purge`], for lack of room.
     GiveWay {
         materials: Vec<MaterialId>,
+    },
+    /// Deletes [stand-ins](super::stand_ins), so that the trash need not give way.
+    DropStandIns {
+        replicas: Vec<(MaterialId, NodeId, Generation)>,
+    },
+    /// Deletes an upload that cannot be resumed, unless it is complete or has moved.
+    EndCutUpload {
+        material: MaterialId,
+        generation: Generation,
     },
     /// Takes some kept files out of a space that is about to be removed.
     LeaveSpace {

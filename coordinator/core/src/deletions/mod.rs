@@ -1,6 +1,6 @@
-//! The one way to delete. With `keep_deleted`, it leads through the trash.
+//! The trash, through which every removal of a file leads unless it is asked to be final.
 //!
-//! A kept file stays in its table with its replicas, annotations and notes. It
+//! A file in the trash stays in its table with its replicas, annotations, notes and links. It
 //! [counts as deleted](crate::materials::records::MaterialRecord::is_deleted) for everything but the upkeep of its copies,
 //! so code that has never heard of this module treats it as gone.
 
@@ -8,8 +8,11 @@ pub mod apply;
 pub(crate) mod cases;
 pub mod commands;
 pub(crate) mod evidence;
+pub mod giving_way;
 pub(crate) mod plan;
 pub mod records;
+pub mod removing;
 pub mod room;
+pub(crate) mod stand_ins;
 pub(crate) mod undo;
 pub mod views;

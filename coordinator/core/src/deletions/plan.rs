@@ -11,8 +11,9 @@ use crate::{
 pub(crate) fn plan(ctx: &PlanContext<'_>) -> Result<Vec<Command>, StateError> {
     let meta = ctx.view.get_record::<Meta>(&())?.unwrap_or_default();
     let mut commands = Vec::new();
-    if meta.keep_deleted_s != ctx.limits.keep_deleted_s {
-        commands.push(Command::Deletion(DeletionCommand::SetPeriod { keep_s: ctx.limits.keep_deleted_s }));
+    let keep_s = Some(ctx.limits.keep_deleted_s);
+    if meta.keep_deleted_s != keep_s {
+        commands.push(Command::Deletion(DeletionCommand::SetPeriod { keep_s }));
     }
     if meta.suspends_expiry(ctx.at) {
         return Ok(commands);

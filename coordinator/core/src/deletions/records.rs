@@ -1,42 +1,53 @@
 //! What the trash keeps of deleted files and cases, and its indexes.
 
+use super::giving_way;
 use crate::{
     access::Place,
     accounts::records::CaseRecord,
-    materials::records::MaterialRecord,
+    materials::{records::MaterialRecord, state::FileState},
     nodes::records::TotalsRecord,
     spaces::{admit_and_publish::OVERWRITE_GRACE_MS, quotas::add, records::CaseOrSpace},
     state::{
         index_updates::IndexEntries,
         key_encoding,
         reader::{StateError, TableReader as _},
-        tables::table,
+        tables::{is_default, table},
         transaction::StateTransaction,
     },
     worklist::records::NoteRecord,
 };
 use microtome_proto::{
-    CaseId, DeletionId, MaterialId, NodeId, Timestamp, announcement::Announcement, deletion::DeletionKind,
+    CaseId, DeletionId, MaterialId, Timestamp, announcement::Announcement, deletion::DeletionKind, material::Owner,
     redaction::Redaction, space::Visibility,
 };
 use serde::{Deserialize, Serialize};
 use std::ops::Not;
 
-/// How a deleted file is kept. Its `trashed_until` says for how long.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Kept {
+/// Why a file is in the trash, and until when.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Removal {
     pub deletion: DeletionId,
-    pub at: Timestamp,
     pub kind: DeletionKind,
+    pub at: Timestamp,
+    /// A hold keeps it longer.
+    pub until: Timestamp,
     /// Whether it is a result that has followed an input, and returns with it.
-    #[serde(default, skip_serializing_if = "Not::not")]
     pub follows_input: bool,
-    /// Whether `materials trash` had put it into the trash before its case or input was deleted.
-    #[serde(default, skip_serializing_if = "Not::not")]
-    pub was_trashed: bool,
     /// Who could read its space, and what was hidden from them.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub openness: Option<(Visibility, Redaction)>,
+    /// Set if it had to leave its place. Other files still name theirs in their terms.
+    pub former_place: Option<FormerPlace>,
+    /// Only in old data: it was [hidden](crate::old_data::hidden) before its case or input was deleted.
+    pub was_hidden: bool,
+}
+
+/// Where a file returns to when it is taken out of the trash.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FormerPlace {
+    pub(crate) case: Option<CaseId>,
+    pub(crate) space: Option<String>,
+    pub(crate) key: Option<String>,
+    pub(crate) owner: Option<Owner>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -52,9 +63,12 @@ pub struct DeletionRecord {
     pub is_apart: bool,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub case: Option<CaseId>,
-    /// Where files were overwritten.
+    /// Where files were overwritten, or have expired.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub space: Option<String>,
+    /// Number of its files and results that were deleted for good for lack of room.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub gave_way: u64,
 }
 
 /// A deleted case, with what its deletion removes.
@@ -68,31 +82,29 @@ pub struct KeptCase {
     pub announcement: Option<Announcement>,
 }
 
-/// The last time that files left the trash for lack of room.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct GaveWay {
-    pub at: Timestamp,
-    /// When the newest of them had been deleted.
-    pub deleted_at: Timestamp,
-    pub bytes: u64,
+impl Removal {
+    pub(crate) const fn new(deletion: DeletionId, kind: DeletionKind, at: Timestamp, until: Timestamp) -> Self {
+        Self { deletion, kind, at, until, follows_input: false, openness: None, former_place: None, was_hidden: false }
+    }
 }
 
 impl MaterialRecord {
-    /// Returns how it is kept, if it is deleted and can be brought back.
-    pub fn kept(&self) -> Option<&Kept> {
-        self.kept.as_deref().filter(|_| !self.is_deleted_for_good())
-    }
-
-    /// Returns what readers get in the minute after it was overwritten, in which they may still be on their way to it.
+    /// Returns it as those see it who read it by its id. Two kinds of files in the trash are still live for them.
     #[must_use]
-    pub fn for_late_readers(mut self, at: Timestamp) -> Self {
-        let Some(kept) = self.kept() else { return self };
-        let ends_at = kept.at.plus_millis(OVERWRITE_GRACE_MS);
-        if kept.kind == DeletionKind::Overwritten && at < ends_at {
-            self.kept = None;
-            self.trashed_until = None;
-            self.spec.terms.expires_at = Some(ends_at);
-        }
+    pub fn for_readers(mut self, at: Timestamp) -> Self {
+        let Some(removal) = self.removal() else { return self };
+        let end_of_grace = removal.at.plus_millis(OVERWRITE_GRACE_MS);
+        let ends_at = match removal.kind {
+            // Readers may still be on their way to it.
+            DeletionKind::Overwritten if at < end_of_grace => end_of_grace,
+            // A standby takes no undo, so a download is the only way to get it. Only administrators read it.
+            DeletionKind::FirstSite => removal.until,
+            DeletionKind::Files | DeletionKind::Overwritten | DeletionKind::Case | DeletionKind::Expired => {
+                return self;
+            }
+        };
+        self.state = FileState::Live;
+        self.spec.terms.expires_at = Some(ends_at);
         self
     }
 }
@@ -159,45 +171,18 @@ table!(
     },
     index_of: Materials,
 );
-table!(
-    /// Index: the sizes of the kept replicas that may give way on a node, the earliest deleted first.
-    KeptOnNode, 0xa6, (NodeId, Timestamp, MaterialId) => u64,
-    |key| [key_encoding::node(&key.0), key_encoding::time(key.1), key_encoding::material(&key.2)].concat(),
-    |bytes| {
-        let (node, rest) = key_encoding::take_node(bytes)?;
-        let (at, rest) = key_encoding::take_time(rest)?;
-        Some((node, at, key_encoding::exact(key_encoding::take_material(rest))?))
-    },
-    index_of: Materials,
-);
-table!(
-    /// Totals of [`KeptOnNode`].
-    KeptBytes, 0xa7, NodeId => TotalsRecord,
-    |id| key_encoding::node(id), |bytes| key_encoding::exact(key_encoding::take_node(bytes)),
-    index_of: Materials,
-);
-
-/// The nodes on which a kept file takes room that it would give up.
-fn yielding_on<'r>(record: &'r MaterialRecord, kept: &Kept) -> impl Iterator<Item = &'r NodeId> + use<'r> {
-    let may_give_way = record.hold_reason(kept.at).is_none();
-    record.verified().filter(move |_| may_give_way).map(|replica| &replica.node)
-}
-
 pub(crate) fn add_to_index(
     index: &mut IndexEntries,
     id: &MaterialId,
     record: &MaterialRecord,
 ) -> Result<(), StateError> {
-    let Some(kept) = record.kept() else { return Ok(()) };
+    let Some(removal) = record.removal() else { return Ok(()) };
     index.add::<KeptIds>(id, &())?;
-    if !kept.follows_input {
-        index.add::<KeptFiles>(&(kept.deletion.clone(), record.sequence), id)?;
+    if !removal.follows_input {
+        index.add::<KeptFiles>(&(removal.deletion.clone(), record.sequence), id)?;
     }
     if let Some(place) = CaseOrSpace::of(&record.spec.terms) {
         index.add::<KeptInPlace>(&(place, id.clone()), &())?;
-    }
-    for node in yielding_on(record, kept) {
-        index.add::<KeptOnNode>(&(node.clone(), kept.at, id.clone()), &record.size)?;
     }
     Ok(())
 }
@@ -210,21 +195,19 @@ pub(crate) fn update_totals(
 ) -> Result<(), StateError> {
     for (record, is_new) in [(before, false), (after, true)] {
         let Some(record) = record else { continue };
-        let Some(kept) = record.kept() else { continue };
-        if !kept.follows_input {
-            add::<KeptTotals>(txn, &(kept.deletion.clone(), Place::of(record)), record.size, is_new)?;
+        let Some(removal) = record.removal() else { continue };
+        if !removal.follows_input {
+            add::<KeptTotals>(txn, &(removal.deletion.clone(), Place::of(record)), record.size, is_new)?;
         }
-        for node in yielding_on(record, kept) {
-            add::<KeptBytes>(txn, node, record.size, is_new)?;
-        }
+        giving_way::add_to_totals(txn, record, is_new)?;
     }
-    match before.and_then(MaterialRecord::kept) {
-        Some(kept) => remove_if_empty(txn, &kept.deletion),
+    match before.and_then(MaterialRecord::removal) {
+        Some(removal) => remove_if_empty(txn, &removal.deletion),
         None => Ok(()),
     }
 }
 
-pub(super) fn remove_if_empty(txn: &mut StateTransaction<'_>, id: &DeletionId) -> Result<(), StateError> {
+pub(crate) fn remove_if_empty(txn: &mut StateTransaction<'_>, id: &DeletionId) -> Result<(), StateError> {
     let has_files = txn.scan_keys::<KeptTotals>(&key_encoding::numbered(id.as_str()), None).next().is_some();
     if !has_files && txn.get_record::<Deletions>(id)?.is_some_and(|deletion| deletion.case.is_none()) {
         txn.remove::<Deletions>(id);

@@ -1,12 +1,12 @@
-//! Brings deleted files back: never over a newer file, to more readers, or with their links.
+//! Brings deleted files back: never over a newer file, or to more readers.
 
 use super::{
     cases,
-    records::{Kept, KeptCases},
+    records::{KeptCases, Removal},
 };
 use crate::{
     accounts::cases::check_case_exists,
-    apply_error::{ApplyError, reject},
+    apply_error::{ApplyError, ApplyResult, reject},
     arrivals::settle::keep_listed,
     audit::{
         events::AuditEvent,
@@ -15,16 +15,21 @@ use crate::{
     command::Actor,
     materials::{
         records::{MaterialRecord, Materials},
-        write_record::store_material_alone,
+        state::FileState,
+        write_record::{require_complete, store_material_alone},
     },
+    old_data::{hidden, since, two_trashes},
+    outcome::Outcome,
     results::{self, dependents::Dependents},
-    shares, sources,
+    sources,
     spaces::{quotas::check_quota, records::space_or_default},
-    standby::set_aside::show_work_again,
+    standby::set_aside::{return_to_place, show_work_again},
     state::{reader::TableReader as _, transaction::StateTransaction},
 };
 use microtome_proto::{
-    CaseId, Code, MaterialId, Timestamp, deletion::DeletionStep, share::ShareTarget, space::Visibility,
+    CaseId, Code, MaterialId, Timestamp,
+    deletion::{DeletionKind, DeletionStep},
+    space::Visibility,
 };
 use std::collections::BTreeSet;
 
@@ -44,7 +49,7 @@ pub(super) fn undo(
     }
     let mut returned = BTreeSet::new();
     for id in materials {
-        let Some(file) = txn.get_record::<Materials>(id)?.filter(|file| file.kept().is_some()) else { continue };
+        let Some(file) = txn.get_record::<Materials>(id)?.filter(|file| file.removal().is_some()) else { continue };
         match check(txn, id, &file) {
             Err(ApplyError::Rejected(_, reason)) => {
                 step.refused.push(format!("{} ({id}): {reason}", file.spec.name));
@@ -56,8 +61,19 @@ pub(super) fn undo(
         append(txn, at, by.clone(), AuditEvent::new("restore_material", id))?;
         step.done += 1;
     }
-    end_links(txn, &returned)?;
+    two_trashes::end_links(txn, &returned)?;
     Ok(step)
+}
+
+/// Brings back one file. That succeeds if it is back already.
+pub(crate) fn restore(txn: &mut StateTransaction<'_>, at: Timestamp, id: &MaterialId) -> ApplyResult {
+    hidden::move_over(txn, at, id)?;
+    match txn.get_record::<Materials>(id)? {
+        Some(file) if file.removal().is_some() => undo_one(txn, at, id, &file)?,
+        _ if !since::has_one_trash(txn)? => two_trashes::unhide(txn, at, id)?,
+        _ => drop(require_complete(txn, id)?),
+    }
+    Ok(Outcome::Done)
 }
 
 pub(crate) fn undo_one(
@@ -69,7 +85,7 @@ pub(crate) fn undo_one(
     check(txn, id, file)?;
     let mut returned = BTreeSet::new();
     bring_back(txn, at, id, file, &mut returned)?;
-    end_links(txn, &returned)
+    Ok(two_trashes::end_links(txn, &returned)?)
 }
 
 /// Rejects a file that cannot return now.
@@ -82,7 +98,7 @@ fn check(txn: &StateTransaction<'_>, id: &MaterialId, file: &MaterialRecord) -> 
         return reject(Code::Conflict, detail);
     }
     if let Some(space) = &terms.space
-        && let Some((visibility, hide)) = file.kept().and_then(|kept| kept.openness)
+        && let Some((visibility, hide)) = file.removal().and_then(|removal| removal.openness)
     {
         let now = space_or_default(txn, space)?.settings;
         if reach(now.visibility) > reach(visibility) || now.hide < hide {
@@ -122,13 +138,13 @@ fn bring_back(
         let other_input_until = results::apply::kept_input_until(txn, &run)?;
         for output in &run.outputs {
             let Some(result) = files.remove(&output.material) else { continue };
-            if !result.kept().is_some_and(|kept| kept.follows_input) {
+            if !result.removal().is_some_and(|removal| returns_with(removal, file)) {
                 continue;
             }
             if other_input_until.is_some() {
                 // It waits for the other input.
-                let trashed_until = result.trashed_until.max(other_input_until);
-                let waiting = MaterialRecord { trashed_until, ..result.clone() };
+                let mut waiting = result.clone();
+                waiting.set_trashed_until(result.trashed_until().max(other_input_until));
                 store_material_alone(txn, at, &output.material, Some(&result), waiting)?;
                 continue;
             }
@@ -141,6 +157,12 @@ fn bring_back(
     Ok(remark)
 }
 
+/// Whether a result returns with this input. A standby sets each file aside by itself, so there the deletion tells.
+fn returns_with(result: &Removal, input: &MaterialRecord) -> bool {
+    let went_together = input.removal().is_some_and(|removal| removal.deletion == result.deletion);
+    result.follows_input || (result.kind == DeletionKind::FirstSite && went_together)
+}
+
 fn bring_back_alone(
     txn: &mut StateTransaction<'_>,
     at: Timestamp,
@@ -148,22 +170,31 @@ fn bring_back_alone(
     before: &MaterialRecord,
 ) -> Result<Option<String>, ApplyError> {
     let mut after = before.clone();
-    let kept = after.kept.take();
+    after.state = FileState::Live;
     let mut remark = None;
+    let mut former_key = before.spec.terms.key.as_ref();
+    if !since::has_one_trash(txn)? {
+        two_trashes::stay_hidden(before, &mut after);
+    } else if let Some(former) = before.former_place() {
+        former_key = former.key.as_ref();
+        if !return_to_place(txn, former, &mut after)? {
+            remark = Some(case_is_gone(id, &after));
+        }
+    }
     if check_case_exists(txn, after.spec.terms.case.as_ref()).is_err() {
         after.spec.terms.case = None;
         after.spec.owner = None;
-        remark = Some(format!("the case of {} ({id}) is gone, so only administrators see it", after.spec.name));
+        remark = Some(case_is_gone(id, &after));
     }
     let is_at_its_path = sources::index::take_up_again(txn, id, &mut after)?;
-    if !matches!(kept.as_deref(), Some(Kept { was_trashed: true, .. })) {
-        after.trashed_until = None;
-        if is_at_its_path {
-            after.left_key_at = None;
-            keep_listed(txn, id, &mut after)?;
-        }
+    if is_at_its_path && !after.is_trashed() {
+        after.left_key_at = None;
+        keep_listed(txn, id, &mut after)?;
     }
-    if let Some(key) = &before.spec.terms.key
+    if since::has_one_trash(txn)? {
+        after.live_again(at);
+    }
+    if let Some(key) = former_key
         && after.spec.terms.key.as_ref() != Some(key)
     {
         let new = after.spec.terms.key.as_deref().unwrap_or(id.as_str());
@@ -174,13 +205,6 @@ fn bring_back_alone(
     Ok(remark)
 }
 
-/// Whoever has deleted a file may have meant to end its links. They give out nothing while it is kept.
-fn end_links(txn: &mut StateTransaction<'_>, files: &BTreeSet<MaterialId>) -> Result<(), ApplyError> {
-    if !files.is_empty() {
-        shares::apply::remove_where(
-            txn,
-            |share| matches!(&share.target, ShareTarget::Material(id) if files.contains(id)),
-        )?;
-    }
-    Ok(())
+fn case_is_gone(id: &MaterialId, file: &MaterialRecord) -> String {
+    format!("the case of {} ({id}) is gone, so only administrators see it", file.spec.name)
 }

@@ -1,23 +1,34 @@
 //! Lists deletions, and the part of one that a caller may undo.
 
-use super::records::{DeletionRecord, Deletions, KeptCases, KeptFiles, KeptInPlace, KeptTotals};
+use super::{
+    giving_way,
+    records::{DeletionRecord, Deletions, KeptCases, KeptFiles, KeptInPlace, KeptTotals},
+};
 use crate::{
     access::{Action, Place, Resource, Subject},
     accounts::{owners::subject_name, records::Cases},
     listing::pagination::{PresentError, filtered_page, page_within},
-    materials::records::{MaterialRecord, Materials},
+    materials::{
+        records::{MaterialRecord, Materials},
+        state::FileState,
+    },
     search::patients::{mark_of, mark_of_announced},
     spaces::records::CaseOrSpace,
     state::{
         key_encoding,
         reader::{StateError, StateReader, TableReader as _},
     },
+    time_in_words::time,
+    view_context::ClusterSnapshot,
 };
 use microtome_proto::{
-    CaseId, Code, DeletionId, MaterialId, Problem,
+    CaseId, Code, DeletionId, MaterialId, Problem, Timestamp,
     deletion::{Deletion, DeletionKind},
+    material::Material,
     page::{Page, PageQuery},
+    wording::period,
 };
+use std::collections::BTreeMap;
 
 /// Number of places and of files that a deletion names.
 const NAMED_MAX: usize = 3;
@@ -32,6 +43,8 @@ pub struct Portion {
     pub case: Option<CaseId>,
     pub materials: Vec<MaterialId>,
     pub next_cursor: Option<String>,
+    /// Says in the first step what the deletion has lost for lack of room.
+    pub loss: Option<String>,
 }
 
 /// Lists the deletions of which the caller may undo something. `name` is the subject of the caller's token.
@@ -39,17 +52,40 @@ pub fn list(
     view: &dyn StateReader,
     caller: &Subject,
     name: &str,
+    space: Option<&str>,
     query: &PageQuery,
 ) -> Result<Page<Deletion>, PresentError> {
     let mut items = Vec::new();
     let (_, next_cursor) = filtered_page::<Deletions>(view, &[], query, |id, record| {
+        if let Some(space) = space
+            && !has_files_in(view, caller, id, record, space)?
+        {
+            return Ok(false);
+        }
         let Some(mut deletion) = present(view, caller, id, record)? else { return Ok(false) };
         // An upload has only its owner, and an administrator's token has none.
-        deletion.is_own = record.by == name || record.by == caller.owner().map(|owner| owner.name).unwrap_or_default();
+        let is_sender = record.by == name || record.by == caller.owner().map(|owner| owner.name).unwrap_or_default();
+        deletion.is_own = is_sender && !matches!(record.kind, DeletionKind::Expired | DeletionKind::FirstSite);
         items.push(deletion);
         Ok(true)
     })?;
     Ok(Page { items, next_cursor })
+}
+
+fn has_files_in(
+    view: &dyn StateReader,
+    caller: &Subject,
+    id: &DeletionId,
+    record: &DeletionRecord,
+    space: &str,
+) -> Result<bool, StateError> {
+    for key in view.scan_keys::<KeptTotals>(&key_encoding::numbered(id.as_str()), None) {
+        let (_, place) = key?;
+        if place.space.as_deref() == Some(space) && may_undo_in(view, caller, record.kind, &place)? {
+            return Ok(true);
+        }
+    }
+    Ok(false)
 }
 
 /// Leaves only the deleted cases that were announced for a patient.
@@ -77,6 +113,7 @@ fn present(
     record: &DeletionRecord,
 ) -> Result<Option<Deletion>, StateError> {
     let mut deletion = Deletion::new(id.clone(), record.kind, record.at, record.until);
+    deletion.gave_way = record.gave_way;
     let case = own_case(view, caller, record)?;
     let has_case = case.is_some();
     if let Some((case, name)) = case {
@@ -112,7 +149,8 @@ fn present(
             deletion.until = deletion.until.min(end);
         }
         if deletion.names.len() < NAMED_MAX {
-            deletion.names.push(file.spec.terms.key.unwrap_or(file.spec.name));
+            let former_key = file.former_place().and_then(|former| former.key.clone());
+            deletion.names.push(former_key.or(file.spec.terms.key).unwrap_or(file.spec.name));
         }
     }
     deletion.by = subject_name(view, &record.by)?;
@@ -162,7 +200,7 @@ fn may_undo(
     id: &MaterialId,
     file: &MaterialRecord,
 ) -> Result<bool, StateError> {
-    if file.kept().is_some_and(|kept| kept.kind == DeletionKind::Overwritten) {
+    if file.removal().is_some_and(|removal| removal.kind == DeletionKind::Overwritten) {
         return may_undo_in(view, caller, DeletionKind::Overwritten, &Place::of(file));
     }
     caller.may(view, Action::Delete, Resource::Material(id, file))
@@ -172,22 +210,19 @@ fn may_undo(
 pub fn portion(
     view: &dyn StateReader,
     caller: &Subject,
+    at: Timestamp,
     id: &DeletionId,
-    cursor: Option<String>,
+    query: PageQuery,
     for_good: bool,
 ) -> Result<Portion, PresentError> {
-    let missing = || {
-        let detail = format!("the trash has nothing of {id} that you may restore or delete");
-        PresentError::Query(Box::new(Problem::new(Code::NotFound, detail)))
-    };
-    let is_first = cursor.is_none();
-    let query = PageQuery { limit: Some(STEP), cursor };
+    let is_first = query.cursor.is_none();
+    let query = PageQuery { limit: Some(query.limit.map_or(STEP, |limit| limit.min(STEP))), ..query };
     let (entries, next_cursor) = page_within::<KeptFiles>(view, &key_encoding::numbered(id.as_str()), &query)?;
     let Some(record) = view.get_record::<Deletions>(id)? else {
-        return if is_first { Err(missing()) } else { Ok(Portion::default()) };
+        return if is_first { Err(nothing_of(view, at, id)?) } else { Ok(Portion::default()) };
     };
     if is_first && present(view, caller, id, &record)?.is_none() {
-        return Err(missing());
+        return Err(nothing_of(view, at, id)?);
     }
     let case = own_case(view, caller, &record)?.map(|(case, _)| case);
     let mut materials = Vec::new();
@@ -202,9 +237,74 @@ pub fn portion(
             materials.push(id);
         }
     }
+    let mut portion = Portion { materials, ..Portion::default() };
     // A case returns before its files, and goes for good after them, because it gives the right to them.
-    let is_turn_of_case = !for_good || next_cursor.is_none();
-    Ok(Portion { case: case.filter(|_| is_turn_of_case), materials, next_cursor })
+    if !for_good || next_cursor.is_none() {
+        portion.case = case;
+    }
+    if is_first && !for_good && record.gave_way > 0 {
+        let count = record.gave_way;
+        portion.loss =
+            Some(format!("{count} of the files of {id} cannot return: the trash had to give way for lack of room"));
+    }
+    Ok(Portion { next_cursor, ..portion })
+}
+
+fn nothing_of(view: &dyn StateReader, at: Timestamp, id: &DeletionId) -> Result<PresentError, StateError> {
+    let trash = giving_way::trash(view, at)?;
+    let reach = match trash.reaches_back_to {
+        Some(lost) => format!("For lack of room, it has given up files that were deleted up to {}", time(lost)),
+        None => {
+            format!("It keeps files for {}, and expired or overwritten ones while there is room", period(trash.keep_s))
+        }
+    };
+    let detail = format!("the trash has nothing of {id} that you may restore or delete. {reach}");
+    Ok(PresentError::Query(Box::new(Problem::new(Code::NotFound, detail))))
+}
+
+/// Some files that a caller wants back.
+#[derive(Debug, Default)]
+pub struct Chosen {
+    /// The oldest first, so that inputs come before their results.
+    pub removed: Vec<MaterialId>,
+    /// Those that [have no deletion yet](crate::old_data::hidden), in the same order.
+    pub hidden: Vec<MaterialId>,
+    /// For each of the others, the reason. A file that is back already needs none.
+    pub refused: Vec<String>,
+}
+
+pub fn choose(view: &dyn StateReader, caller: &Subject, ids: Vec<MaterialId>) -> Result<Chosen, StateError> {
+    let mut chosen = Chosen::default();
+    let mut allowed = BTreeMap::new();
+    for id in ids {
+        match view.get_record::<Materials>(&id)? {
+            Some(file) if !file.is_deleted_for_good() && may_undo(view, caller, &id, &file)? => {
+                allowed.insert((file.created_at, file.sequence), (id, file.state));
+            }
+            _ => chosen.refused.push(format!("{id}: the trash has no such file that you may restore")),
+        }
+    }
+    for (id, state) in allowed.into_values() {
+        match state {
+            FileState::Removed(_) => chosen.removed.push(id),
+            FileState::Hidden(_) => chosen.hidden.push(id),
+            FileState::Receiving | FileState::Live | FileState::Gone { .. } => {}
+        }
+    }
+    Ok(chosen)
+}
+
+impl ClusterSnapshot<'_> {
+    /// Presents files that the caller may bring back.
+    pub fn present_removed(&self, caller: &Subject, ids: &[MaterialId]) -> Result<Vec<Material>, StateError> {
+        let mut materials = Vec::new();
+        for id in ids {
+            if let Some(record) = self.view.get_record::<Materials>(id)? {
+                materials.push(self.present_record(caller, id, record)?);
+            }
+        }
+        Ok(materials)
+    }
 }
 
 pub fn keeps_files_of(view: &dyn StateReader, place: &CaseOrSpace) -> Result<bool, StateError> {

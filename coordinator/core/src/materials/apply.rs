@@ -59,6 +59,7 @@ pub(crate) fn create(txn: &mut StateTransaction<'_>, at: Timestamp, params: &New
     let record = MaterialRecord {
         size: if params.size_deferred { 0 } else { params.size },
         size_deferred: params.size_deferred,
+        is_single_request: params.is_single_request,
         expected_blake3: params.expected_blake3.clone(),
         origin: params.origin.clone(),
         concat: params.partial.then_some(ConcatRole::Partial { taken_by: None }),

@@ -22,6 +22,9 @@ pub struct NewUpload {
     /// Whether the size is unknown until the first replica is verified.
     #[serde(default, skip_serializing_if = "Not::not")]
     pub size_deferred: bool,
+    /// See [`UploadContext::is_single_request`](microtome_proto::internal::UploadContext::is_single_request).
+    #[serde(default, skip_serializing_if = "Not::not")]
+    pub is_single_request: bool,
     /// The run attempt that creates the material.
     pub origin: Option<Origin>,
     /// Whether this is a partial upload, to be concatenated later.

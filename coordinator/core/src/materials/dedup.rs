@@ -3,6 +3,7 @@
 use super::records::{MaterialRecord, Materials};
 use crate::{
     access::{Action, Resource, Subject},
+    retention::lifetime::Lifetime,
     spaces::records::{FilesByKey, MaterialsByHash},
     state::{
         key_encoding,
@@ -65,15 +66,16 @@ fn satisfies(
     let outlives = |actual: Option<Timestamp>, requested: Option<Timestamp>| {
         actual.is_none_or(|actual| requested.is_some_and(|requested| actual >= requested))
     };
+    let lifetime = Lifetime::of(view, record)?;
     let is_idle_longer =
-        actual.idle_s.is_none_or(|actual| requested.idle_s.is_some_and(|requested| actual >= requested));
+        lifetime.idle_s.is_none_or(|actual| requested.idle_s.is_some_and(|requested| actual >= requested));
     if record.size != query.size
-        || record.trashed_until.is_some()
+        || record.is_trashed() || record.is_set_aside()
 // It would be deleted with its input.
 || (record.origin.is_some() && !record.is_published())
         || record.spec.lineage.completed_by.is_some()
         || (&actual.key, &actual.case) != (&requested.key, &requested.case)
-        || !outlives(actual.expires_at, requested.expires_at)
+        || !outlives(lifetime.expires_at, requested.expires_at)
         || !is_idle_longer
     {
         return Ok(false);

@@ -62,6 +62,12 @@ pub struct Lineage {
     /// A repeat is hidden, and stays only until its original is known to be intact.
     #[serde(skip_serializing_if = "Not::not")]
     pub is_repeat: bool,
+    /// Whether somebody has said that it never expires by date, whatever its place says.
+    #[serde(skip_serializing_if = "Not::not")]
+    pub ignores_period: bool,
+    /// Likewise for expiry by disuse.
+    #[serde(skip_serializing_if = "Not::not")]
+    pub ignores_idle_period: bool,
 }
 
 /// The protocols whose senders have a name besides the material's owner.
@@ -80,6 +86,8 @@ impl Lineage {
             || self.departed_from.is_some()
             || self.is_placed_by_person
             || self.is_repeat
+            || self.ignores_period
+            || self.ignores_idle_period
             || !self.claims.is_empty()
     }
 

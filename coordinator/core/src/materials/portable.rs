@@ -1,6 +1,6 @@
 //! The form in which a file leaves its cluster. Replicas and archives keep its description, and a standby gets all of it.
 
-use super::{lineage::Lineage, records::MaterialRecord, spec::MaterialSpec};
+use super::{lineage::Lineage, records::MaterialRecord, spec::MaterialSpec, state::FileState};
 use crate::{
     intake::records::IntakeRecord,
     spaces::records::FilesByKey,
@@ -38,12 +38,16 @@ pub(crate) struct Findings {
     pub(crate) dicom: Option<Box<DicomSeries>>,
     pub(crate) intake: Option<Box<IntakeRecord>>,
     pub(crate) s3_checksums: Option<Box<S3Checksums>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) in_place_since: Option<Timestamp>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) own_period_since: Option<Timestamp>,
 }
 
 impl MaterialRecord {
     /// Whether a standby has it too.
     pub(crate) fn is_mirrored(&self) -> bool {
-        self.blake3.is_some() && !self.is_deleted() && !self.is_partial() && self.set_aside.is_none()
+        self.blake3.is_some() && !self.is_deleted() && !self.is_partial() && !self.is_set_aside()
     }
 
     pub(crate) fn is_under_its_key(&self, view: &dyn StateReader, id: &MaterialId) -> Result<bool, StateError> {
@@ -70,6 +74,8 @@ impl MaterialRecord {
             dicom,
             intake,
             s3_checksums,
+            in_place_since: self.in_place_since,
+            own_period_since: self.own_period_since,
         };
         PortableFile { size: self.size, blake3: self.blake3.unwrap_or_default(), description, findings }
     }
@@ -87,7 +93,7 @@ impl MaterialRecord {
             terms: description.terms,
             notify: None,
         };
-        Self {
+        let mut record = Self {
             spec,
             size,
             blake3: Some(blake3),
@@ -97,7 +103,7 @@ impl MaterialRecord {
             description_version: version,
             part_versions,
             hold,
-            trashed_until,
+            state: FileState::Live,
             left_key_at,
             detached,
             sequence: findings.sequence,
@@ -109,18 +115,20 @@ impl MaterialRecord {
             dicom: findings.dicom,
             intake: findings.intake,
             s3_checksums: findings.s3_checksums,
+            in_place_since: findings.in_place_since,
+            own_period_since: findings.own_period_since,
             // The rest is about an upload, or about one cluster's disks.
             size_deferred: false,
+            is_single_request: false,
             expected_blake3: None,
             concat: None,
             request: None,
-            deleted_at: None,
-            kept: None,
-            set_aside: None,
             population_at_source: None,
             archive: None,
             source: None,
             replicas: Vec::new(),
-        }
+        };
+        record.set_trashed_until(trashed_until);
+        record
     }
 }

@@ -1,12 +1,10 @@
 //! The material record and its tables.
 
-use super::spec::MaterialSpec;
+use super::{spec::MaterialSpec, state::FileState};
 use crate::{
-    deletions::records::Kept,
     intake::records::IntakeRecord,
     replicas::records::ReplicaRecord,
     sources::records::SourceFile,
-    standby::set_aside::FormerPlace,
     state::{
         key_encoding,
         tables::{is_default, table},
@@ -69,6 +67,7 @@ pub enum ArchiveStage {
 
 /// A material and its replicas.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(remote = "Self")]
 pub struct MaterialRecord {
     /// Orders materials by age.
     pub sequence: u64,
@@ -79,6 +78,9 @@ pub struct MaterialRecord {
     /// Whether the upload was created without a size.
     #[serde(default, skip_serializing_if = "Not::not")]
     pub size_deferred: bool,
+    /// See [`UploadContext::is_single_request`](microtome_proto::internal::UploadContext::is_single_request).
+    #[serde(default, skip_serializing_if = "Not::not")]
+    pub is_single_request: bool,
     /// The hash declared by the uploader.
     #[serde(default)]
     #[serde(rename = "announced")]
@@ -135,15 +137,12 @@ pub struct MaterialRecord {
     /// Set if it was uploaded by S3 in one request.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub s3_checksums: Option<Box<S3Checksums>>,
-    /// When it is deleted, if it is in the trash.
+    /// When it came to its case or space, or returned there. Files from before protocol 11 lack it, and follow no place.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub trashed_until: Option<Timestamp>,
-    /// Set if it was deleted into the trash.
+    pub in_place_since: Option<Timestamp>,
+    /// When the period began that ends at its own expiry date, if not at its creation.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub kept: Option<Box<Kept>>,
-    /// Set at a standby for a file that the first site no longer has.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub set_aside: Option<Box<FormerPlace>>,
+    pub own_period_since: Option<Timestamp>,
     /// Its population at the site that it is mirrored from, if that is another.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub population_at_source: Option<u32>,
@@ -152,9 +151,8 @@ pub struct MaterialRecord {
     pub request: Option<String>,
     /// When it was created.
     pub created_at: Timestamp,
-    /// When it was deleted for good. The record is removed with the last replica.
-    #[serde(default)]
-    pub deleted_at: Option<Timestamp>,
+    #[serde(flatten)]
+    pub state: FileState,
     /// In order of assignment.
     #[serde(default)]
     pub replicas: Vec<ReplicaRecord>,
@@ -175,6 +173,7 @@ impl MaterialRecord {
             spec,
             size: 0,
             size_deferred: false,
+            is_single_request: false,
             expected_blake3: None,
             blake3: None,
             origin: None,
@@ -194,13 +193,12 @@ impl MaterialRecord {
             dicom: None,
             intake: None,
             s3_checksums: None,
-            trashed_until: None,
+            in_place_since: None,
+            own_period_since: None,
             check: None,
             request: None,
             created_at,
-            deleted_at: None,
-            kept: None,
-            set_aside: None,
+            state: FileState::Receiving,
             population_at_source: None,
             replicas: Vec::from_iter(replica.into()),
         }
@@ -246,23 +244,10 @@ impl MaterialRecord {
         self.replicas.iter().find(|replica| replica.state == ReplicaState::Receiving)
     }
 
-    /// Whether it is gone for users and programs. The trash may still [keep](Self::kept) it.
-    pub fn is_deleted(&self) -> bool {
-        self.deleted_at.is_some() || self.kept.is_some()
-    }
-
-    /// Whether its copies are no longer wanted.
-    pub fn is_deleted_for_good(&self) -> bool {
-        self.deleted_at.is_some()
-    }
-
-    /// Whether another file has taken its key, and it only waits for its deletion.
-    pub fn is_overwritten(&self) -> bool {
-        self.left_key_at.is_some()
-            && self.spec.terms.expires_at.is_some()
-            && self.trashed_until.is_none()
-            && self.set_aside.is_none()
-            && !self.is_deleted()
+    /// Whether another upload has taken its key while it was held. It is removed when the hold ends.
+    pub fn has_lost_its_key(&self) -> bool {
+        let terms = &self.spec.terms;
+        self.state == FileState::Live && self.left_key_at.is_some() && terms.key.is_some() && terms.expires_at.is_some()
     }
 
     pub fn last_use(&self) -> Timestamp {
@@ -366,7 +351,7 @@ impl MaterialRecord {
             version: self.description_version,
             part_versions: self.part_versions.clone(),
             hold: self.hold.clone(),
-            trashed_until: self.trashed_until,
+            trashed_until: self.trashed_until(),
             left_key_at: self.left_key_at,
             detached: self.detached,
         }
@@ -375,7 +360,8 @@ impl MaterialRecord {
     /// Returns the context that the receiving node passes to the upload check.
     pub fn upload_context(&self) -> UploadContext {
         let StorageOptions { space, case, .. } = self.spec.terms.clone();
-        UploadContext { space, case, is_output: self.origin.is_some() }
+        let is_single_request = self.is_single_request && self.blake3.is_none();
+        UploadContext { space, case, is_output: self.origin.is_some(), is_single_request }
     }
 
     /// Returns the `Upload-Concat` header for upload responses.

@@ -16,6 +16,7 @@ use crate::{
         status::{NodeStatus, NodeStatuses},
     },
     replicas::records::ReplicaRecord,
+    retention::lifetime::Lifetime,
     sources::views::in_source,
     spaces::records::MaterialsBySpace,
     state::{
@@ -51,10 +52,14 @@ impl ClusterSnapshot<'_> {
     /// Like [`Self::material`], with the attached attributes if the caller may read them.
     pub fn material_for(&self, caller: &Subject, id: &MaterialId) -> Result<Option<Material>, StateError> {
         let Some(mut record) = self.view.get_record::<Materials>(id)? else { return Ok(None) };
-        if let Some(at) = self.observations.wall_clock_at(self.now_ms) {
-            record = record.for_late_readers(at);
+        // What a standby has set aside is shown as it is, in the trash.
+        if record.is_set_aside() && record.removal().is_some() {
+            return self.present_record(caller, id, record).map(Some);
         }
-        if record.kept.is_some() {
+        if let Some(at) = self.observations.wall_clock_at(self.now_ms) {
+            record = record.for_readers(at);
+        }
+        if record.was_removed() {
             return Ok(None);
         }
         self.present_record(caller, id, record).map(Some)
@@ -87,7 +92,10 @@ impl ClusterSnapshot<'_> {
             record.spec.terms.metadata = shown(&record.spec.terms.metadata, !attached.is_empty());
         }
         let owner = owner_name(self.view, record.spec.owner.as_ref())?;
+        let lifetime = Lifetime::of(self.view, &record)?;
         let mut material = present(id, record, owner, statuses, self.observations);
+        material.terms.expires_at = lifetime.expires_at;
+        material.terms.idle_s = lifetime.idle_s;
         material.attached = attached;
         Ok(material)
     }
@@ -152,9 +160,7 @@ impl ClusterSnapshot<'_> {
     ) -> Result<Vec<Material>, StateError> {
         let mut records = Vec::new();
         for id in ids {
-            if let Some(record) =
-                self.view.get_record::<Materials>(&id)?.filter(|record| record.trashed_until.is_none())
-            {
+            if let Some(record) = self.view.get_record::<Materials>(&id)?.filter(|record| !record.is_trashed()) {
                 records.push((id, record));
             }
         }
@@ -310,7 +316,9 @@ fn present(
         attached: Vec::new(),
         source,
         own_hold: if lineage.claims.is_empty() { None } else { Some(record.hold.clone()) },
-        deletion: record.kept().map(|kept| kept.deletion.clone()),
+        deletion: record.removal().map(|removal| removal.deletion.clone()),
+        trashed_until: record.trashed_until(),
+        follows_place: record.follows_place(),
         archive: archive_status(&id, &record, observations),
         view: format!("/view/{id}"),
         id,
@@ -326,11 +334,10 @@ fn present(
         created_at: record.created_at,
         terms: record.spec.terms,
         owner,
-        used_at: record.used_at.or(record.accessed_at),
+        used_at: record.used_at.max(record.accessed_at),
         hold,
         check: record.check,
         content: record.content,
-        trashed_until: record.trashed_until,
         origin: record.origin,
         upload_url,
     }

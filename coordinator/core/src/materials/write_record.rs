@@ -16,20 +16,19 @@ use crate::{
     idempotency::{RequestRecord, Requests},
     intake, listing,
     nodes::records::{NodeTotals, TotalsRecord},
-    old_data::since,
+    old_data::{since, two_trashes},
     recovery::descriptions,
     replicas::records::{
         DamagedReplicas, IncomingReplicaRecord, IncomingReplicas, NotFullyReplicated, ReplicasByNode, ReplicasToDelete,
     },
     results,
-    retention::records::MaterialsByExpiry,
+    retention::{place_periods, records::MaterialsByExpiry},
     runs::records::Runs,
     sources,
     spaces::{
         self,
         records::{FilesByKey, MaterialsByHash, MaterialsBySpace},
     },
-    standby::set_aside::{bring_back, ends_being_aside},
     state::{
         index_updates::{IndexEntries, reindex},
         reader::{StateError, Table, TableReader as _},
@@ -40,6 +39,7 @@ use crate::{
 use microtome_proto::{
     CaseId, Code, MaterialId, NodeId, Timestamp,
     material::{Content, ReplicaState},
+    protocol::ONE_TRASH,
     site::REPLICATED_FROM,
 };
 use std::collections::BTreeSet;
@@ -54,11 +54,11 @@ pub(crate) fn store_material(
 ) -> Result<(), ApplyError> {
     let affects_results = |before: &&MaterialRecord| {
         before.is_deleted_for_good() != after.is_deleted_for_good()
-            || before.trashed_until != after.trashed_until
+            || before.trashed_until() != after.trashed_until()
             || before.spec.terms.case != after.spec.terms.case
     };
     match before.filter(affects_results) {
-        Some(before) if before.set_aside.is_some() && after.is_deleted_for_good() => {
+        Some(before) if before.is_set_aside() && after.is_deleted_for_good() => {
             store_material_alone(txn, at, id, Some(before), after)
         }
         Some(before) if since::has_grants(txn)? => {
@@ -85,9 +85,10 @@ pub(crate) fn store_material_alone(
     before: Option<&MaterialRecord>,
     mut after: MaterialRecord,
 ) -> Result<(), ApplyError> {
+    after.follow_bytes();
     let is_lost = !after.is_complete() && after.receiving().is_none() && after.pending_parts().is_none();
     if is_lost && !after.is_deleted_for_good() {
-        after.deleted_at = Some(at);
+        after.end(at);
     }
     if let Some(before) = before
         && removes(before, &after)
@@ -104,9 +105,7 @@ pub(crate) fn store_material_alone(
         }
     }
     if let Some(before) = before {
-        if ends_being_aside(before, &after) {
-            bring_back(txn, id, &mut after)?;
-        }
+        two_trashes::follow_change(txn, id, before, &mut after)?;
         if before.spec.population != after.spec.population {
             after.population_at_source = None;
         }
@@ -116,6 +115,7 @@ pub(crate) fn store_material_alone(
     if after.spec.population == 0 && (!after.replicas.is_empty() || after.hold_reason(at).is_some()) {
         after.spec.population = 1;
     }
+    place_periods::note_arrival(txn, at, before, &mut after)?;
     update_idle_timer(at, before, &mut after);
     descriptions::track(txn, at, id, before, &mut after)?;
     let holders: BTreeSet<_> = after.replicas.iter().map(|replica| replica.node.clone()).collect();
@@ -140,7 +140,7 @@ pub(crate) fn store_material_alone(
     }
     intake::apply::update_pending(txn, id, before, after.as_ref())?;
     // A file that returns from the trash is no news for its case.
-    if before.is_none_or(|before| before.kept.is_none()) {
+    if before.is_none_or(|before| !before.was_removed()) {
         announce_arrival(txn, before, after.as_ref())?;
     }
     if after.as_ref().is_none_or(MaterialRecord::is_deleted_for_good) {
@@ -155,10 +155,10 @@ pub(crate) fn store_material_alone(
 
 /// Whether a change takes a material a step towards its end.
 fn removes(before: &MaterialRecord, after: &MaterialRecord) -> bool {
-    if before.kept.is_some() {
+    if before.was_removed() {
         return after.is_deleted_for_good() && !before.is_deleted_for_good();
     }
-    after.is_deleted() != before.is_deleted() || after.trashed_until > before.trashed_until
+    after.is_deleted() != before.is_deleted() || after.trashed_until() > before.trashed_until()
 }
 
 fn announce_arrival(
@@ -199,9 +199,11 @@ pub(crate) fn write_with_indexes(
     {
         release_key(txn, id, before)?;
     }
-    // A log of version 0.6.0 can begin with entries from before this index, and must replay to the same state.
-    let has_hash_index = meta(txn)?.protocol() >= since::HASH_INDEX;
-    reindex(txn, &material_index(id, before, has_hash_index)?, material_index(id, after, has_hash_index)?);
+    let protocol = txn.meta()?.protocol();
+    reindex(txn, &material_index(id, before, protocol)?, material_index(id, after, protocol)?);
+    if before.into_iter().chain(after).any(|record| record.in_place_since.is_some()) {
+        place_periods::index(txn, id, after)?;
+    }
     listing::scope_index::index_material(txn, id, before, after)?;
     update_totals(txn, before, after)?;
     deletions::records::update_totals(txn, before, after)?;
@@ -232,21 +234,24 @@ pub(super) fn slide_in(record: &MaterialRecord) -> Option<&CaseId> {
 fn update_idle_timer(at: Timestamp, before: Option<&MaterialRecord>, after: &mut MaterialRecord) {
     let counts = |record: &MaterialRecord| record.spec.terms.idle_s.filter(|_| record.blake3.is_some());
     match counts(after) {
+        // The idle period of its place may still ask for its last read.
+        None if after.in_place_since.is_some() => {}
         None => after.used_at = None,
         idle_s if before.and_then(counts) != idle_s => after.used_at = after.used_at.max(Some(at)),
         Some(_) => {}
     }
 }
 
-fn material_index(
+pub(crate) fn material_index(
     id: &MaterialId,
     record: Option<&MaterialRecord>,
-    has_hash_index: bool,
+    protocol: u32,
 ) -> Result<IndexEntries, StateError> {
     let mut index = IndexEntries::default();
     let Some(record) = record else { return Ok(index) };
     arrivals::records::add_to_index(&mut index, id, record)?;
     deletions::records::add_to_index(&mut index, id, record)?;
+    deletions::giving_way::add_to_index(&mut index, id, record, protocol)?;
     for claim in &record.spec.lineage.claims {
         index.add::<ClaimedFiles>(&(claim.place.clone(), id.clone()), &())?;
     }
@@ -254,12 +259,20 @@ fn material_index(
     sources::index::add_to_index(&mut index, id, record)?;
     if !record.is_partial() {
         index.add::<MaterialsByAge>(&record.sequence, id)?;
-        if let Some(space) = record.spec.terms.space.as_ref().filter(|_| record.kept.is_none()) {
+        if let Some(space) = &record.spec.terms.space
+            && !record.was_removed()
+        {
             index.add::<MaterialsBySpace>(&(space.clone(), record.sequence), id)?;
         }
     }
-    if let Some(key) = hash_index_key(id, record).filter(|_| has_hash_index) {
+    // A log of version 0.6.0 can begin with entries from before this index, and must replay to the same state.
+    if protocol >= since::HASH_INDEX
+        && let Some(key) = hash_index_key(id, record)
+    {
         index.add::<MaterialsByHash>(&key, &())?;
+    }
+    if protocol >= ONE_TRASH {
+        arrivals::records::add_removed_copy_to_index(&mut index, id, record)?;
     }
     if let Some(case) = record.spec.terms.case.as_ref().filter(|_| !record.is_deleted()) {
         index.add::<MaterialsByCase>(&(case.clone(), record.sequence), id)?;
@@ -270,7 +283,8 @@ fn material_index(
     if !record.is_fully_replicated() {
         index.add::<NotFullyReplicated>(id, &())?;
     }
-    if let Some(at) = record.expiry() {
+    let expiry = if protocol >= ONE_TRASH { record.expiry() } else { two_trashes::expiry(record) };
+    if let Some(at) = expiry {
         index.add::<MaterialsByExpiry>(&(at, id.clone()), &())?;
     }
     for replica in &record.replicas {
@@ -339,7 +353,7 @@ pub(crate) fn delete_parts(
         let Some(before) = txn.get_record::<Materials>(part)? else { continue };
         if before.taken_by() == Some(material) {
             let concat = Some(ConcatRole::Partial { taken_by: None });
-            let after = MaterialRecord { deleted_at: Some(at), concat, ..before.clone() };
+            let after = MaterialRecord { concat, ..before.ended(at) };
             store_material(txn, at, part, Some(&before), after)?;
         }
     }
@@ -353,8 +367,7 @@ pub(crate) fn discard(
     material: &MaterialId,
 ) -> Result<bool, ApplyError> {
     let Some(before) = txn.get_record::<Materials>(material)? else { return Ok(false) };
-    let mut after = before.clone();
-    after.deleted_at = after.deleted_at.or(Some(at));
+    let after = if before.is_deleted_for_good() { before.clone() } else { before.ended(at) };
     store_material(txn, at, material, Some(&before), after)?;
     Ok(true)
 }
@@ -415,6 +428,9 @@ pub(crate) fn release_key(
 
 /// Returns the hash index key of a complete material.
 pub(crate) fn hash_index_key(id: &MaterialId, record: &MaterialRecord) -> Option<<MaterialsByHash as Table>::Key> {
-    let hash = record.blake3.clone().filter(|_| !record.is_deleted() && !record.is_partial())?;
+    if record.is_deleted() || record.is_partial() {
+        return None;
+    }
+    let hash = record.blake3.clone()?;
     Some((record.spec.terms.space.clone().unwrap_or_default(), hash, id.clone()))
 }

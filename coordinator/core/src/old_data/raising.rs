@@ -1,6 +1,6 @@
 //! Brings the records up to date, in the log entry that raises the protocol.
 
-use super::since;
+use super::{hidden, since};
 use crate::{
     accounts::{
         case_numbers::{CasesByNumber, case_with_number, number_in_team},
@@ -18,11 +18,20 @@ use crate::{
         transaction::StateTransaction,
     },
 };
-use microtome_proto::{intake::NEEDS_A_CASE, share::ShareTarget};
+use microtome_proto::{Timestamp, intake::NEEDS_A_CASE, protocol::ONE_TRASH, share::ShareTarget};
 use std::collections::BTreeSet;
 
-pub(crate) fn migrate(txn: &mut StateTransaction<'_>, before: u32, after: u32) -> Result<(), StateError> {
+pub(crate) fn migrate(
+    txn: &mut StateTransaction<'_>,
+    at: Timestamp,
+    before: u32,
+    after: u32,
+) -> Result<(), StateError> {
     let passes = |protocol: u32| before < protocol && protocol <= after;
+    // First, because it mends the indexes that every later write of a file relies on.
+    if passes(ONE_TRASH) {
+        hidden::move_all_over(txn, at)?;
+    }
     if passes(since::GRANTS) {
         index_runs_again(txn)?;
     }

@@ -4,9 +4,12 @@
 
 use crate::{
     cluster::records::Meta,
-    state::reader::{StateError, StateReader, TableReader as _},
+    state::{
+        reader::{StateError, StateReader, TableReader as _},
+        transaction::StateTransaction,
+    },
 };
-use microtome_proto::account::is_email;
+use microtome_proto::{account::is_email, protocol::ONE_TRASH};
 
 /// Where every log begins.
 pub(crate) const FIRST: u32 = 1;
@@ -90,6 +93,11 @@ pub(crate) fn has_grants<V: StateReader + ?Sized>(view: &V) -> Result<bool, Stat
 /// Whether [`SURE_INTAKE`] applies.
 pub(crate) fn has_sure_intake(view: &dyn StateReader) -> Result<bool, StateError> {
     Ok(view.get_record::<Meta>(&())?.unwrap_or_default().protocol() >= SURE_INTAKE)
+}
+
+/// Whether [`ONE_TRASH`] applies. Before, the rules of [`super::two_trashes`] do.
+pub(crate) fn has_one_trash(txn: &StateTransaction<'_>) -> Result<bool, StateError> {
+    Ok(txn.meta()?.protocol() >= ONE_TRASH)
 }
 
 /// Before [`APOSTROPHES`], an address with one was refused.

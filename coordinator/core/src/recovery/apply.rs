@@ -21,7 +21,7 @@ use crate::{
         write_record::store_material,
     },
     nodes,
-    old_data::since,
+    old_data::{hidden, since},
     outcome::Outcome,
     pipelines::records::Pipelines,
     recovery::described_cases::DescribedCase,
@@ -159,6 +159,11 @@ fn adopt(
         // It is not new, so no rule moves it.
         findings.intake = Some(Box::default());
     }
+    // A file whose expiry nobody has changed follows its place. That begins anew, because its arrival is not known.
+    let is_unchanged = !found.description.part_versions.contains_key(&DescriptionPart::Expiry);
+    if is_unchanged && since::has_one_trash(txn)? {
+        findings.in_place_since = Some(at);
+    }
     let file = PortableFile {
         size: found.size,
         blake3: found.blake3.clone(),
@@ -182,6 +187,7 @@ fn adopt(
     tombstones::remove(txn, id)?;
     handover::repeat_after_restore(txn, id, &record.spec.lineage)?;
     store_material(txn, at, id, None, record)?;
+    hidden::move_over(txn, at, id)?;
     Ok(Adoption { material: id.clone(), adopted: true, notes })
 }
 
@@ -260,7 +266,7 @@ pub(super) fn take_key(
     id: &MaterialId,
     record: &mut MaterialRecord,
 ) -> Result<Option<String>, ApplyError> {
-    if record.trashed_until.or(record.left_key_at).is_some() {
+    if record.trashed_until().or(record.left_key_at).is_some() {
         return Ok(None);
     }
     let note = resolve_key_conflict(txn, at, record)?;

@@ -14,7 +14,7 @@ use crate::{
         spec::MaterialSpec,
         write_record::{release_key, store_material_alone},
     },
-    old_data::since,
+    old_data::{hidden, since},
     outcome::Outcome,
     recovery::{commands::RecoveryCommand, described_cases::DescribedCase},
     sources,
@@ -172,31 +172,26 @@ pub(crate) fn merge(
     let lineage = Lineage::from_description(&embedded).unwrap_or_else(|| held.spec.lineage.clone());
     let spec =
         MaterialSpec { name, population: population.clamp(1, POPULATION_MAX), terms, lineage, ..held.spec.clone() };
-    let mut after = MaterialRecord {
-        spec,
-        trashed_until,
-        left_key_at,
-        detached,
-        description_version: version.saturating_add(2),
-        ..held.clone()
-    };
+    let mut after =
+        MaterialRecord { spec, left_key_at, detached, description_version: version.saturating_add(2), ..held.clone() };
+    after.set_trashed_until(trashed_until);
     let mut notes = Vec::from_iter(postpone_deletion(at, &mut after));
     // Its deletion was undone after the backup.
-    if trashed_until.is_none() && after.kept.take().is_some() {
+    let is_undone = held.was_removed() && !after.was_removed();
+    if is_undone {
         if let Some(case) = &after.spec.terms.case {
             deletions::cases::bring_back(txn, case, &mut notes)?;
         }
         sources::index::take_up_again(txn, id, &mut after)?;
     }
     if held.hold_reason(at).is_some() {
-        after.trashed_until = after.trashed_until.min(held.trashed_until);
-        after.left_key_at =
-            if after.trashed_until.is_some() == trashed_until.is_some() { left_key_at } else { held.left_key_at };
+        after.set_trashed_until(trashed_until.min(held.trashed_until()));
+        after.left_key_at = if after.is_trashed() == trashed_until.is_some() { left_key_at } else { held.left_key_at };
     }
     let described =
-        if found.terms.case == after.spec.terms.case && after.kept.is_none() { DescribedCase::of(found) } else { None };
+        if found.terms.case == after.spec.terms.case && !after.was_removed() { DescribedCase::of(found) } else { None };
     let brings_case = described.is_some();
-    if brings_case || after.spec.terms.case != before.spec.terms.case || after.kept != before.kept {
+    if brings_case || after.spec.terms.case != before.spec.terms.case || is_undone {
         notes.extend(resolve_case(txn, &mut after, described)?);
     }
     if changed.contains(&DescriptionPart::Place) || changed.contains(&DescriptionPart::Trash) {
@@ -214,6 +209,7 @@ pub(crate) fn merge(
         case = txn.get_record::<Cases>(case_id)?.map(|record| (case_id.clone(), record));
     }
     store_material_alone(txn, at, id, Some(&held), after)?;
+    hidden::move_over(txn, at, id)?;
     // A slide that returns to a closed case does not open it.
     if let Some((case_id, record)) = case {
         txn.put::<Cases>(&case_id, &record)?;

@@ -14,7 +14,7 @@ use crate::{
     recovery::records::ChangedSinceBackup,
     replicas::records::{NotFullyReplicated, ReplicasByNode},
     results::dependents::Dependents,
-    retention::records::MaterialsByExpiry,
+    retention::plan::due_at,
     schedules::records::Schedules,
     shares::{
         apply::remove_where,
@@ -121,10 +121,10 @@ impl ClusterSnapshot<'_> {
                 && record.verified_archive().is_none();
             Ok(is_missing.then(|| "no replica".to_owned()))
         })?;
-        let due =
-            view.scan_keys::<MaterialsByExpiry>(&[], None).take_while(|key| !key.as_ref().is_ok_and(|key| key.0 > at));
-        let due =
-            self.list(due.map(|key| Ok(key?.1)), |_, record| Ok(record.expiry().map(|at| format!("due since {at}"))))?;
+        let due: BTreeSet<_> = due_at(view, at)?.into_iter().map(|(_, id)| id).collect();
+        let due = self.list(due.into_iter().map(Ok), |_, record| {
+            Ok(record.expiry_in(view)?.filter(|end| *end <= at).map(|end| format!("due since {end}")))
+        })?;
         let sources = self.sources()?.into_iter().map(|source| format!("the source of '{}'", source.space));
         let sections = [
             ("nodes", true, silent, "Nodes that have not reported all they know. Wait, start them, or remove them"),

@@ -16,7 +16,7 @@ use crate::{
         records::{MaterialRecord, Materials},
         write_record::store_material_alone,
     },
-    old_data::since,
+    old_data::{since, two_trashes},
     runs::{
         records::{RunRecord, Runs},
         write_record::store_run,
@@ -54,20 +54,17 @@ pub(crate) fn follow(
         let is_held = |result: &MaterialRecord| result.hold_reason(at).is_some();
         let other_input_until = trashed_input_until(txn, &run)?;
         for (result, old) in &results {
-            let with_trash = |trashed_until| MaterialRecord { trashed_until, ..old.clone() };
-            let (new, action) = match (after.is_deleted_for_good(), after.trashed_until) {
-                (false, _) if old.kept.is_some() => continue,
-                // The input is restored. A result that was trashed by itself stays in the trash.
-                (false, None) if old.trashed_until != before.trashed_until => continue,
-                (false, None) if is_held(old) || other_input_until.is_none() => (with_trash(None), "restore_material"),
-                (false, None) => (with_trash(other_input_until), "trash_material"),
-                _ if is_held(old) => continue,
-                (false, until) => (with_trash(old.trashed_until.or(until)), "trash_material"),
-                (true, _) => {
-                    remember_place(txn, result, old)?;
-                    deleted_results.push(result.clone());
-                    (MaterialRecord { deleted_at: Some(at), ..old.clone() }, "delete_material")
-                }
+            let (new, action) = if !after.is_deleted_for_good() {
+                let Some(change) = two_trashes::follow_input(at, old, before, after, other_input_until) else {
+                    continue;
+                };
+                change
+            } else if is_held(old) {
+                continue;
+            } else {
+                remember_place(txn, result, old)?;
+                deleted_results.push(result.clone());
+                (old.ended(at), "delete_material")
             };
             if new != *old {
                 append_automatic(txn, at, AuditEvent::new(action, result).with(format!("with its input {id}")))?;
@@ -235,7 +232,7 @@ pub(crate) fn removed_input<'a>(
     run: &'a RunRecord,
 ) -> Result<Option<&'a MaterialId>, StateError> {
     for id in run.inputs.iter().chain(&run.moved_inputs).filter(|_| run.has_dependent_results()) {
-        if txn.get_record::<Materials>(id)?.is_none_or(|input| input.is_deleted() || input.trashed_until.is_some()) {
+        if txn.get_record::<Materials>(id)?.is_none_or(|input| input.is_deleted() || input.is_trashed()) {
             return Ok(Some(id));
         }
     }
@@ -244,7 +241,7 @@ pub(crate) fn removed_input<'a>(
 
 fn trashed_input_until(txn: &StateTransaction<'_>, run: &RunRecord) -> Result<Option<Timestamp>, StateError> {
     run.inputs.iter().chain(&run.moved_inputs).try_fold(None, |latest: Option<Timestamp>, id| {
-        Ok(latest.max(txn.get_record::<Materials>(id)?.and_then(|input| input.trashed_until)))
+        Ok(latest.max(txn.get_record::<Materials>(id)?.and_then(|input| input.trashed_until())))
     })
 }
 
@@ -253,9 +250,9 @@ pub(crate) fn kept_input_until(txn: &StateTransaction<'_>, run: &RunRecord) -> R
     let mut latest = None;
     for id in run.inputs.iter().chain(&run.moved_inputs) {
         if let Some(input) = txn.get_record::<Materials>(id)?
-            && input.kept().is_some()
+            && input.removal().is_some()
         {
-            latest = latest.max(input.trashed_until);
+            latest = latest.max(input.trashed_until());
         }
     }
     Ok(latest)

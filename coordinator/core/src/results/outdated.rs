@@ -132,7 +132,7 @@ fn has_lost_a_companion(view: &dyn StateReader, run: &RunRecord) -> Result<bool,
     let slide = slide_of(view, run)?;
     for input in run.inputs.iter().filter(|input| Some(*input) != slide) {
         let Some(file) = view.get_record::<Materials>(input)? else { return Ok(true) };
-        if file.is_deleted() || file.trashed_until.is_some() || file.is_overwritten() {
+        if file.is_deleted() || file.is_trashed() || file.has_lost_its_key() {
             return Ok(true);
         }
     }

@@ -117,7 +117,7 @@ impl SourceSearch {
         self.found.extend(run.options.input_folder.iter().map(|folder| Source::Folder(folder.space.clone())));
         for (index, id) in run.inputs.iter().chain(&run.moved_inputs).enumerate() {
             if let Some(input) = view.get_record::<Materials>(id)?
-                && input.set_aside.is_none()
+                && !input.is_set_aside()
             {
                 self.files.push((Place::of(&input), derivation(view, id, &input)?));
             } else if let Some(input) = view.get_record::<DeletedInputs>(id)? {

@@ -7,10 +7,13 @@ use super::{quotas::check_quota, records::FilesByKey};
 use crate::{
     apply_error::{ApplyError, reject},
     arrivals::repeats,
-    audit::{events::AuditEvent, log::append},
+    audit::{
+        events::AuditEvent,
+        log::{append, append_automatic},
+    },
     cluster::id_allocation::meta,
     command::Actor,
-    deletions::apply::keep_overwritten,
+    deletions::removing::{Deleter, remove},
     materials::spec::MaterialSpec,
     materials::{
         records::{MaterialRecord, Materials},
@@ -18,13 +21,13 @@ use crate::{
     },
     notifications,
     notifications::NotificationSubject,
-    old_data::since,
+    old_data::{since, two_trashes},
     schedules,
-    second_sites::records::keep_s,
     state::{reader::TableReader as _, transaction::StateTransaction},
 };
 use microtome_proto::{
     Code, MaterialId, Timestamp,
+    deletion::DeletionKind,
     material::{Condition, Owner, StorageOptions},
 };
 
@@ -72,6 +75,9 @@ pub(crate) fn complete_upload(
     if before.blake3.is_some() {
         return Ok(None);
     }
+    if since::has_one_trash(txn)? {
+        after.restart_own_period(at);
+    }
     let fits = if before.lacks_size() {
         check_quota(txn, &after.spec.terms, after.spec.owner.as_ref(), after.size)
     } else {
@@ -83,7 +89,7 @@ pub(crate) fn complete_upload(
     }
     match admitted {
         Err(ApplyError::Rejected(code, detail)) => {
-            after.deleted_at = Some(at);
+            after.end(at);
             return Ok(Some((code, detail)));
         }
         other => other?,
@@ -139,25 +145,24 @@ pub(crate) fn retire_overwritten(
     id: &MaterialId,
     record: &MaterialRecord,
 ) -> Result<(), ApplyError> {
-    let kept_ms = keep_s(txn, &record.spec.terms)?.map(|seconds| seconds * 1_000);
-    let is_held = record.hold_reason(at).is_some();
     let by = by.map_or("", |owner| &owner.name);
     if meta(txn)?.protocol() >= since::FULLER_ENTRIES {
         let name = if by.is_empty() { "(administrator)" } else { by };
         let uploader = Actor { name: name.to_owned(), address: String::new() };
         append(txn, at, uploader, AuditEvent::new("overwrite_material", id))?;
     }
-    if kept_ms.is_none() && !is_held && keep_overwritten(txn, at, by, id, record)? {
-        return Ok(());
+    if !since::has_one_trash(txn)? {
+        return two_trashes::overwrite(txn, at, by, id, record);
     }
-    let deadline = at.plus_millis(kept_ms.unwrap_or(OVERWRITE_GRACE_MS));
-    let mut overwritten = MaterialRecord { left_key_at: since::has_grants(txn)?.then_some(at), ..record.clone() };
-    // A second site keeps it in the trash. A held file cannot go there, and only expires later.
-    if kept_ms.is_some() && !is_held {
-        (overwritten.trashed_until, overwritten.request) = (Some(deadline), None);
-    } else {
-        overwritten.spec.terms.expires_at =
-            Some(overwritten.spec.terms.expires_at.map_or(deadline, |earlier| earlier.min(deadline)));
+    let deleter = Deleter { by, at_least_ms: OVERWRITE_GRACE_MS, ..Deleter::automatic(at) };
+    if record.hold_reason(at).is_none()
+        && let Some(deletion) = remove(txn, deleter, DeletionKind::Overwritten, id, record)?
+    {
+        let event = AuditEvent::new("trash_material", id).with(format!("overwritten, {deletion}"));
+        return Ok(append_automatic(txn, at, event)?);
     }
-    store_material(txn, at, id, Some(record), overwritten)
+    // A held file cannot be removed. It stays live without its key, and is due as soon as the hold ends.
+    let mut waiting = MaterialRecord { left_key_at: Some(at), ..record.clone() };
+    waiting.spec.terms.expires_at = Some(at.plus_millis(OVERWRITE_GRACE_MS));
+    store_material(txn, at, id, Some(record), waiting)
 }

@@ -87,7 +87,7 @@ impl ClusterSnapshot<'_> {
         let is_served =
             file.verified().any(|replica| statuses.is(&replica.node, |node| node.is_up() || node.is_in_maintenance()));
         // Its id leads to the complete slide, so nobody can read it.
-        let is_superseded = file.spec.lineage.completed_by.is_some() && file.trashed_until.is_some();
+        let is_superseded = file.spec.lineage.completed_by.is_some() && file.is_trashed();
         if is_served || is_superseded || !file.is_mirrored() {
             return Ok(None);
         }
@@ -103,7 +103,7 @@ impl ClusterSnapshot<'_> {
         for key in self.view.scan_keys::<MaterialsByHash>(&key_encoding::texts("", blake3), None).take(TWINS_MAX) {
             let id = key?.2;
             if let Some(file) = self.view.get_record::<Materials>(&id)?
-                && file.set_aside.is_some()
+                && file.is_set_aside()
                 && file.verified().next().is_some()
             {
                 return Ok(Some((id, file)));

@@ -9,17 +9,21 @@ use crate::{
         records::MaterialsByCase,
     },
     annotations::records::{AnnotationHistory, AnnotationsById},
-    apply_error::ApplyError,
     archive,
-    arrivals::settle::keep_listed,
     cluster::id_allocation::next_counter,
+    deletions::{
+        records::{FormerPlace, Removal},
+        removing::{Deleter, join},
+    },
     intake::records::PendingIntake,
     materials::{
         lineage::Lineage,
         records::{MaterialRecord, Materials, MaterialsByAge},
         spec::MaterialSpec,
+        state::FileState,
         write_record::{release_key, write_with_indexes},
     },
+    old_data::{since, two_trashes},
     recovery::descriptions,
     state::{
         key_encoding,
@@ -28,20 +32,10 @@ use crate::{
     },
     worklist::records::{Notes, Notices, SlideReaders, Topic},
 };
-use microtome_proto::{CaseId, MaterialId, Timestamp, hold::Hold, material::Owner, standby::OwnContents};
-use serde::{Deserialize, Serialize};
+use microtome_proto::{CaseId, MaterialId, Timestamp, deletion::DeletionKind, hold::Hold, standby::OwnContents};
 
 /// Such files are numbered from here, because the first site issues the lower numbers.
 pub(crate) const FIRST_SEQUENCE: u64 = 1 << 62;
-
-/// Where a file returns to when it is taken out of the trash.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct FormerPlace {
-    case: Option<CaseId>,
-    space: Option<String>,
-    key: Option<String>,
-    owner: Option<Owner>,
-}
 
 pub(super) fn set_aside(
     txn: &mut StateTransaction<'_>,
@@ -55,7 +49,8 @@ pub(super) fn set_aside(
         after.hold = Hold::default();
         after.spec.lineage.claims.clear();
     }
-    leave_place(txn, import.at, import.terms.keep_s, &mut after)?;
+    let former = leave_place(txn, &mut after)?;
+    put_into_trash(txn, import.at, import.terms.keep_s, former, &mut after)?;
     write_mirrored(txn, import.at, id, Some(&before), after)
 }
 
@@ -79,21 +74,16 @@ pub(super) fn own_files(
     for (_, id) in own {
         let Some(before) = txn.get_record::<Materials>(&id)? else { continue };
         let mut after = before.clone();
-        leave_place(txn, at, keep_s, &mut after)?;
+        leave_place(txn, &mut after)?;
         // The ids of its case, owner and run are about to mean others.
-        after.set_aside = Some(Box::default());
+        put_into_trash(txn, at, keep_s, FormerPlace::default(), &mut after)?;
         after.origin = None;
         write_mirrored(txn, at, &id, Some(&before), after)?;
     }
     Ok(())
 }
 
-fn leave_place(
-    txn: &mut StateTransaction<'_>,
-    at: Timestamp,
-    keep_s: u64,
-    file: &mut MaterialRecord,
-) -> Result<(), StateError> {
+fn leave_place(txn: &mut StateTransaction<'_>, file: &mut MaterialRecord) -> Result<FormerPlace, StateError> {
     let MaterialSpec { terms, owner, lineage, .. } = &mut file.spec;
     let place =
         FormerPlace { case: terms.case.take(), space: terms.space.take(), key: terms.key.take(), owner: owner.take() };
@@ -103,23 +93,37 @@ fn leave_place(
         parts: std::mem::take(&mut lineage.parts),
         ..Lineage::default()
     };
-    file.set_aside = Some(Box::new(place));
     file.sequence = FIRST_SEQUENCE + next_counter(txn, |meta| &mut meta.material_last)?;
-    file.kept = None;
     file.package_of = None;
     file.request = None;
     file.used_at = None;
     file.spec.terms.idle_s = None;
-    let deadline = Some(at.plus_millis(keep_s * 1_000));
-    // A held file cannot be in the trash, and expires after its hold instead.
-    let is_held = file.hold_reason(at).is_some();
-    file.trashed_until = if is_held { None } else { deadline };
-    file.spec.terms.expires_at = if is_held { deadline } else { None };
+    Ok(place)
+}
+
+/// A file that is still held stays there beyond `keep_s`, like any other.
+fn put_into_trash(
+    txn: &mut StateTransaction<'_>,
+    at: Timestamp,
+    keep_s: u64,
+    former: FormerPlace,
+    file: &mut MaterialRecord,
+) -> Result<(), StateError> {
+    let until = at.plus_millis(keep_s * 1_000);
+    if !since::has_one_trash(txn)? {
+        two_trashes::set_aside(at, until, former, file);
+    } else if !file.is_deleted_for_good() {
+        let kind = DeletionKind::FirstSite;
+        let deletion = join(txn, Deleter::automatic(at), kind, None, until)?;
+        let removal = Removal { former_place: Some(former), ..Removal::new(deletion, kind, at, until) };
+        file.spec.terms.expires_at = None;
+        file.state = FileState::Removed(Box::new(removal));
+    }
     Ok(())
 }
 
 /// Writes a file without the rules, which the first site has applied. It then has no key.
-pub(super) fn write_mirrored(
+pub(crate) fn write_mirrored(
     txn: &mut StateTransaction<'_>,
     at: Timestamp,
     id: &MaterialId,
@@ -144,32 +148,22 @@ pub(super) fn write_mirrored(
     Ok(())
 }
 
-fn has_place(file: &MaterialRecord) -> bool {
-    file.spec.terms.case.is_some() || file.spec.terms.space.is_some()
-}
-
-/// Whether a change takes a file that was set aside out of the trash, or moves it.
-pub(crate) fn ends_being_aside(before: &MaterialRecord, after: &MaterialRecord) -> bool {
-    after.set_aside.is_some() && (has_place(after) || (before.trashed_until.is_some() && after.trashed_until.is_none()))
-}
-
-/// Makes a file an ordinary one again. The caller stores it.
-pub(crate) fn bring_back(
+/// Gives a returning file its former place. Returns false if that is gone. The caller stores it.
+pub(crate) fn return_to_place(
     txn: &mut StateTransaction<'_>,
-    id: &MaterialId,
-    after: &mut MaterialRecord,
-) -> Result<(), ApplyError> {
-    let Some(former) = after.set_aside.take() else { return Ok(()) };
-    after.sequence = next_counter(txn, |meta| &mut meta.material_last)?;
-    after.spec.terms.expires_at = None;
-    if !has_place(after) && check_case_exists(txn, former.case.as_ref()).is_ok() {
-        after.spec.owner = former.owner;
-        after.spec.terms.case = former.case;
-        after.spec.terms.space = former.space;
-        after.spec.terms.key = former.key;
-        keep_listed(txn, id, after)?;
+    former: &FormerPlace,
+    file: &mut MaterialRecord,
+) -> Result<bool, StateError> {
+    file.sequence = next_counter(txn, |meta| &mut meta.material_last)?;
+    file.spec.terms.expires_at = None;
+    if check_case_exists(txn, former.case.as_ref()).is_err() {
+        return Ok(false);
     }
-    Ok(show_work_again(txn, id)?)
+    file.spec.owner.clone_from(&former.owner);
+    file.spec.terms.case.clone_from(&former.case);
+    file.spec.terms.space.clone_from(&former.space);
+    file.spec.terms.key.clone_from(&former.key);
+    Ok(true)
 }
 
 /// Writes the annotations and notes of a returning file again, because a standby learns only of what is written.

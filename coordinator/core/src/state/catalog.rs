@@ -46,8 +46,9 @@ catalog! {
     batches::records { Batches, RunsByBatch, RunsByDedupKey }
     cluster::create_or_restore { Founding }
     cluster::records { Meta }
+    deletions::giving_way { KeptOnNode, KeptBytes }
     deletions::records { Deletions, KeptCases, KeptCasesByEnd, KeptFiles, KeptIds,
-        KeptTotals, KeptInPlace, KeptOnNode, KeptBytes }
+        KeptTotals, KeptInPlace }
     holds::records { PlaceHolds, SpreadingHolds, ClaimedFiles }
     idempotency { Requests, RecentRequests }
     intake::records { IntakeRules, PendingIntake, Announcements, AnnouncedBarcodes, AwaitedKeys }
@@ -63,6 +64,7 @@ catalog! {
     replicas::records { ReplicasByNode, IncomingReplicas, ReplicasToDelete, DamagedReplicas, NotFullyReplicated }
     results::sources { DeletedInputs }
     retention::records { MaterialsByExpiry }
+    retention::place_periods { ExpiringWithPlace, EndsWithPlace, ChangedPeriods }
     runs::records { Runs, RunProvenances, WaitingRuns, SuspendedRuns, RunsOnNode }
     s3::records { MultipartUploads, MultipartParts, FolderMarkers }
     schedules::owed { OwedArrivals }

@@ -26,7 +26,8 @@ use crate::{
     worklist::records::{Notes, Topic},
 };
 use microtome_proto::{
-    CaseId, Code, MaterialId, Timestamp, account::CaseState, portable_case::PortableCase, recovery::DescriptionPart,
+    CaseId, Code, MaterialId, Timestamp, account::CaseState, deletion::DeletionKind, portable_case::PortableCase,
+    recovery::DescriptionPart,
 };
 use std::collections::BTreeMap;
 
@@ -193,7 +194,8 @@ fn write(
     if after.spec.population != at_source {
         after.population_at_source = Some(at_source);
     }
-    if before.as_ref().is_none_or(MaterialRecord::is_deleted) {
+    // The work on a file that was set aside is still that of the first site.
+    if before.as_ref().is_none_or(|before| before.is_deleted_for_good() || (before.is_deleted() && !is_aside(before))) {
         tombstones::remove(txn, id)?;
         cleanup::purge(txn, id, usize::MAX)?;
     }
@@ -206,6 +208,10 @@ fn write(
         txn.put::<FilesByKey>(&location, id)?;
     }
     Ok(())
+}
+
+fn is_aside(file: &MaterialRecord) -> bool {
+    file.removal().is_some_and(|removal| removal.kind == DeletionKind::FirstSite)
 }
 
 /// Whether somebody has annotated the file or written a note on it since the take-over.

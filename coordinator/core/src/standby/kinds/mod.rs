@@ -201,7 +201,7 @@ pub(super) fn exported<T: Mirrored>(view: &dyn StateReader, key: &T::Key) -> Res
     // What belongs to a deleted file in the trash stays there with it.
     if let Some(Topic::Material(id)) = T::parent(key, &portable)
         && (view.get_record::<AnnotationsToDelete>(&id)?.is_some()
-            || view.get_record::<Materials>(&id)?.is_some_and(|file| file.set_aside.is_some() || file.kept.is_some()))
+            || view.get_record::<Materials>(&id)?.is_some_and(|file| file.is_set_aside() || file.was_removed()))
     {
         return Ok(None);
     }

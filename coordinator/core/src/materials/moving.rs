@@ -1,0 +1,54 @@
+//! Moves materials between cases.
+//!
+//! That releases the idempotency key, because the file is no longer what that request has asked for.
+
+use super::{
+    records::MaterialRecord,
+    write_record::{release_key, require_complete, store_material},
+};
+use crate::{
+    accounts::cases::check_case_exists,
+    apply_error::ApplyResult,
+    arrivals::apply::{Mover, depart},
+    old_data::{moved_outputs::outputs_beside, since},
+    outcome::Outcome,
+    state::transaction::StateTransaction,
+};
+use microtome_proto::{CaseId, MaterialId, Timestamp, material::StorageOptions};
+use std::collections::BTreeMap;
+
+/// Moves a material out of its case or space. Its results move too, so that deleting the former case does not delete
+/// them. Moving a result publishes it.
+pub(crate) fn move_to_case(
+    txn: &mut StateTransaction<'_>,
+    at: Timestamp,
+    id: &MaterialId,
+    case: Option<&CaseId>,
+    mover: Mover,
+) -> ApplyResult {
+    let record = require_complete(txn, id)?;
+    check_case_exists(txn, case)?;
+    if record.spec.terms.case.as_ref() == case {
+        return Ok(Outcome::Done);
+    }
+    let (outputs, detached) = if since::has_grants(txn)? {
+        (BTreeMap::new(), record.origin.is_some())
+    } else {
+        (outputs_beside(txn, id, &record.spec.terms)?, false)
+    };
+    for (id, before) in outputs.into_iter().chain([(id.clone(), record)]) {
+        release_key(txn, &id, &before)?;
+        let terms = StorageOptions {
+            case: case.cloned(),
+            space: None,
+            key: None,
+            condition: None,
+            ..before.spec.terms.clone()
+        };
+        let mut after = MaterialRecord { detached, request: None, ..before.clone() };
+        depart(txn, &id, &mut after, mover)?;
+        after.spec.terms = terms;
+        store_material(txn, at, &id, Some(&before), after)?;
+    }
+    Ok(Outcome::Done)
+}
