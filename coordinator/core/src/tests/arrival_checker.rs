@@ -18,7 +18,7 @@ pub(super) struct SlideTruth {
 
 pub(super) fn check(world: &TestCluster, slide: &SlideTruth, pipelines: &[&str]) {
     let all = world.view.scan_records::<Materials>(&[], None).map(Result::unwrap);
-    let listed = all.filter(|(_, record)| record.is_complete_upload() && record.trashed_until.is_none());
+    let listed = all.filter(|(_, record)| record.is_complete_upload() && !record.is_trashed());
     let found: Vec<_> = listed.filter(|(_, record)| slide.hashes.contains(record.blake3.as_ref().unwrap())).collect();
     let [(id, record)] = &found[..] else { panic!("{slide:?} exists {} times", found.len()) };
     assert_eq!(record.blake3.as_ref(), slide.hashes.last());

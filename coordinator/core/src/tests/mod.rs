@@ -55,6 +55,7 @@ mod sources;
 mod spaces;
 mod stored_format;
 mod surplus_replicas;
+mod trash_and_room;
 mod twin_cases;
 
 mod runs_batches_and_schedules;

@@ -5,7 +5,7 @@ use crate::{
     access::{Action, Resource, Subject},
     accounts::owners::owner_of,
     apply::apply,
-    cluster::records::Meta,
+    cluster::records::{Meta, MetaRecord},
     command::{Command, Proposal},
     listing::records::ScopesBuilt,
     materials::{
@@ -72,7 +72,12 @@ pub(super) struct TestCluster {
 }
 
 impl TestCluster {
+    /// Its trash keeps nothing, so that tests of replicas need not empty it.
     pub(super) fn new() -> Self {
+        Self::at_protocol(PROTOCOL)
+    }
+
+    pub(super) fn at_protocol(protocol: u32) -> Self {
         let mut world = Self {
             view: MemoryState::new(),
             directory: None,
@@ -80,13 +85,15 @@ impl TestCluster {
             observations: Observations::new(0),
             now_ms: 0,
             timing: HeartbeatTimeouts::default(),
-            limits: PlannerLimits::default(),
+            limits: PlannerLimits { keep_deleted_s: 0, ..PlannerLimits::default() },
             damaged: BTreeMap::new(),
             uses: BTreeMap::new(),
         };
         world.accept(Command::FoundCluster { cluster: ClusterId::from_random(7), name: "lab".to_owned() });
-        world.accept(Command::RaiseProtocol { protocol: PROTOCOL });
+        world.accept(Command::RaiseProtocol { protocol });
         world.index_scopes(1);
+        let meta = world.view.get_record::<Meta>(&()).unwrap().unwrap();
+        world.put::<Meta>(&(), &MetaRecord { keep_deleted_s: Some(0), ..meta });
         world
     }
 

@@ -37,7 +37,7 @@ pub(super) fn check(view: &MemoryState) {
             }
         }
         let scope = match (&record.spec.terms.case, &record.spec.owner) {
-            _ if record.is_partial() || record.kept.is_some() => continue,
+            _ if record.is_partial() || record.was_removed() => continue,
             (Some(_), _) if record.is_deleted() => continue,
             (Some(case), _) => {
                 ListScope::MaterialsOfTeam(&view.get_record::<Cases>(case).unwrap().unwrap().team).text()

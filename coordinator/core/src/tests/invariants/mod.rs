@@ -18,6 +18,7 @@ use crate::{
     idempotency::{RequestRecord, Requests},
     materials::{
         records::{ConcatRole, MaterialRecord, Materials, MaterialsByAge, PendingConcatenations, PendingInspections},
+        state::FileState,
         tombstones::{DeletedByAge, DeletedMaterials},
     },
     nodes::records::{NodeTotals, Nodes, TotalsRecord},
@@ -41,8 +42,8 @@ use crate::{
     },
 };
 use microtome_proto::{
-    Generation, MaterialId, Timestamp, account::TeamRole, material::ReplicaState, run::RunState,
-    source::SourceFileState,
+    Generation, MaterialId, Timestamp, account::TeamRole, material::ReplicaState, protocol::ONE_TRASH, run::RunState,
+    site::REPLICATED_FROM, source::SourceFileState,
 };
 use std::collections::{BTreeMap, HashSet};
 
@@ -92,21 +93,25 @@ pub(super) fn check_site(view: &MemoryState, is_mirrored: bool) {
             assert!(material.is_complete_upload() && material.shows_tissue.is_none(), "{id}");
         }
         let counts = material.blake3.is_some() && material.spec.terms.idle_s.is_some();
-        assert_eq!(material.used_at.is_some(), counts, "{id}: {material:?}");
-        if let Some(at) = expected_expiry(&material) {
+        assert!(material.used_at.is_some() == counts || material.in_place_since.is_some(), "{id}: {material:?}");
+        let is_pending = !material.is_complete() && !material.is_deleted();
+        assert_eq!(material.state == FileState::Receiving, is_pending, "{id}: {material:?}");
+        let has_one_trash = meta.protocol() >= ONE_TRASH;
+        assert!(!has_one_trash || !matches!(material.state, FileState::Hidden(_)), "{id}: {material:?}");
+        if let Some(at) = expected_expiry(&material, has_one_trash) {
             expected.add::<MaterialsByExpiry>(&(at, id.clone()), &());
         }
         if let Some(request) = &material.request {
             expected.add::<Requests>(request, &RequestRecord::Material(id.clone()));
         }
-        let deleted = material.deleted_at.is_some();
+        let deleted = material.is_deleted_for_good();
         if deleted {
             assert!(!material.replicas.is_empty(), "{id} is deleted and has no replicas, but still has a record");
-        } else if !material.is_partial() && material.kept.is_none() {
+        } else if !material.is_partial() && !material.was_removed() {
             materials += 1;
             bytes += material.size;
         }
-        if let Some(space) = material.spec.terms.space.as_ref().filter(|_| material.kept.is_none()) {
+        if let Some(space) = material.spec.terms.space.as_ref().filter(|_| !material.was_removed()) {
             expected.add::<MaterialsBySpace>(&(space.clone(), material.sequence), &id);
             if !deleted {
                 let owner = material.spec.owner.as_ref().map(|owner| (space.clone(), owner_text(owner)));
@@ -117,7 +122,11 @@ pub(super) fn check_site(view: &MemoryState, is_mirrored: bool) {
                 }
             }
         }
-        if let Some(hash) = material.blake3.clone().filter(|_| !material.is_deleted() && !material.is_partial()) {
+        let is_copy = material.is_set_aside() || material.spec.terms.metadata.contains_key(REPLICATED_FROM);
+        let is_removed_copy = has_one_trash && is_copy && material.removal().is_some();
+        if let Some(hash) = material.blake3.clone()
+            && (is_removed_copy || (!material.is_deleted() && !material.is_partial()))
+        {
             expected.add::<MaterialsByHash>(
                 &(material.spec.terms.space.clone().unwrap_or_default(), hash, id.clone()),
                 &(),
@@ -274,7 +283,7 @@ fn check_keys(view: &MemoryState) {
         if material.is_complete()
             && !is_replaced
             && !material.is_deleted()
-            && material.spec.terms.expires_at.or(material.trashed_until).is_none()
+            && material.spec.terms.expires_at.or(material.trashed_until()).is_none()
             && !is_output
         {
             assert_eq!(view.get_record::<FilesByKey>(&(space, key)).unwrap(), Some(id.clone()), "{id}: {material:?}");
@@ -343,15 +352,19 @@ fn check_accounts(view: &MemoryState, expected: &mut Expected, is_mirrored: bool
 
 /// Recomputes the time of the expiry check: the expiry date, or the idle deadline including the read resolution.
 /// Packages never expire.
-fn expected_expiry(material: &MaterialRecord) -> Option<Timestamp> {
+fn expected_expiry(material: &MaterialRecord, has_one_trash: bool) -> Option<Timestamp> {
     let idle = material.spec.terms.idle_s.zip(material.used_at).map(|(idle_s, used_at)| {
         let tenth_ms = (idle_s * 100).clamp(1_000, 3_600_000);
         used_at.plus_millis(idle_s * 1_000 + tenth_ms)
     });
-    let ends = [material.spec.terms.expires_at, material.trashed_until, idle].into_iter().flatten();
+    let mut ends = vec![material.trashed_until()];
+    if !has_one_trash || material.state == FileState::Live {
+        ends.extend([material.spec.terms.expires_at, idle]);
+    }
+    let ends = ends.into_iter().flatten();
     let hold = material.whole_hold();
     let end = ends.min().map(|end| hold.keep_until.map_or(end, |until| end.max(until)));
-    end.filter(|_| hold.legal_hold.is_none() && material.deleted_at.is_none() && material.package_of.is_none())
+    end.filter(|_| hold.legal_hold.is_none() && !material.is_deleted_for_good() && material.package_of.is_none())
 }
 
 /// A pending concatenation has an exclusive claim on all its parts, which are complete. Every claim belongs to a
@@ -379,6 +392,9 @@ fn check_arrivals(view: &MemoryState) {
     let mut index = IndexEntries::default();
     for (id, record) in view.scan_records::<Materials>(&[], None).map(Result::unwrap) {
         add_to_index(&mut index, &id, &record).unwrap();
+        if view.get_record::<Meta>(&()).unwrap().unwrap().protocol() >= ONE_TRASH {
+            crate::arrivals::records::add_removed_copy_to_index(&mut index, &id, &record).unwrap();
+        }
         crate::intake::records::add_to_index(&mut index, &id, &record).unwrap();
     }
     let mut rebuilt = StateTransaction::new(view);
@@ -394,5 +410,7 @@ fn check_arrivals(view: &MemoryState) {
     ];
     let stored =
         view.iter().filter(|(key, _)| tags.contains(&key[0])).map(|(key, record)| (key.clone(), Some(record.clone())));
-    assert_eq!(stored.collect::<Vec<_>>(), rebuilt.into_changes());
+    let mut rebuilt = rebuilt.into_changes();
+    rebuilt.retain(|(key, _)| tags.contains(&key[0]));
+    assert_eq!(stored.collect::<Vec<_>>(), rebuilt);
 }

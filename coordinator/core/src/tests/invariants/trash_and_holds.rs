@@ -1,18 +1,28 @@
-//! The indexes and totals of the trash and of holds follow from the files.
+//! The indexes and totals of the trash, of holds and of the periods of places follow from the files.
 
 use super::Expected;
 use crate::{
     access::Place,
-    deletions::records::{Deletions, KeptBytes, KeptCases, KeptFiles, KeptIds, KeptInPlace, KeptOnNode, KeptTotals},
+    cluster::records::Meta,
+    deletions::{
+        giving_way::{KeptBytes, KeptOnNode, Turn},
+        records::{Deletions, KeptCases, KeptFiles, KeptIds, KeptInPlace, KeptTotals},
+    },
     holds::records::ClaimedFiles,
     materials::records::Materials,
     nodes::records::TotalsRecord,
+    retention::{
+        lifetime::Lifetime,
+        place_periods::{ChangedPeriods, EndsWithPlace, ExpiringWithPlace},
+    },
     spaces::records::CaseOrSpace,
     state::reader::{MemoryState, Table as _, TableReader as _},
 };
+use microtome_proto::protocol::ONE_TRASH;
 use std::collections::{BTreeMap, BTreeSet};
 
 pub(super) fn check(view: &MemoryState) {
+    let has_turns = view.get_record::<Meta>(&()).unwrap().unwrap().protocol() >= ONE_TRASH;
     let mut expected = Expected::default();
     let mut by_place = BTreeMap::<_, TotalsRecord>::new();
     let mut by_node = BTreeMap::<_, TotalsRecord>::new();
@@ -22,8 +32,18 @@ pub(super) fn check(view: &MemoryState) {
         for claim in &file.spec.lineage.claims {
             expected.add::<ClaimedFiles>(&(claim.place.clone(), id.clone()), &());
         }
-        let Some(kept) = file.kept() else { continue };
-        assert!(file.is_complete() && file.trashed_until.is_some(), "{id}: {file:?}");
+        let mut end = view.get_record::<EndsWithPlace>(&id).unwrap();
+        let place = CaseOrSpace::of(&file.spec.terms);
+        if place.is_none_or(|place| view.get_record::<ChangedPeriods>(&place).unwrap().is_none()) {
+            let has_period = Lifetime::of(view, &file).unwrap() != Lifetime::own(&file);
+            end = if has_period { file.expiry_in(view).unwrap() } else { None };
+        }
+        if let Some(end) = end {
+            expected.add::<EndsWithPlace>(&id, &end);
+            expected.add::<ExpiringWithPlace>(&(end, id.clone()), &());
+        }
+        let Some(kept) = file.removal() else { continue };
+        assert!(file.is_complete() && file.is_trashed(), "{id}: {file:?}");
         let count = |totals: &mut TotalsRecord| {
             totals.replicas += 1;
             totals.bytes += file.size;
@@ -38,7 +58,8 @@ pub(super) fn check(view: &MemoryState) {
             count(by_place.entry((kept.deletion.clone(), Place::of(&file))).or_default());
         }
         for replica in file.verified().filter(|_| file.hold_reason(kept.at).is_none()) {
-            expected.add::<KeptOnNode>(&(replica.node.clone(), kept.at, id.clone()), &file.size);
+            let turn = if has_turns { Turn::of(kept.kind) } else { Turn::Deleted };
+            expected.add::<KeptOnNode>(&(replica.node.clone(), turn, kept.at, id.clone()), &file.size);
             count(by_node.entry(replica.node.clone()).or_default());
         }
     }
@@ -46,6 +67,8 @@ pub(super) fn check(view: &MemoryState) {
     by_node.iter().for_each(|(node, totals)| expected.add::<KeptBytes>(node, totals));
     let tags = [
         ClaimedFiles::TAG,
+        EndsWithPlace::TAG,
+        ExpiringWithPlace::TAG,
         KeptIds::TAG,
         KeptInPlace::TAG,
         KeptFiles::TAG,

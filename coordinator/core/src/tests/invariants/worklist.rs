@@ -14,13 +14,13 @@ pub(super) fn check(view: &dyn StateReader, is_mirrored: bool) {
     }
     let seen = view.scan_keys::<SlideReaders>(&[], None).map(|key| Topic::Material(key.unwrap().0));
     for topic in view.scan_keys::<Notes>(&[], None).map(|key| key.unwrap().0).chain(seen) {
-        let deleted_at = match &topic {
-            Topic::Case(id) => view.get_record::<Cases>(id).unwrap().map(|case| case.deleted_at),
-            Topic::Material(id) => view.get_record::<Materials>(id).unwrap().map(|file| file.deleted_at),
+        let is_gone = match &topic {
+            Topic::Case(id) => view.get_record::<Cases>(id).unwrap().map(|case| case.deleted_at.is_some()),
+            Topic::Material(id) => view.get_record::<Materials>(id).unwrap().map(|file| file.is_deleted_for_good()),
         };
         // The notes on an unfinished upload reach a standby before the file.
-        let is_early = is_mirrored && deleted_at.is_none() && matches!(topic, Topic::Material(_));
-        assert!(is_early || deleted_at == Some(None), "{topic:?} is gone");
+        let is_early = is_mirrored && is_gone.is_none() && matches!(topic, Topic::Material(_));
+        assert!(is_early || is_gone == Some(false), "{topic:?} is gone");
     }
     for ((user, number), topic) in view.scan_records::<Notices>(&[], None).map(Result::unwrap) {
         assert_eq!(view.get_record::<Notes>(&(topic, number)).unwrap().unwrap().content.to, Some(user));

@@ -5,6 +5,7 @@ mod pipelines;
 mod recovery;
 mod trash_and_holds;
 mod two_sites;
+mod undoing;
 
 pub(super) use pipelines::install_result;
 
@@ -29,16 +30,15 @@ use crate::{
     replicas::records::ReplicaRecord,
     retention::commands::RetentionCommand,
     runs::commands::NewRun,
-    spaces::{
-        commands::SpaceCommand,
-        records::{SpaceTotals, Spaces},
-    },
+    spaces::records::{SpaceTotals, Spaces},
     state::reader::{MemoryState, StateChange, StateReader, TableReader},
     worklist::commands::WorklistCommand,
 };
 use microtome_proto::{
-    CaseId, Code, Generation, MaterialId, NodeId, RunId, TeamId, Timestamp, UserId, material::ReplicaState,
+    CaseId, Code, Generation, MaterialId, NodeId, RunId, TeamId, UserId,
+    material::ReplicaState,
     node::Lifecycle,
+    protocol::{ONE_TRASH, PROTOCOL},
 };
 use proptest::prelude::*;
 use std::collections::{BTreeMap, HashSet};
@@ -67,7 +67,11 @@ struct Model {
 
 impl Model {
     fn new() -> Self {
-        let world = TestCluster::new();
+        Self::at_protocol(PROTOCOL)
+    }
+
+    fn at_protocol(protocol: u32) -> Self {
+        let world = TestCluster::at_protocol(protocol);
         let mut model = Self {
             meta: world.view.get_record::<Meta>(&()).unwrap().unwrap(),
             view: world.view,
@@ -86,6 +90,7 @@ impl Model {
         };
         let (name, password) = ("admin".to_owned(), StoredPasswordHash("x".to_owned()));
         model.step(Command::Account(AccountCommand::FirstUser { name, password }));
+        model.step(Command::Deletion(DeletionCommand::SetPeriod { keep_s: Some(1) }));
         for name in ["a", "b", "c", "d"] {
             model.step(register(name, None));
         }
@@ -123,6 +128,7 @@ impl Model {
             .map(|(space, sum)| (space, sum.bytes))
             .collect();
         let (before, parts) = (self.touched(&changes), self.claimed_parts(&changes));
+        let earlier = before.values().any(MaterialRecord::is_complete).then(|| self.view.clone());
         for (key, record) in changes {
             match record {
                 Some(record) => self.view.insert(key, record),
@@ -131,6 +137,9 @@ impl Model {
         }
         self.check_counters();
         self.check_deletion_is_final(&proposal.command, &before);
+        if let Some(earlier) = &earlier {
+            self.check_undoing(&proposal.command, earlier, &before);
+        }
         self.check_no_data_loss(&proposal.command, before);
         self.check_node_removal(&proposal.command, &outcome);
         self.check_parts_kept(&proposal.command, &parts);
@@ -224,7 +233,7 @@ impl Model {
         }
     }
 
-    /// Only a report of loss or damage, or a deletion, may remove the last verified or readable replica. A hash never
+    /// Only a report of loss or damage, or a deletion for good, may remove the last verified or readable replica. A hash never
     /// changes.
     fn check_no_data_loss(&self, command: &Command, before: BTreeMap<MaterialId, MaterialRecord>) {
         let is_loss = matches!(command, Command::ReplicaGone { .. } | Command::ReconcileInventory { .. });
@@ -234,7 +243,7 @@ impl Model {
             if let (Some(old), Some(new)) = (&before.blake3, after.as_ref().and_then(|after| after.blake3.as_ref())) {
                 assert_eq!(old, new, "the hash of {id} changed");
             }
-            let is_deleted = after.as_ref().is_none_or(|after| after.deleted_at.is_some());
+            let is_deleted = after.as_ref().is_none_or(MaterialRecord::is_deleted_for_good);
             let verified = after.iter().flat_map(|after| after.verified()).count();
             if before.verified().count() > verified && matches!(command, Command::DropReplica { .. }) {
                 let on_members = after.iter().flat_map(|after| after.verified()).filter(|it| self.is_member(&it.node));
@@ -250,19 +259,6 @@ impl Model {
             if before.readable().next().is_some() && !is_loss && !is_deleted {
                 let readable = after.iter().flat_map(|after| after.readable()).count();
                 assert!(readable >= 1, "{command:?} took {before:?} to {after:?}");
-            }
-            if is_deleted && before.deleted_at.is_none() && before.blake3.is_some() {
-                let is_over = |due: &[(MaterialId, Timestamp)]| {
-                    let ends_at = before.expiry().filter(|ends_at| *ends_at <= self.at());
-                    ends_at.is_some_and(|ends_at| due.contains(&(id.clone(), ends_at)))
-                };
-                let is_intended = matches!(command, Command::DeleteMaterial { .. } | Command::Deletion(_))
-                    || matches!(command, Command::Space(SpaceCommand::RemoveFile { .. }))
-                    || matches!(command, Command::Retention(RetentionCommand::Expire { due }) if is_over(due))
-                    || matches!(command, Command::Pipeline(PipelineCommand::Uninstall { .. }) if before.package_of.is_some())
-                    || before.origin.is_some()
-                    || before.taken_by().is_some();
-                assert!(is_intended, "{command:?} deleted {before:?}");
             }
         }
     }
@@ -316,6 +312,8 @@ impl Model {
             Command::Worklist(WorklistCommand::AddNote { .. }) => false,
             // Each one is recorded, and has the coordinators rewrite their folders.
             Command::Deletion(DeletionCommand::Erase { .. }) => false,
+            // Each one takes the next files.
+            Command::Retention(RetentionCommand::IndexPeriods { .. }) => false,
             // Each attempt is counted.
             Command::Pipeline(PipelineCommand::NotificationFailed { .. }) => false,
             // Its parts are now claimed, so a repeat returns the same material.
@@ -394,6 +392,23 @@ proptest! {
             // The full check costs more than the commands.
             if nth % 32 == 0 {
                 invariants::check(&model.view);
+            }
+        }
+        invariants::check(&model.view);
+    }
+
+    #[test]
+    fn the_two_trashes_of_any_history_become_one(steps in proptest::collection::vec(any::<Step>(), 0..=300)) {
+        let mut model = Model::at_protocol(ONE_TRASH - 1);
+        for (nth, step) in steps.iter().enumerate() {
+            if nth == steps.len() * 3 / 4 {
+                invariants::check(&model.view);
+                model.step(Command::RaiseProtocol { protocol: ONE_TRASH });
+                invariants::check(&model.view);
+            }
+            let command = model.command(*step);
+            if command.protocol() <= model.meta.protocol() {
+                model.step(command);
             }
         }
         invariants::check(&model.view);

@@ -1,13 +1,15 @@
-//! Generates commands for the trash, and for holds on places.
+//! Generates commands for the trash, and for the holds and periods of places.
 
 use super::Model;
 use crate::{
+    accounts::commands::{AccountCommand, CaseChanges},
     command::Command,
     deletions::{
         commands::{DeletionCommand, Way},
         records::{KeptCases, KeptIds},
     },
-    spaces::records::CaseOrSpace,
+    retention::{commands::RetentionCommand, plan::due_at},
+    spaces::{commands::SpaceCommand, records::CaseOrSpace},
     state::reader::TableReader as _,
     tests::slips::change_hold,
 };
@@ -23,10 +25,19 @@ impl Model {
             Some(case) => CaseOrSpace::Case(case.clone()),
             None => CaseOrSpace::Space(format!("space {}", b % 2)),
         };
-        Command::Deletion(match kind % 12 {
+        Command::Deletion(match kind % 16 {
             0 if c.is_multiple_of(2) => return change_hold(&place, json!({ "legal_hold": "Claim" })),
             0 | 1 => return change_hold(&place, json!({ "release": "Claim" })),
-            2..=4 => DeletionCommand::SetPeriod { keep_s: (!c.is_multiple_of(8)).then_some(1) },
+            2 => DeletionCommand::SetPeriod { keep_s: [None, Some(0), Some(1), Some(1)][usize::from(c % 4)] },
+            3 | 4 => return set_periods(place, c),
+            12 => return Command::TrashMaterial { material },
+            13 => return Command::RestoreMaterial { material },
+            14 if c.is_multiple_of(2) => return Command::Retention(RetentionCommand::FollowPlace { material }),
+            14 => return Command::Retention(RetentionCommand::IndexPeriods { records: 1 + usize::from(c % 8) }),
+            15 => {
+                let due = due_at(&self.view, self.at()).unwrap().into_iter().map(|(end, id)| (id, end)).collect();
+                return Command::Retention(RetentionCommand::Expire { due });
+            }
             5 | 6 => DeletionCommand::Undo { case, materials },
             7 if c.is_multiple_of(2) => DeletionCommand::Purge { case, materials },
             7 => DeletionCommand::GiveWay { materials },
@@ -37,5 +48,25 @@ impl Model {
             }
             _ => DeletionCommand::DeleteFile { material, way: Way::Apart },
         })
+    }
+}
+
+fn set_periods(place: CaseOrSpace, c: u8) -> Command {
+    let period_s = u64::from(c % 3);
+    let idle_s = u64::from(c % 5 == 0);
+    match place {
+        CaseOrSpace::Case(case) => Command::Account(AccountCommand::UpdateCase(CaseChanges {
+            case,
+            name: None,
+            description: None,
+            expires_in_s: Some(period_s),
+            idle_expires_in_s: Some(idle_s),
+        })),
+        CaseOrSpace::Space(space) => {
+            let [period_s, idle_s] = [period_s, idle_s].map(|seconds| (seconds > 0).then_some(seconds));
+            let patch =
+                serde_json::from_value(json!({ "expires_in_s": period_s, "idle_expires_in_s": idle_s })).unwrap();
+            Command::Space(SpaceCommand::Configure { space, patch, replace: true })
+        }
     }
 }

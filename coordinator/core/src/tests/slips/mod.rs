@@ -1,10 +1,12 @@
 //! One slip loses nothing and opens nothing.
 
+mod expiry;
 mod histories;
 mod holds;
 mod patients;
 mod rules;
 mod trash;
+mod two_trashes;
 
 use super::{
     accounts::{case, create_user, team, user},
@@ -23,6 +25,7 @@ use crate::{
     materials::records::Materials,
     outcome::Outcome,
     runs::{commands::NewRun, records::RunOptions},
+    shares::{commands::ShareCommand, records::Shares, views::ValidShare},
     spaces::{
         commands::SpaceCommand,
         records::{CaseOrSpace, FilesByKey},
@@ -34,11 +37,13 @@ use crate::{
     },
 };
 use microtome_proto::{
-    CaseId, DeletionId, MaterialId, NodeId, TeamId, UserId,
+    CaseId, DeletionId, MaterialId, NodeId, ShareId, TeamId, UserId,
     deletion::{Deletion, DeletionStep},
     material::StorageOptions,
     page::PageQuery,
+    redaction::Redaction,
     run::{Destination, Output, Tails},
+    share::ShareTarget,
 };
 use serde_json::{Value, json};
 
@@ -58,7 +63,10 @@ struct Lab {
 impl Lab {
     /// Its trash keeps files for 14 days.
     fn new() -> Self {
-        let mut world = TestCluster::new();
+        Self::in_cluster(TestCluster::new())
+    }
+
+    fn in_cluster(mut world: TestCluster) -> Self {
         let node = world.node("one", None);
         world.accept(create_user("admin", true));
         let [ada, bob, eve] = ["ada", "bob", "eve"].map(|name| user(&mut world, name));
@@ -67,7 +75,7 @@ impl Lab {
         let members = json!({ "members": { format!("user:{ada}"): "writer", format!("user:{bob}"): "writer" } });
         let mut lab = Self { world, node, ada, bob, eve, team, case };
         lab.world.accept(configure("study", members));
-        lab.world.limits.keep_deleted_s = Some(14 * DAY_MS / 1_000);
+        lab.world.limits.keep_deleted_s = 14 * DAY_MS / 1_000;
         lab.wait(0);
         lab
     }
@@ -122,6 +130,30 @@ impl Lab {
         self.world.accept(Command::Worklist(WorklistCommand::AddNote { topic, content }));
     }
 
+    fn add_link(&mut self, target: ShareTarget) {
+        let record = json!({
+            "token_hash": "", "seed": "seed", "hide": Redaction::Nothing, "target": target, "owner": owner_of(&self.ada),
+            "created_by": self.ada, "created_at": self.world.at(), "expires_at": self.world.at().plus_millis(30 * DAY_MS),
+        });
+        let record = serde_json::from_value(record).unwrap();
+        let share = ShareId::from_random(self.world.view.len() as u64);
+        self.world.accept(Command::Share(ShareCommand::Create { share, record }));
+    }
+
+    fn working_links(&self) -> usize {
+        let links = self.world.view.scan_records::<Shares>(&[], None).map(Result::unwrap);
+        links
+            .filter(|(id, link)| {
+                ValidShare::check(&self.world.view, id, link.clone(), self.world.at()).unwrap().is_ok()
+            })
+            .count()
+    }
+
+    fn set_period(&mut self, name: &str, days: Option<u64>) {
+        let patch = serde_json::from_value(json!({ name: days.map(|days| days * DAY_MS / 1_000) })).unwrap();
+        self.world.accept(Command::Space(SpaceCommand::Configure { space: "study".to_owned(), patch, replace: false }));
+    }
+
     fn notes(&self, topic: &Topic) -> Vec<u64> {
         self.world.view.scan_keys::<Notes>(&topic.prefix(), None).map(|key| key.unwrap().1).collect()
     }
@@ -131,7 +163,7 @@ impl Lab {
     }
 
     fn is_kept(&self, id: &MaterialId) -> bool {
-        self.world.view.get_record::<Materials>(id).unwrap().is_some_and(|file| file.kept().is_some())
+        self.world.view.get_record::<Materials>(id).unwrap().is_some_and(|file| file.removal().is_some())
     }
 
     fn under_key(&self, key: &str) -> Option<MaterialId> {
@@ -144,7 +176,7 @@ impl Lab {
     }
 
     fn deletions(&self, caller: &Subject) -> Vec<Deletion> {
-        views::list(&self.world.view, caller, "", &PageQuery::default()).unwrap().items
+        views::list(&self.world.view, caller, "", None, &PageQuery::default()).unwrap().items
     }
 
     fn newest_deletion(&self) -> DeletionId {
@@ -152,7 +184,14 @@ impl Lab {
     }
 
     fn undo(&mut self, id: &DeletionId) -> DeletionStep {
-        let portion = views::portion(&self.world.view, &Subject::administrator(), id, None, false);
+        let portion = views::portion(
+            &self.world.view,
+            &Subject::administrator(),
+            self.world.at(),
+            id,
+            PageQuery::default(),
+            false,
+        );
         let Portion { case, materials, .. } = portion.unwrap();
         let undo = Command::Deletion(DeletionCommand::Undo { case, materials });
         let Outcome::Step(step) = self.world.accept(undo) else { panic!() };

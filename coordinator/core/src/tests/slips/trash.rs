@@ -2,13 +2,10 @@
 
 use super::*;
 use crate::{
+    accounts::commands::AccountCommand,
     audit::records::Audit,
-    deletions::room::{Relief, for_upload},
     spaces::records::{SpaceTotals, Spaces},
-    tests::{
-        accounts::create_case,
-        support::{GIB, delete, report},
-    },
+    tests::{accounts::create_case, support::delete},
 };
 use microtome_proto::{Code, deletion::DeletionKind};
 
@@ -87,61 +84,6 @@ fn nothing_returns_to_more_readers() {
 }
 
 #[test]
-fn these_deletions_are_final() {
-    let mut lab = Lab::new();
-    let [meant, trashed, aged] = ["1", "2", "3"].map(|key| lab.upload(in_space("study", key)));
-    let expiring = lab.upload(StorageOptions { expires_at: Some(lab.world.at()), ..in_space("study", "4") });
-    let scratch = lab.upload(in_space("scratch", "1"));
-    lab.world.accept(Command::Space(SpaceCommand::SkipTrash { space: "scratch".to_owned(), skips: true }));
-    lab.world.accept(delete_file(&meant, Way::ForGood));
-    lab.world.accept(Command::TrashMaterial { material: trashed.clone() });
-    for id in [&trashed, &scratch, &aged, &aged] {
-        lab.world.accept(delete(id));
-    }
-    lab.wait(60_000);
-    for id in [&meant, &trashed, &expiring, &scratch] {
-        assert!(!lab.is_live(id) && !lab.is_kept(id), "{id}");
-    }
-    assert!(lab.is_kept(&aged));
-    lab.wait(14 * DAY_MS);
-    assert!(!lab.is_kept(&aged) && lab.deletions(&Subject::administrator()).is_empty());
-
-    lab.world.limits.keep_deleted_s = None;
-    lab.wait(0);
-    let without_setting = lab.upload_to_case();
-    lab.world.accept(delete(&without_setting));
-    assert_eq!(lab.world.rejected(Command::RestoreMaterial { material: without_setting }), Code::Gone);
-}
-
-#[test]
-fn the_oldest_deleted_files_give_way_to_an_upload_that_they_make_room_for() {
-    let mut lab = Lab::new();
-    let files = ["1", "2", "3"].map(|key| lab.store(create(10 * GIB, 1, &lab.node), in_space("study", key)));
-    for id in &files {
-        lab.world.accept(delete(id));
-        lab.wait(0);
-    }
-    lab.world.beat_as(&lab.node, report(10 * GIB));
-    assert_eq!(for_upload(&lab.world.snapshot(), 50 * GIB).unwrap(), Relief::None);
-    let Relief::By(command) = for_upload(&lab.world.snapshot(), 15 * GIB).unwrap() else { panic!() };
-    lab.world.accept(*command);
-    assert_eq!(files.map(|id| lab.is_kept(&id)), [false, true, true]);
-    assert_eq!(for_upload(&lab.world.snapshot(), 15 * GIB).unwrap(), Relief::Coming);
-}
-
-#[test]
-fn the_oldest_deleted_files_give_way_to_a_repair() {
-    let mut lab = Lab::new();
-    let full = lab.world.node("two", None);
-    let deleted = lab.world.stored(20 * GIB, 1, &[&full]);
-    lab.world.accept(delete(&deleted));
-    lab.world.stored(10 * GIB, 2, &[&lab.node]);
-    lab.world.beat_as(&full, report(5 * GIB));
-    lab.world.plan_and_execute();
-    assert!(!lab.is_kept(&deleted));
-}
-
-#[test]
 fn the_audit_log_names_a_case_that_is_purged() {
     let mut lab = Lab::new();
     let materials = vec![lab.upload_to_case()];
@@ -154,36 +96,12 @@ fn the_audit_log_names_a_case_that_is_purged() {
 }
 
 #[test]
-fn the_trash_promises_no_time_beyond_an_expiry() {
-    let mut lab = Lab::new();
-    let tomorrow = lab.world.at().plus_millis(DAY_MS);
-    let file = lab.upload(StorageOptions { expires_at: Some(tomorrow), ..in_space("study", "1") });
-    lab.world.accept(delete(&file));
-    assert_eq!(lab.world.material(&file).trashed_until, Some(tomorrow));
-    assert_eq!(lab.deletions(&Subject::administrator())[0].until, tomorrow);
-}
-
-#[test]
 fn overwrites_in_two_spaces_are_two_deletions() {
     let mut lab = Lab::new();
     for space in ["a", "a", "a", "b", "b"] {
         lab.upload(in_space(space, "1"));
     }
     assert_eq!(lab.deletions(&Subject::administrator()).iter().map(|it| it.files).collect::<Vec<_>>(), [1, 2]);
-}
-
-#[test]
-fn the_24_hour_trash_leads_into_the_longer_one() {
-    let mut lab = Lab::new();
-    let slide = lab.upload(in_space("study", "1.svs"));
-    let result = lab.result(&slide, None);
-    lab.world.accept(Command::TrashMaterial { material: slide.clone() });
-    lab.wait(3 * DAY_MS);
-    assert!(lab.is_kept(&slide) && lab.is_kept(&result));
-    lab.wait(DAY_MS);
-    lab.undo(&lab.newest_deletion());
-    assert_eq!(lab.under_key("1.svs"), Some(slide));
-    assert!(lab.is_live(&result) && lab.world.material(&result).trashed_until.is_none());
 }
 
 #[test]
@@ -195,4 +113,97 @@ fn purging_a_case_takes_the_files_that_were_deleted_before_it() {
     let purge = DeletionCommand::Purge { case: Some(lab.case.clone()), materials: Vec::new() };
     crate::tests::audit::by(&mut lab.world, "admin", Command::Deletion(purge));
     assert!(!lab.is_kept(&slide));
+}
+
+#[test]
+fn only_these_removals_are_final() {
+    let mut lab = Lab::new();
+    let [meant, twice] = ["1", "2"].map(|key| lab.upload(in_space("study", key)));
+    let scratch = lab.upload(in_space("scratch", "1"));
+    lab.world.accept(Command::Space(SpaceCommand::SkipTrash { space: "scratch".to_owned(), skips: true }));
+    lab.world.accept(delete_file(&meant, Way::ForGood));
+    lab.world.accept(delete(&scratch));
+    let trash = Command::TrashMaterial { material: twice.clone() };
+    for command in [trash.clone(), delete(&twice), trash] {
+        lab.world.accept(command);
+    }
+    lab.wait(13 * DAY_MS);
+    for id in [&meant, &scratch] {
+        assert!(!lab.is_live(id) && !lab.is_kept(id), "{id}");
+    }
+    assert!(lab.is_kept(&twice));
+    lab.wait(DAY_MS);
+    assert!(!lab.is_kept(&twice) && lab.deletions(&Subject::administrator()).is_empty());
+}
+
+#[test]
+fn the_trash_is_on_before_any_setting_is_recorded() {
+    let mut lab = Lab::new();
+    let file = lab.upload_to_case();
+    lab.world.accept(Command::Deletion(DeletionCommand::SetPeriod { keep_s: None }));
+    lab.world.accept(delete(&file));
+    assert_eq!(lab.world.material(&file).trashed_until(), Some(lab.world.at().plus_millis(14 * DAY_MS)));
+}
+
+#[test]
+fn links_return_unless_their_makers_rights_have_ended() {
+    let mut lab = Lab::new();
+    let file = lab.upload(in_space("study", "1"));
+    lab.add_link(ShareTarget::Material(file.clone()));
+    lab.add_link(ShareTarget::Case(lab.case.clone()));
+    assert_eq!(lab.working_links(), 2);
+    for (command, working_after) in [(delete_case(&lab.case), 2), (delete(&file), 2)] {
+        lab.world.accept(command);
+        assert_eq!(lab.working_links(), 1);
+        lab.undo(&lab.newest_deletion());
+        assert_eq!(lab.working_links(), working_after);
+    }
+    lab.world.accept(delete(&file));
+    lab.world.accept(configure("study", json!({})));
+    lab.undo(&lab.newest_deletion());
+    assert!(lab.is_live(&file));
+    assert_eq!(lab.working_links(), 1);
+}
+
+#[test]
+fn a_team_stays_while_the_trash_has_its_case() {
+    let mut lab = Lab::new();
+    lab.world.accept(delete_case(&lab.case));
+    let delete_team = Command::Account(AccountCommand::DeleteTeam { team: lab.team.clone() });
+    assert_eq!(lab.world.rejected(delete_team.clone()), Code::Conflict);
+    lab.wait(14 * DAY_MS);
+    lab.world.accept(delete_team);
+}
+
+#[test]
+fn chosen_files_return_inputs_first() {
+    let mut lab = Lab::new();
+    let slide = lab.upload_to_case();
+    let result = lab.result(&slide, None);
+    let foreign = lab.upload(in_space("other", "1"));
+    for id in [&result, &slide, &foreign] {
+        lab.world.accept(delete_file(id, Way::Apart));
+    }
+    let wanted = vec![result.clone(), foreign, slide.clone()];
+    let chosen = views::choose(&lab.world.view, &lab.world.as_user(&lab.ada), wanted).unwrap();
+    assert_eq!(chosen.refused.len(), 1);
+    lab.world.accept(Command::Deletion(DeletionCommand::Undo { case: None, materials: chosen.removed }));
+    assert!(lab.is_live(&slide) && lab.is_live(&result));
+}
+
+#[test]
+fn an_undo_says_what_gave_way() {
+    let mut lab = Lab::new();
+    let files = ["1", "2", "3"].map(|key| lab.upload(in_space("study", key)));
+    for id in &files {
+        lab.world.accept(delete(id));
+    }
+    lab.world.accept(Command::Deletion(DeletionCommand::GiveWay { materials: files[..2].to_vec() }));
+    let id = lab.newest_deletion();
+    let portion = |lab: &Lab| {
+        views::portion(&lab.world.view, &Subject::administrator(), lab.world.at(), &id, PageQuery::default(), false)
+    };
+    assert!(portion(&lab).unwrap().loss.unwrap().starts_with("2 of the files of deletion-1 cannot return"));
+    lab.world.accept(Command::Deletion(DeletionCommand::GiveWay { materials: files.to_vec() }));
+    assert!(format!("{:?}", portion(&lab).unwrap_err()).contains("For lack of room, it has given up files"));
 }

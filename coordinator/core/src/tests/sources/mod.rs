@@ -248,7 +248,7 @@ fn a_rescan_that_was_listed_under_another_name_is_asked_about() {
 #[test]
 fn a_deleted_slide_that_is_listed_again_returns_from_the_trash_with_its_work() {
     let (mut lab, slide) = annotated(Known::Hash);
-    lab.world.limits.keep_deleted_s = Some(86_400);
+    lab.world.limits.keep_deleted_s = 86_400;
     let node = lab.world.node("reader", None);
     lab.world.run_for(4, &[&node]);
     lab.world.accept(delete(&slide));
