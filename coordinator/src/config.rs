@@ -86,8 +86,8 @@ pub struct Config {
     pub runs_per_user_max: usize,
     /// Number of audit log entries in the cluster state above which the oldest move to a file.
     pub audit_entries_max: u64,
-    /// How long the trash keeps deleted and overwritten files, in seconds. Without it, they are deleted for good.
-    pub keep_deleted_s: Option<u64>,
+    /// How long the trash keeps files, in seconds.
+    pub keep_deleted_s: u64,
     /// Notification settings.
     pub messages: NotificationSettings,
     /// Account settings.
@@ -157,7 +157,7 @@ impl Default for Config {
             copies_per_node_max: 8,
             runs_per_user_max: 0,
             audit_entries_max: AUDIT_MAX,
-            keep_deleted_s: None,
+            keep_deleted_s: microtome_proto::limits::TRASH_KEPT_S,
             messages: NotificationSettings::default(),
             accounts: AccountSettings::default(),
             alerts: AlertSettings::default(),

@@ -113,7 +113,8 @@ impl ConfigLayers {
             copies_per_node_max: setting_validation::at_least_one("copies_per_node_max", &per_node)?,
             runs_per_user_max: runs_per_user.value,
             audit_entries_max: audit_entries.value,
-            keep_deleted_s: keep_deleted.map(|setting| setting.value.0.as_secs()),
+            keep_deleted_s: keep_deleted
+                .map_or(microtome_proto::limits::TRASH_KEPT_S, |setting| setting.value.0.as_secs()),
             messages: self.messages()?,
             accounts: self.accounts()?,
             alerts: self.alerts()?,

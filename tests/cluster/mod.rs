@@ -13,7 +13,7 @@ mod mock_identity_provider;
 mod python;
 mod recording_proxy;
 #[path = "../../node/tests/it/support/small_disk.rs"]
-mod small_disk;
+pub mod small_disk;
 
 mod access_histories;
 mod accounts;

@@ -319,6 +319,7 @@ mod tests {
                         spec,
                         size,
                         size_deferred: false,
+                        is_single_request: false,
                         origin: None,
                         partial: false,
                         node: node.clone(),

@@ -8,6 +8,7 @@ use microtome_coordinator::core::{
     materials::{
         records::{MaterialRecord, Materials, MaterialsByAge},
         spec::MaterialSpec,
+        state::FileState,
     },
     nodes::records::{NodeTotals, TotalsRecord},
     replicas::records::{ReplicaRecord, ReplicasByNode},
@@ -87,11 +88,12 @@ impl StateBuilder {
         let record = MaterialRecord {
             source: None,
             population_at_source: None,
-            set_aside: None,
+            in_place_since: None,
             sequence,
             spec,
             size,
             size_deferred: false,
+            is_single_request: false,
             expected_blake3: None,
             blake3: Some(blake3(sequence)),
             origin: None,
@@ -103,7 +105,7 @@ impl StateBuilder {
             dicom: None,
             intake: None,
             s3_checksums: None,
-            trashed_until: None,
+            own_period_since: None,
             detached: false,
             left_key_at: None,
             description_version: 0,
@@ -114,8 +116,7 @@ impl StateBuilder {
             check: None,
             request: None,
             created_at: Timestamp::from_millis(0),
-            deleted_at: None,
-            kept: None,
+            state: FileState::Live,
             replicas,
         };
         self.put::<Materials>(&id, &record)

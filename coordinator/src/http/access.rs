@@ -129,7 +129,7 @@ impl App {
     pub(crate) fn require_on(&self, subject: &Subject, action: Action, id: &MaterialId) -> Result<(), Problem> {
         let mut record = self.read_state(|view| view.get_record::<Materials>(id))?;
         if matches!(action, Action::See | Action::Read) {
-            record = record.map(|record| record.for_late_readers(Timestamp::now()));
+            record = record.map(|record| record.for_readers(Timestamp::now()));
         }
         self.require(
             subject,

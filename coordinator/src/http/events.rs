@@ -193,7 +193,7 @@ impl EventListener {
                     let data = found.map(|found| serde_json::json!(self.with_client_addresses(found)).to_string());
                     return Ok(data.map(|data| sse::Event::default().event("material").data(data)));
                 }
-                Some(record) => record.trashed_until.map(|_| Event::MaterialDeleted(id)),
+                Some(record) => record.is_trashed().then_some(Event::MaterialDeleted(id)),
             },
             ChangedObject::Node(id) => match app.read_local(|snapshot| snapshot.node(&id))? {
                 Some(node) => Some(Event::Node(Box::new(self.with_client_addresses(node)))),

@@ -187,6 +187,7 @@ pub(super) async fn run(context: &Context, args: &ReplicateArgs) -> anyhow::Resu
 /// The target never gets the source's token or trusts its authorities.
 async fn connect_target(source: &Context, args: &ReplicateArgs) -> anyhow::Result<Context> {
     let token = args.to_token.clone().filter(|token| !token.is_empty());
-    let target = GlobalArgs { server: args.to.clone(), token, ca: args.to_ca.clone(), json: source.terminal.json };
+    let target =
+        GlobalArgs { server: args.to.clone(), token, ca: args.to_ca.clone(), json: source.terminal.json, yes: false };
     Context::open(target, true).await
 }

@@ -9,6 +9,7 @@ use super::{
     roles,
     roles::CaseRole,
 };
+use crate::materials::state::FileState;
 use crate::{
     access::{Decision, Place, Refusal, Resource, Scope, Subject},
     batches::records::BatchRecord,
@@ -235,17 +236,19 @@ impl Rules<'_> {
     }
 
     fn material(&self, action: Action, id: &MaterialId, record: &MaterialRecord) -> Answer {
-        // The right to delete it is the right to see it in the trash, and to bring it back.
-        if record.kept.is_some() && (action != Delete || record.is_deleted_for_good()) {
+        let is_there = match record.state.last() {
+            FileState::Receiving | FileState::Live | FileState::Gone { .. } => true,
+            // The right to delete it is the right to see it in the trash, and to bring it back.
+            FileState::Removed(_) => {
+                action == Delete && !record.is_deleted_for_good() && self.sees_in_trash(id, record)?
+            }
+            FileState::Hidden(hidden) => hidden.until.is_none() || self.sees_in_trash(id, record)?,
+        };
+        if !is_there {
             return Ok(missing(format!("there is no material {id}")));
         }
-        if record.trashed_until.is_some() {
-            if !self.subject.scope.covers_trash() || self.file(Delete, id, record)?.is_err() {
-                return Ok(missing(format!("material {id} was deleted")));
-            }
-            if action == Analyse {
-                return Ok(allow_if(false, format_args!("{id} is in the trash: restore it first")));
-            }
+        if action == Analyse && record.is_trashed() {
+            return Ok(allow_if(false, format_args!("{id} is in the trash: restore it first")));
         }
         let decision = self.file(action, id, record)?;
         if decision.is_ok() && record.is_package() && (action == Share || self.subject.is_anonymous()) {
@@ -253,6 +256,10 @@ impl Rules<'_> {
         }
         Ok(decision
             .or_else(|why| allow_if(false, format_args!("you do not have this permission on {id}: {}", why.reason))))
+    }
+
+    fn sees_in_trash(&self, id: &MaterialId, record: &MaterialRecord) -> Result<bool, StateError> {
+        Ok(self.subject.scope.covers_trash() && self.file(Delete, id, record)?.is_ok())
     }
 
     /// Decides on an upload or a result, regardless of the trash.
@@ -303,8 +310,8 @@ impl Rules<'_> {
             reads = reads
                 && match self.view.get_record::<Materials>(id)?.filter(|input| !input.is_deleted_for_good()) {
                     // Its figures are erased only when the input is deleted for good.
-                    Some(input) if input.kept.is_some() => is_submitter && !run.has_dependent_results(),
-                    Some(input) => input.trashed_until.is_none() || self.file(Delete, id, &input)?.is_ok(),
+                    Some(input) if input.was_removed() => is_submitter && !run.has_dependent_results(),
+                    Some(input) => !input.is_trashed() || self.file(Delete, id, &input)?.is_ok(),
                     None => is_submitter,
                 };
         }

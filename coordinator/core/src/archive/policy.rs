@@ -74,5 +74,5 @@ fn is_archivable(record: &MaterialRecord) -> bool {
         && !record.is_partial()
         && record.package_of.is_none()
         && !is_audit_file(record)
-        && record.trashed_until.is_none()
+        && !record.is_trashed()
 }

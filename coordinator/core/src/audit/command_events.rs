@@ -296,6 +296,10 @@ fn of_retention(command: &RetentionCommand) -> Coverage<'static> {
                 field("idle_expires_in_s", idle_s.map(|seconds| json!(seconds))),
             ])))
         }
+        RetentionCommand::FollowPlace { material } => {
+            Entry(AuditEvent::new("update_material", material).with("expires with its case or space"))
+        }
+        RetentionCommand::IndexPeriods { .. } => Exempt("follows a change of a period, which has its entry"),
         RetentionCommand::RejectUpload { material, reason, .. } => {
             Entry(AuditEvent::new("reject_upload", material).with(reason.clone().unwrap_or_default()))
         }

@@ -154,7 +154,7 @@ fn has_unusable_output(txn: &StateTransaction<'_>, run: &RunId) -> Result<bool, 
     for output in runs::write_record::require_run(txn, run)?.outputs {
         let Some(file) = txn.get_record::<Materials>(&output.material)? else { continue };
         let is_lost = file.readable().next().is_none() && file.verified_archive().is_none();
-        if is_lost || file.trashed_until.is_some() {
+        if is_lost || file.is_trashed() {
             return Ok(true);
         }
     }

@@ -148,7 +148,7 @@ pub fn file_at(view: &dyn StateReader, sequence: u64) -> Result<Option<(Material
     if let Some(id) = view.get_record::<MaterialsByAge>(&sequence)?
         && let Some(file) = view.get_record::<Materials>(&id)?
         && !file.is_deleted()
-        && file.trashed_until.is_none()
+        && !file.is_trashed()
     {
         return Ok(Some((id, file)));
     }
@@ -274,8 +274,7 @@ fn add_runs(
 
 pub(super) fn has_all_inputs(view: &dyn StateReader, inputs: &[MaterialId]) -> Result<bool, StateError> {
     for input in inputs {
-        if view.get_record::<Materials>(input)?.is_none_or(|input| input.is_deleted() || input.trashed_until.is_some())
-        {
+        if view.get_record::<Materials>(input)?.is_none_or(|input| input.is_deleted() || input.is_trashed()) {
             return Ok(false);
         }
     }

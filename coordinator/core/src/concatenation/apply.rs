@@ -144,7 +144,7 @@ pub(crate) fn release(
             set_taken_by(txn, at, part, &record, None)?;
         }
     }
-    let after = MaterialRecord { deleted_at: Some(at), replicas: Vec::new(), ..before.clone() };
+    let after = MaterialRecord { replicas: Vec::new(), ..before.ended(at) };
     store_material(txn, at, material, Some(&before), after)?;
     Ok(Outcome::Done)
 }

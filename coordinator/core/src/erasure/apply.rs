@@ -7,7 +7,7 @@ use crate::{
     audit::{events::AuditEvent, log::append},
     cluster::id_allocation::next_counter,
     command::Actor,
-    deletions::{self, apply::Deleter, commands::Way},
+    deletions::{self, commands::Way, removing::Deleter},
     materials::{
         records::Materials,
         same_bytes::{hash_of, same_bytes},
@@ -102,7 +102,7 @@ fn blank_record(txn: &mut StateTransaction<'_>, id: &MaterialId) -> Result<(), S
     after.dicom = None;
     after.intake = None;
     after.source = None;
-    after.set_aside = None;
+    after.respell_state(|stored| stored.set_aside = None);
     write_with_indexes(txn, id, Some(&before), Some(&after))
 }
 

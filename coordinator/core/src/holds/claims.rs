@@ -65,7 +65,7 @@ fn recover_holds(
 /// The cluster must stay free to delete what is unfinished, or only a step of its own work.
 fn can_be_held(txn: &StateTransaction<'_>, id: &MaterialId, file: &MaterialRecord) -> Result<bool, StateError> {
     let is_own_work = file.is_partial() || file.spec.lineage.is_repeat || file.package_of.is_some();
-    if is_own_work || !file.is_complete() || file.is_deleted_for_good() || file.set_aside.is_some() {
+    if is_own_work || !file.is_complete() || file.is_deleted_for_good() || file.is_set_aside() {
         return Ok(false);
     }
     let Some(origin) = &file.origin else { return Ok(true) };

@@ -34,7 +34,7 @@ impl<'a> MaterialFilter<'a> {
         }
         let Some(record) = view.get_record::<Materials>(id)? else { return Ok(false) };
         // Only a search of the trash asks about a kept file.
-        let action = if record.kept.is_some() { Action::Delete } else { Action::See };
+        let action = if record.was_removed() { Action::Delete } else { Action::See };
         let fields = DecidingFields {
             place: Place::of(&record),
             attempt: record
@@ -42,9 +42,9 @@ impl<'a> MaterialFilter<'a> {
                 .clone()
                 .filter(|_| !record.is_published())
                 .map(|origin| (origin.run, origin.attempt)),
-            is_trashed: record.trashed_until.is_some(),
+            is_trashed: record.is_trashed(),
             is_deleted: record.is_deleted(),
-            is_kept: record.kept.is_some(),
+            is_kept: record.was_removed(),
         };
         Ok(match self.answers.entry(fields) {
             Entry::Occupied(answer) => *answer.get(),

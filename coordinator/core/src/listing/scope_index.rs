@@ -70,7 +70,7 @@ fn scope_fields(record: &MaterialRecord) -> (bool, bool, Option<&CaseId>, Option
 /// [`crate::access`]), and only until it is deleted, since the case may be removed first. Partial uploads and kept files
 /// are not listed.
 fn entries_of_material(txn: &StateTransaction<'_>, record: &MaterialRecord) -> Result<Vec<ScopeEntry>, StateError> {
-    if record.is_partial() || record.kept.is_some() {
+    if record.is_partial() || record.was_removed() {
         return Ok(Vec::new());
     }
     let scope = match (&record.spec.terms.case, &record.spec.owner) {

@@ -105,7 +105,7 @@ pub(crate) fn remove(txn: &mut StateTransaction<'_>, at: Timestamp, node: &NodeI
 fn check_no_sole_replica(txn: &StateTransaction<'_>, node: &NodeId) -> Result<(), ApplyError> {
     for entry in txn.scan_keys::<ReplicasByNode>(&key_encoding::node(node), None) {
         let (_, material) = entry?;
-        let Some(record) = txn.get_record::<Materials>(&material)?.filter(|file| file.kept.is_none()) else { continue };
+        let Some(record) = txn.get_record::<Materials>(&material)?.filter(|file| !file.was_removed()) else { continue };
         let state = record.replica(node).map(|replica| replica.state);
         let mut is_sole =
             matches!(state, Some(ReplicaState::Receiving | ReplicaState::Verified | ReplicaState::Damaged));

@@ -83,7 +83,7 @@ pub(crate) fn install(
 /// Returns a material that may become a package or a layer.
 fn require_unused(txn: &StateTransaction<'_>, id: &MaterialId) -> Result<MaterialRecord, ApplyError> {
     let record = materials::write_record::require_material(txn, id)?;
-    if record.is_partial() || record.set_aside.is_some() {
+    if record.is_partial() || record.is_set_aside() {
         return reject(Code::NotFound, format!("there is no material {id}"));
     }
     if let Some(pipeline) = &record.package_of {
@@ -198,7 +198,9 @@ fn release_layer(txn: &mut StateTransaction<'_>, at: Timestamp, layer: &Material
 
 fn delete_package(txn: &mut StateTransaction<'_>, at: Timestamp, package: &MaterialId) -> Result<(), ApplyError> {
     let Some(before) = txn.get_record::<Materials>(package)? else { return Ok(()) };
-    let deleted_at = before.deleted_at.or(before.hold_reason(at).is_none().then_some(at));
-    let after = MaterialRecord { package_of: None, deleted_at, ..before.clone() };
+    let mut after = MaterialRecord { package_of: None, ..before.clone() };
+    if !before.is_deleted_for_good() && before.hold_reason(at).is_none() {
+        after.end(at);
+    }
     store_material(txn, at, package, Some(&before), after)
 }

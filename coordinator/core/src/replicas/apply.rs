@@ -107,7 +107,7 @@ pub(crate) fn mark_verified(
         }
     } else if before.pending_parts().is_some() {
         // These parts can never produce the expected hash.
-        after.deleted_at = Some(at);
+        after.end(at);
     } else if !matches!(state, ReplicaState::Verified | ReplicaState::Damaged) {
         // A replica that was once complete is kept, because it may be the last readable one.
         after.replicas.retain(|replica| replica.node != *node);
@@ -149,7 +149,7 @@ pub(crate) fn mark_for_deletion(
     let Some(before) = txn.get_record::<Materials>(material)? else { return Ok(Outcome::Done) };
     let state = require_assignment(&before, material, node, generation)?.state;
     // A deleted file does not hold up a drain.
-    let needed = if before.kept.is_some() { 1 } else { before.spec.population as usize };
+    let needed = if before.was_removed() { 1 } else { before.spec.population as usize };
     if state == ReplicaState::Verified && verified_on_members(txn, &before)? <= needed {
         return reject(
             Code::Conflict,

@@ -60,7 +60,7 @@ pub(crate) fn examine(
     if record.blake3.is_some() && population > 0 && !record.is_deleted_for_good() && !record.is_archived() {
         examiner.list_work();
         examiner.plan_work()?;
-        if record.kept.is_some() {
+        if record.was_removed() {
             examiner.demand_nothing();
         }
     }

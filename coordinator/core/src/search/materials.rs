@@ -120,7 +120,7 @@ pub fn present(
         let Some(id) = &snapshot.view.get_record::<MaterialsByAge>(sequence)? else { continue };
         let Some(record) = snapshot.view.get_record::<Materials>(id)? else { continue };
         let may = |action| caller.may(snapshot.view, action, Resource::Material(id, &record));
-        let is_kept = record.kept().is_some();
+        let is_kept = record.removal().is_some();
         if may(if is_kept { Action::Delete } else { Action::Read })? {
             let case =
                 record.spec.terms.case.as_ref().map_or(Ok(None), |case| snapshot.view.get_record::<Cases>(case))?;

@@ -3,11 +3,11 @@
 use super::{material_group::IndexedMaterial, patients::mark_of_series, word_matching::search_form};
 use crate::{
     access::Place,
-    deletions::records::Kept,
     intake::records::IntakeRecord,
     materials::{
         records::{ConcatRole, MaterialRecord, Materials},
         spec::StoredPlace,
+        stored_state::StoredRemoval,
     },
     shares::pseudonyms::slide_extension_of,
     state::reader::{StateError, decode_part},
@@ -44,7 +44,7 @@ struct StoredMaterial<'a> {
     intake: Option<IntakeRecord>,
     dicom: Option<DicomSeries>,
     trashed_until: Option<IgnoredAny>,
-    kept: Option<Kept>,
+    kept: Option<StoredRemoval>,
     created_at: Timestamp,
     deleted_at: Option<IgnoredAny>,
 }

@@ -58,7 +58,7 @@ pub(super) fn list_again(
 
 fn kept_with_work(txn: &StateTransaction<'_>, id: &MaterialId) -> Result<Option<MaterialRecord>, StateError> {
     let Some(record) = txn.get_record::<Materials>(id)? else { return Ok(None) };
-    if meta(txn)?.protocol() < since::FINDINGS || record.kept().is_none() {
+    if meta(txn)?.protocol() < since::FINDINGS || record.removal().is_none() {
         return Ok(None);
     }
     let has_work = has_handwork(txn, id, &record)? || !runs_on(txn, id)?.is_empty();

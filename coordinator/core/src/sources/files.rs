@@ -248,7 +248,7 @@ impl FileWriter<'_, '_> {
         key: &str,
     ) -> Result<(), ApplyError> {
         record.spec.terms.key = Some(key.to_owned());
-        if record.trashed_until.is_some() {
+        if record.is_trashed() {
             return Ok(());
         }
         if let Some(holder) = self.txn.get_record::<FilesByKey>(&(self.space.clone(), key.to_owned()))? {

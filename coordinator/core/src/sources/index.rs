@@ -160,6 +160,6 @@ pub(super) fn known(id: &MaterialId, record: &MaterialRecord, file: &SourceFile)
         found_in: file.found_in,
         has_work: false,
         is_deleted: false,
-        is_withdrawn: record.trashed_until.is_some() || record.spec.terms.space.as_ref() != Some(&file.space),
+        is_withdrawn: record.is_trashed() || record.spec.terms.space.as_ref() != Some(&file.space),
     }
 }

@@ -38,7 +38,7 @@ impl Served {
     pub(super) fn load(view: &dyn StateReader, id: &MaterialId) -> Result<Option<Self>, StateError> {
         let Some(record) = view.get_record::<Materials>(id)? else { return Ok(None) };
         let Some(file) = record.source.as_deref().cloned() else { return Ok(None) };
-        if record.is_deleted() || record.trashed_until.is_some() {
+        if record.is_deleted() || record.is_trashed() {
             return Ok(None);
         }
         let is_detached = view.get_record::<Sources>(&file.space)?.is_none_or(|source| source.is_detached);

@@ -16,7 +16,7 @@ use crate::{
     attributes::entries::{check_size, shown_name},
     audit::{events::AuditEvent, log::append_automatic},
     materials::{
-        move_and_trash::move_to_case,
+        moving::move_to_case,
         records::MaterialRecord,
         write_record::{discard, release_key, require_material, store_material},
     },

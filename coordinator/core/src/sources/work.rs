@@ -69,7 +69,7 @@ pub(super) fn has_handwork(
 pub(super) fn has_work(view: &dyn StateReader, id: &MaterialId, record: &MaterialRecord) -> Result<bool, StateError> {
     Ok(has_handwork(view, id, record)?
         || has_given_name(record)
-        || record.trashed_until.is_some()
+        || record.is_trashed()
         || is_held(record)
         || !runs_on(view, id)?.is_empty()
         || !runs_on_folder_of(view, record)?.is_empty())

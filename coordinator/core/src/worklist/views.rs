@@ -48,9 +48,7 @@ pub fn name_if_allowed(
             _ => None,
         },
         Topic::Material(id) => match view.get_record::<Materials>(id)? {
-            Some(file)
-                if file.trashed_until.is_none() && subject.may(view, action, Resource::Material(id, &file))? =>
-            {
+            Some(file) if !file.is_trashed() && subject.may(view, action, Resource::Material(id, &file))? => {
                 Some(file.spec.name)
             }
             _ => None,

@@ -6,14 +6,18 @@ use crate::{
         command::{Actor, Command},
         deletions::{
             commands::{DeletionCommand, Way},
-            views::{self, Portion},
+            giving_way,
+            views::{self, Chosen, Portion},
         },
         materials::records::{MaterialRecord, Materials},
         outcome::Outcome,
         spaces::records::CaseOrSpace,
         state::reader::TableReader as _,
     },
-    http::{App, Shared, access::RequestActor, users::handlers::unexpected},
+    http::{
+        App, Shared, access::RequestActor, audit::clinical_data::Reader, response_url_rewriting::json_for,
+        users::handlers::unexpected, validate::bad_request,
+    },
 };
 use axum::{
     Extension,
@@ -22,13 +26,16 @@ use axum::{
     response::{IntoResponse as _, Response},
 };
 use microtome_proto::{
-    CaseId, Code, DeletionId, MaterialId, Problem,
-    deletion::{DELETION_HEADER, DeleteOptions, Deletion, DeletionStep, DeletionsQuery},
+    CaseId, Code, DeletionId, MaterialId, Problem, Timestamp,
+    deletion::{DELETION_HEADER, DeleteOptions, Deletion, DeletionStep, DeletionsQuery, RestoreMaterials, Trash},
+    limits::PAGE_ITEMS_MAX,
+    material::Material,
     page::{Page, PageQuery},
 };
 use microtome_server::{
+    ClientAddresses,
     auth::Caller,
-    extract::{Path, Query},
+    extract::{Json, Path, Query},
 };
 
 /// Number of kept files that one command takes out of a space.
@@ -85,7 +92,9 @@ pub(super) async fn list(
     Query(wanted): Query<DeletionsQuery>,
     Query(query): Query<PageQuery>,
 ) -> Result<axum::Json<Page<Deletion>>, Problem> {
-    let mut page = app.read(|snapshot| views::list(snapshot.view, &subject, caller.name(), &query)).await?;
+    let space = wanted.space.map(|space| app.stored_space(&caller, &space)).transpose()?;
+    let mut page =
+        app.read(|snapshot| views::list(snapshot.view, &subject, caller.name(), space.as_deref(), &query)).await?;
     if let Some(patient) = wanted.patient {
         page.items = app.read_state(|view| views::of_patient(view, page.items, &patient))?;
     }
@@ -99,9 +108,57 @@ pub(super) async fn undo(
     Path(id): Path<DeletionId>,
     Query(query): Query<PageQuery>,
 ) -> Result<axum::Json<DeletionStep>, Problem> {
-    let Portion { case, materials, next_cursor } =
-        app.read(|snapshot| views::portion(snapshot.view, &subject, &id, query.cursor, false)).await?;
-    app.step_through_deletion(by, DeletionCommand::Undo { case, materials }, next_cursor).await
+    let Portion { case, materials, next_cursor, loss } = app.portion(&subject, &id, query, false).await?;
+    let mut step = app.step_through_deletion(by, DeletionCommand::Undo { case, materials }).await?;
+    step.remarks.extend(loss);
+    step.next_cursor = next_cursor;
+    Ok(axum::Json(step))
+}
+
+pub(super) async fn restore(
+    State(app): Shared,
+    Extension(subject): Extension<Subject>,
+    RequestActor(by): RequestActor,
+    Json(RestoreMaterials { materials }): Json<RestoreMaterials>,
+) -> Result<axum::Json<DeletionStep>, Problem> {
+    if materials.len() > PAGE_ITEMS_MAX as usize {
+        return Err(bad_request(format!("{} files: at most {PAGE_ITEMS_MAX} at once", materials.len())));
+    }
+    app.group.linearize().await?;
+    let Chosen { removed, hidden, mut refused } = app.read_state(|view| views::choose(view, &subject, materials))?;
+    let wanted = removed.len();
+    let mut step =
+        app.step_through_deletion(by.clone(), DeletionCommand::Undo { case: None, materials: removed }).await?;
+    // A result that has returned with its input is back too.
+    step.done = wanted.saturating_sub(step.refused.len()) as u64;
+    for material in hidden {
+        let command = Command::RestoreMaterial { material: material.clone() };
+        match app.group.propose_by(by.clone(), command).await?.into_result() {
+            Ok(_) => step.done += 1,
+            Err(problem) => refused.push(format!("{material}: {problem}")),
+        }
+    }
+    step.refused.append(&mut refused);
+    Ok(axum::Json(step))
+}
+
+pub(super) async fn materials(
+    State(app): Shared,
+    reader: Reader,
+    client: ClientAddresses,
+    Extension(subject): Extension<Subject>,
+    Path(id): Path<DeletionId>,
+    Query(query): Query<PageQuery>,
+) -> Result<axum::Json<Page<Material>>, Problem> {
+    let Portion { materials, next_cursor, .. } = app.portion(&subject, &id, query, false).await?;
+    let items = app.read_local(|snapshot| snapshot.present_removed(&subject, &materials))?;
+    reader.got_files(&items);
+    Ok(json_for(&client, Page { items, next_cursor }))
+}
+
+pub(super) async fn trash(State(app): Shared) -> Result<axum::Json<Trash>, Problem> {
+    app.group.linearize().await?;
+    app.read_state(|view| giving_way::trash(view, Timestamp::now())).map(axum::Json)
 }
 
 pub(super) async fn purge(
@@ -111,12 +168,13 @@ pub(super) async fn purge(
     Path(id): Path<DeletionId>,
     Query(query): Query<PageQuery>,
 ) -> Result<axum::Json<DeletionStep>, Problem> {
-    let Portion { case, materials, next_cursor } =
-        app.read(|snapshot| views::portion(snapshot.view, &subject, &id, query.cursor, true)).await?;
+    let Portion { case, materials, next_cursor, .. } = app.portion(&subject, &id, query, true).await?;
     for material in &materials {
         app.require_known_holds(material)?;
     }
-    app.step_through_deletion(by, DeletionCommand::Purge { case, materials }, next_cursor).await
+    let mut step = app.step_through_deletion(by, DeletionCommand::Purge { case, materials }).await?;
+    step.next_cursor = next_cursor;
+    Ok(axum::Json(step))
 }
 
 impl App {
@@ -127,24 +185,34 @@ impl App {
         record: Option<&MaterialRecord>,
         way: &Way,
     ) -> Result<(), Problem> {
-        if *way != Way::ForGood && record.is_some_and(|record| record.kept().is_some()) {
-            return Err(Problem::new(Code::NotFound, format!("there is no material {id}")));
+        if *way != Way::ForGood
+            && let Some(removal) = record.and_then(MaterialRecord::removal)
+        {
+            let detail = format!("{id} is in the trash already, as a part of {}", removal.deletion);
+            return Err(Problem::new(Code::NotFound, detail));
         }
         self.require_known_holds(id)
+    }
+
+    async fn portion(
+        &self,
+        subject: &Subject,
+        id: &DeletionId,
+        query: PageQuery,
+        for_good: bool,
+    ) -> Result<Portion, Problem> {
+        self.read(|snapshot| views::portion(snapshot.view, subject, Timestamp::now(), id, query, for_good)).await
     }
 
     async fn step_through_deletion(
         &self,
         by: Option<Actor>,
         command: DeletionCommand,
-        next_cursor: Option<String>,
-    ) -> Result<axum::Json<DeletionStep>, Problem> {
-        let Outcome::Step(mut step) = self.group.propose_by(by, Command::Deletion(command)).await?.into_result()?
-        else {
-            return Err(unexpected());
-        };
-        step.next_cursor = next_cursor;
-        Ok(axum::Json(step))
+    ) -> Result<DeletionStep, Problem> {
+        match self.group.propose_by(by, Command::Deletion(command)).await?.into_result()? {
+            Outcome::Step(step) => Ok(step),
+            _ => Err(unexpected()),
+        }
     }
 
     /// Prepares the removal of a space in small commands, because each blocks the coordinators.

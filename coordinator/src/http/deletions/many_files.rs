@@ -7,8 +7,8 @@ use crate::{
         arrivals::views::successor,
         command::{Actor, Command},
         deletions::{
-            apply::may_enter_trash,
             commands::{DeletionCommand, Way},
+            removing::may_enter_trash,
         },
         materials::records::Materials,
         outcome::Outcome,
@@ -95,7 +95,7 @@ fn admit(app: &App, subject: &Subject, file: &mut Doomed, way: &Way) -> Result<(
     let record = record.ok_or_else(|| Problem::new(Code::NotFound, format!("there is no material {id}")))?;
     file.fate.results = app.read_state(|view| Dependents::of(view, id, &record))?.counts(Timestamp::now());
     file.fate.is_in_source = record.source.is_some();
-    file.may_enter_trash = app.read_state(|view| may_enter_trash(view, &record))?;
+    file.may_enter_trash = app.read_state(|view| may_enter_trash(view, id, &record))?;
     file.holders = record.replicas.into_iter().map(|replica| replica.node).collect();
     Ok(())
 }

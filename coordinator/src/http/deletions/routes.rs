@@ -22,8 +22,11 @@ use serde_json::{Value, json};
 pub(crate) fn api_tag() -> ApiTag {
     ApiTag {
         name: "Deletions",
-        text: "What the trash keeps, if the cluster has the setting `keep_deleted`.",
+        text: "What the trash keeps of deleted, overwritten and expired files.",
         operations: vec![
+            Operation::get("/v1/trash", "getTrash", "Says how far back the trash reaches")
+                .handler(Requires::Cluster(Action::See), Gives::Nothing, handlers::trash)
+                .returns(200, "Its period."),
             Operation::get(
                 "/v1/deletions",
                 "listDeletions",
@@ -41,6 +44,20 @@ pub(crate) fn api_tag() -> ApiTag {
                 .example(json!({ "materials": ["m-0123456789"] }))
                 .returns(200, "What has become of each, in the order of the request.")
                 .errors(&[Code::Upgrading]),
+            Operation::post("/v1/deletions/undo", "restoreMaterials", "Takes many materials out of the trash")
+                .handler(Requires::Cluster(Action::See), Gives::Names, handlers::restore)
+                .text("Inputs return before their results. One that is refused does not stop the others.")
+                .example(json!({ "materials": ["m-0123456789"] }))
+                .returns(200, "What is back, and what is not.")
+                .errors(&[Code::Conflict, Code::Upgrading]),
+            Operation::get("/v1/deletions/{id}/materials", "listDeletionMaterials", "Lists the files of a deletion")
+                .handler(Requires::Cluster(Action::See), Gives::Recorded, handlers::materials)
+                .text("Has those that the caller may bring back, without the results that return with them.")
+                .with([deletion()])
+                .with(page())
+                .returns(200, "A page, which may be empty although another follows.")
+                .links([next("listDeletionMaterials")])
+                .errors(&[Code::NotFound]),
             step(
                 Operation::post("/v1/deletions/{id}/undo", "undoDeletion", "Brings back what a deletion has taken")
                     .handler(Requires::Cluster(Action::See), Gives::Names, handlers::undo),
@@ -60,11 +77,15 @@ pub(crate) fn api_tag() -> ApiTag {
     }
 }
 
+fn deletion() -> Parameter {
+    Parameter::path("id", "The deletion.", SchemaRef::of::<DeletionId>(), "deletion-1")
+}
+
 fn step(operation: Operation) -> Operation {
     let [_, cursor] = page();
     operation
         .text("Takes up to 500 of the files that the caller could have deleted. Repeat it while there is a `next_cursor`.")
-        .with([Parameter::path("id", "The deletion.", SchemaRef::of::<DeletionId>(), "deletion-1"), cursor])
+        .with([deletion(), cursor])
         .returns(200, "What this step has done.")
         .errors(&[Code::NotFound, Code::Conflict, Code::Upgrading])
 }

@@ -35,7 +35,7 @@ pub(in crate::http) async fn reader(
     let subject = app.subject_of_reader(reader)?;
     let record = app.read_state(|view| view.get_record::<Materials>(&id))?;
     let record = record.ok_or_else(|| Problem::new(Code::NotFound, format!("there is no material {id}")))?;
-    let record = record.for_late_readers(Timestamp::now());
+    let record = record.for_readers(Timestamp::now());
     app.require(&subject, Action::Read, Resource::Material(&id, &record)).map(|()| StatusCode::NO_CONTENT)
 }
 

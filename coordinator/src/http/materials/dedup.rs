@@ -12,6 +12,7 @@ use crate::{
             records::{MaterialRecord, Materials},
             spec::MaterialSpec,
         },
+        retention::place_periods::fill_in,
         shares::file_tree::Found,
         state::reader::{StateError, StateReader, TableReader as _},
     },
@@ -125,8 +126,9 @@ impl App {
                 }
             }
             let mut wanted = terms.clone();
+            fill_in(view, Timestamp::now(), &mut wanted)?;
             // A case's period starts anew with each request, so no stored file would last long enough.
-            if terms.case.is_some() && terms.expires_at.is_some() && params.expires_in_s.is_none() {
+            if terms.case.is_some() && wanted.expires_at.is_some() && params.expires_in_s.is_none() {
                 wanted.expires_at = Some(Timestamp::now());
             }
             let query =
@@ -134,7 +136,7 @@ impl App {
             let mut found = find_duplicate(view, subject, &query)?;
             if found.is_none() && is_key_derived && terms.key.is_some() {
                 // Earlier versions derived no key.
-                let terms = &StorageOptions { key: None, ..terms.clone() };
+                let terms = &StorageOptions { key: None, ..wanted.clone() };
                 found = find_duplicate(view, subject, &DedupQuery { terms, ..query })?;
             }
             let Some(id) = found else { return Ok(None) };

@@ -19,13 +19,14 @@ use crate::{
 use axum::{Extension, extract::State};
 use microtome_proto::{
     Code, MaterialId, Problem, Timestamp,
-    material::{Material, MoveMaterial},
+    material::{Material, MaterialState, MoveMaterial},
     run::ResultCounts,
 };
 use microtome_server::{
     ClientAddresses,
     extract::{Json, Path},
 };
+use std::slice;
 
 pub(super) async fn move_to_case(
     State(app): Shared,
@@ -55,8 +56,14 @@ pub(super) async fn trash(
     Path(id): Path<MaterialId>,
     RequestActor(by): RequestActor,
 ) -> Result<axum::Json<Material>, Problem> {
+    app.require_known_holds(&id)?;
+    let present = || app.read_local(|snapshot| snapshot.present_removed(&Subject::anonymous(), slice::from_ref(&id)));
+    let before = present()?.pop();
     app.group.propose_by(by, Command::TrashMaterial { material: id.clone() }).await?.into_result()?;
-    Ok(json_for(&client, app.local_material(&id)?))
+    // If that was final, a file without replicas has no record any more.
+    let gone = before.map(|before| Material { state: MaterialState::Deleting, ..before });
+    let material = present()?.pop().or(gone).ok_or_else(|| Problem::new(Code::Gone, format!("{id} was deleted")))?;
+    Ok(json_for(&client, material))
 }
 
 pub(super) async fn restore(
@@ -66,9 +73,9 @@ pub(super) async fn restore(
     RequestActor(by): RequestActor,
 ) -> Result<axum::Json<Material>, Problem> {
     if let Some(record) = app.read_state(|view| view.get_record::<Materials>(&id))?
-        && record.is_overwritten()
+        && record.has_lost_its_key()
     {
-        let detail = format!("{id} was overwritten, and is not in the trash: download it now, before it is deleted");
+        let detail = format!("{id} was overwritten, and goes to the trash only when its hold ends: get it by its id");
         return Err(Problem::new(Code::Conflict, detail));
     }
     app.group.propose_by(by, Command::RestoreMaterial { material: id.clone() }).await?.into_result()?;

@@ -136,7 +136,7 @@ fn count_results() -> Operation {
 fn trash() -> Operation {
     Operation::post("/v1/materials/{id}/trash", "trashMaterial", "Moves a material to the trash")
         .handler(Requires::Material(Action::Delete), Gives::Recorded, move_and_trash::trash)
-        .text("It disappears from lists at once, and is deleted after 24 hours unless it is restored.")
+        .text("Does what `DELETE` does to a complete file, and answers with the file. Its `deletion` is absent if that was final.")
         .with([material()])
         .returns(200, "The material.")
         .errors(&[Code::NotFound, Code::Conflict, Code::OnHold, Code::Gone, Code::Upgrading])

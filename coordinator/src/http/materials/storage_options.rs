@@ -3,11 +3,10 @@
 use crate::{
     core::{
         access::{Action, Resource, Subject},
-        accounts::records::Cases,
         arrivals::views::slide_with_part,
         materials::records::Materials,
+        old_data::copied_periods::copy_until_upgraded,
         runs::records::Runs,
-        spaces::records::{FilesByKey, space_or_default},
         state::reader::TableReader as _,
     },
     http::{
@@ -19,15 +18,12 @@ use crate::{
 };
 use axum::http::HeaderMap;
 use microtome_proto::{
-    CaseId, Code, Problem, Timestamp,
+    Code, Problem, Timestamp,
     material::{Condition, CreateMaterial, Origin, Owner, StorageOptions},
     space::PUBLIC,
 };
 use microtome_server::auth::Caller;
 use std::collections::BTreeMap;
-
-/// Default lifetime and idle timeout, in seconds.
-type DefaultExpiry = (Option<u64>, Option<u64>);
 
 impl App {
     /// Returns the storage options for a new material.
@@ -63,11 +59,13 @@ impl App {
             None => space(subject, params),
         };
         let metadata = with_sender(params.metadata.clone(), subject, space.as_deref());
-        let ((expires_in_s, idle_s), is_write_only) = match (&params.case, &space) {
-            (Some(case), _) => (self.require_case_member(subject, case)?, false),
-            (None, Some(space)) => self.require_write_in(subject, space)?,
-            (None, None) => ((None, None), false),
-        };
+        let mut is_write_only = false;
+        if let Some(case) = &params.case {
+            self.require(subject, Action::Upload, Resource::Case(case))?;
+        } else if let Some(space) = &space {
+            self.require_in(subject, Action::Upload, space)?;
+            is_write_only = !self.may(subject, Action::Overwrite, Resource::Space(space))?;
+        }
         if let Some(key) = &params.key {
             file_key(key)?;
             if space.is_none() {
@@ -90,13 +88,13 @@ impl App {
             }
             (None, None) => None,
         };
-        Ok(StorageOptions {
+        self.with_periods_until_upgraded(StorageOptions {
             space,
             key: params.key.clone(),
             condition,
             case: params.case.clone(),
-            expires_at: params.expires_in_s.or(expires_in_s).map(ends_at),
-            idle_s: params.idle_expires_in_s.or(idle_s),
+            expires_at: params.expires_in_s.map(ends_at),
+            idle_s: params.idle_expires_in_s,
             metadata,
         })
     }
@@ -128,12 +126,8 @@ impl App {
             let goes_with_input = run.has_dependent_results();
             let Some(id) = run.inputs.into_iter().next() else { return Ok((run.owner, StorageOptions::default())) };
             let Some(input) = view.get_record::<Materials>(&id)? else { return Ok(Default::default()) };
-            let mut storage_options = StorageOptions { condition: None, metadata: BTreeMap::new(), ..input.spec.terms };
-            if let (Some(space), Some(key)) = (storage_options.space.clone(), storage_options.key.take())
-                && view.get_record::<FilesByKey>(&(space.clone(), key))?.as_ref() != Some(&id)
-            {
-                storage_options.expires_at = space_or_default(view, &space)?.settings.expires_in_s.map(ends_at);
-            }
+            let mut storage_options =
+                StorageOptions { key: None, condition: None, metadata: BTreeMap::new(), ..input.spec.terms };
             // A copy of the input's expiry would miss its holds, reads and later changes.
             if goes_with_input {
                 storage_options.expires_at = None;
@@ -143,20 +137,9 @@ impl App {
         })
     }
 
-    fn require_case_member(&self, subject: &Subject, id: &CaseId) -> Result<DefaultExpiry, Problem> {
-        self.require(subject, Action::Upload, Resource::Case(id))?;
-        let case = self.read_state(|view| view.get_record::<Cases>(id))?;
-        Ok(case.map_or((None, None), |case| (case.expires_in_s, case.idle_expires_in_s)))
-    }
-
-    /// Requires write access to a space. Returns its default expiry and whether the access is write-only.
-    fn require_write_in(&self, subject: &Subject, name: &str) -> Result<(DefaultExpiry, bool), Problem> {
-        self.require_in(subject, Action::Upload, name)?;
-        let settings = self.read_state(|view| space_or_default(view, name))?.settings;
-        Ok((
-            (settings.expires_in_s, settings.idle_expires_in_s),
-            !self.may(subject, Action::Overwrite, Resource::Space(name))?,
-        ))
+    pub(crate) fn with_periods_until_upgraded(&self, mut terms: StorageOptions) -> Result<StorageOptions, Problem> {
+        self.read_state(|view| copy_until_upgraded(view, Timestamp::now(), &mut terms))?;
+        Ok(terms)
     }
 }
 

@@ -1,6 +1,5 @@
 //! The rules of a case or a space on how long its files stay.
 
-mod expiry;
 mod holds;
 pub(super) mod routes;
 

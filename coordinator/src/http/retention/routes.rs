@@ -1,6 +1,6 @@
-//! The routes for the holds and the expiry of cases and spaces.
+//! The routes for the holds of cases and spaces.
 
-use super::{expiry, holds};
+use super::holds;
 use crate::{
     core::access::Action,
     http::{
@@ -18,7 +18,7 @@ use serde_json::json;
 pub(crate) fn api_tag() -> ApiTag {
     ApiTag {
         name: "Retention",
-        text: "The rules of cases and spaces on how long their files stay.",
+        text: "The holds of cases and spaces, which keep their files.",
         operations: vec![
             Operation::get("/v1/holds", "listHolds", "Lists the held cases and spaces")
                 .handler(Requires::Cluster(Action::Administer), Gives::Names, holds::places)
@@ -36,12 +36,6 @@ pub(crate) fn api_tag() -> ApiTag {
                 .with(page())
                 .returns(200, "A page, which may be empty although another follows.")
                 .links([next("listHeldMaterials")]),
-            Operation::post("/v1/expiry", "applyExpiry", "Gives stored files the expiry of their case or space, or counts them")
-                .handler(Requires::Cluster(Action::See), Gives::Nothing, expiry::apply)
-                .text("The period counts from a file's arrival. An older file gets 7 more days, or the period if that is shorter.")
-                .example(json!({ "space": "lab" }))
-                .returns(200, "The files that differ, among up to 500.")
-                .errors(&[Code::NotFound, Code::Conflict, Code::Gone]),
         ],
     }
 }

@@ -5,7 +5,6 @@ use crate::{
         materials::records::{MaterialRecord, Materials},
         runs::records::RunRecord,
         selection::rows::SelectedFile,
-        spaces::records::space_or_default,
         state::reader::TableReader as _,
     },
     http::{
@@ -142,12 +141,9 @@ impl App {
     pub(crate) fn options_under_key(&self, to: &Destination) -> Result<StorageOptions, Problem> {
         let key = nfc(&to.key);
         file_key(&key)?;
-        let space = self.read_state(|view| space_or_default(view, &to.space))?;
-        Ok(StorageOptions {
+        self.with_periods_until_upgraded(StorageOptions {
             space: Some(to.space.clone()),
             key: Some(self.stored_key(&to.space, &key)?),
-            expires_at: space.settings.expires_in_s.map(crate::http::materials::storage_options::ends_at),
-            idle_s: space.settings.idle_expires_in_s,
             ..StorageOptions::default()
         })
     }

@@ -65,6 +65,7 @@ impl SeedState {
             },
             size: 1000,
             size_deferred: false,
+            is_single_request: false,
             origin: None,
             partial: false,
             node: node.clone(),

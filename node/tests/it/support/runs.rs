@@ -123,6 +123,7 @@ async fn create(State(fake): Fake, headers: HeaderMap, Json(request): Json<Creat
         used_at: None,
         content: None,
         trashed_until: None,
+        follows_place: false,
         archive: None,
         hold: Default::default(),
         check: None,
