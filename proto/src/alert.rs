@@ -47,6 +47,8 @@ pub enum AlertKind {
     DiskFailing,
     /// A node's disk will soon be full at the recent rate.
     DiskForecast,
+    /// Files that people had deleted have left the trash early, for lack of room.
+    TrashGaveWay,
     /// Copying to or from an archive fails.
     ArchiveFailing,
     /// No node can read a source.

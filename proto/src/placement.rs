@@ -1,6 +1,6 @@
 //! Where replicas lie: the losses that materials survive, work that waits, and changes of the population.
 
-use crate::{MaterialId, NodeId, node_operation::Amount};
+use crate::{MaterialId, NodeId, Timestamp, deletion::Trash, node_operation::Amount};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -18,8 +18,17 @@ pub struct PlacementStatus {
     pub below_default_population: u64,
     /// False while the leader has not looked at all materials. The counts are too low until then.
     pub is_complete: bool,
-    /// Bytes that the nodes that take new data have room for.
+    /// Bytes that the nodes that take new data have room for. The trash counts as room.
     pub room: u64,
+    /// Bytes that the replicas of the trash's files take, without those under a hold.
+    #[serde(default)]
+    pub trash_bytes: u64,
+    /// How far back the trash reaches for what people have deleted.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub trash: Option<Trash>,
+    /// If files of any kind gave way within the trash's period, when the newest had expired or was removed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub removed_back_to: Option<Timestamp>,
     /// Size of all disks in bytes. A disk that nodes share counts once.
     pub disk_total: u64,
     /// Unfinished repairs, drains and moves.

@@ -8,6 +8,7 @@ use microtome_client::Client;
 use microtome_proto::{
     Code, MaterialId,
     material::{Material, MaterialState},
+    search::MaterialSearch,
 };
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -99,7 +100,11 @@ async fn settled(client: &Client, id: &MaterialId) -> Result<Option<Material>, S
 /// Replicas on disk that the cluster state does not list for that node.
 async fn orphans(cluster: &Cluster) -> BTreeSet<String> {
     let mut counted = BTreeSet::new();
-    for material in invariants::materials(&cluster.client).await.unwrap() {
+    let mut materials = invariants::materials(&cluster.client).await.unwrap();
+    let search = MaterialSearch { trashed: Some(true), limit: Some(1_000), ..MaterialSearch::default() };
+    let in_trash = cluster.client.search_materials(&search).await.unwrap().items;
+    materials.extend(in_trash.into_iter().map(|found| found.material));
+    for material in materials {
         let urls = material.replicas.iter().map(|replica| replica.url.clone());
         counted.extend(urls.map(|url| format!("{url} {}", material.id)));
     }

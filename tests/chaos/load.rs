@@ -2,10 +2,10 @@
 
 use crate::{
     chaos::{invariants, multipart_uploads::PartUploader},
-    support::harness::{Bytes, Cluster, for_good, noise, token},
+    support::harness::{Bytes, Cluster, noise, token},
 };
 use microtome_client::Client;
-use microtome_proto::{Code, MaterialId, material::CreateMaterial};
+use microtome_proto::{Code, MaterialId, deletion::DeleteOptions, material::CreateMaterial};
 use rand::{Rng as _, SeedableRng as _, rngs::StdRng};
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -184,7 +184,8 @@ async fn delete(client: Client, history: Arc<History>, seed: u64) {
             }
         };
         mark(|file| file.deleting = true);
-        if client.delete_material_with(&id, &for_good()).await.is_ok() {
+        let options = DeleteOptions { for_good: Some(rng.random()), ..DeleteOptions::default() };
+        if client.delete_material_with(&id, &options).await.is_ok() {
             mark(|file| file.deleted = true);
         }
     }

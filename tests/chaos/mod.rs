@@ -9,15 +9,19 @@
 //! A seed fixes the faults and their order. Their exact timing depends on the machine.
 
 mod administrators;
+mod cut_uploads;
 mod disks;
 mod faults;
 mod final_checks;
+mod full_trash;
 mod invariants;
 mod linearizability;
 mod load;
 mod multipart_uploads;
 mod network;
 mod runs;
+mod short_lives;
+mod small_disks;
 
 use crate::support::{
     clocks::Clocks,

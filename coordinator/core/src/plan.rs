@@ -92,9 +92,12 @@ fn plan_all(ctx: &PlanContext<'_>, cache: &mut PlannerCache) -> Result<Vec<Comma
         commands.extend(rebalancing::plan::plan(ctx, &mut room)?);
     }
     if is_in_charge {
+        // A node that lacks room for a run's inputs asks for it.
+        room.count_trash_as_free(ctx.view)?;
         commands.extend(runs::plan::plan(ctx, &mut room)?);
         commands.extend(holds::places::plan(ctx.view)?);
     }
+    commands.extend(replicas::cut_uploads::plan(ctx)?);
     commands.extend(deletions::plan::plan(ctx)?);
     commands.extend(retention::plan::plan(ctx)?);
     commands.extend(annotations::cleanup::plan(ctx.view)?);

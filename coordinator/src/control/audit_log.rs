@@ -156,6 +156,7 @@ fn new_file(span: EntrySpan, blake3: &str, size: u64, population: u32) -> NewMat
         expected_blake3: Some(blake3.to_owned()),
         size,
         size_deferred: false,
+        is_single_request: true,
         origin: None,
         part_from: None,
         preference: NodePreference::default(),

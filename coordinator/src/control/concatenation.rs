@@ -4,19 +4,21 @@
 use super::{
     Control,
     placement::{TRIES_MAX, combine_rejections, placement_error, preferred, unexpected},
+    room_from_trash::{Choice, deadline},
     unreadable,
 };
 use crate::core::{
     apply::apply,
     command::{Actor, Command, Proposal},
     concatenation::node_choice::candidates,
+    deletions::room::Demand,
     materials::{commands::NewConcatenation, records::Materials, spec::MaterialSpec},
     nodes::records::Nodes,
     outcome::Outcome,
     placement::{node_preference::NodePreference, upload_target::NoCandidate},
     state::reader::{StateError, TableReader as _},
 };
-use microtome_proto::{Code, Generation, MaterialId, NodeId, Problem, Timestamp, node::Candidate};
+use microtome_proto::{Code, Generation, MaterialId, NodeId, Problem, Timestamp};
 
 /// A validated request to concatenate parts.
 #[derive(Debug, Clone)]
@@ -53,15 +55,16 @@ impl Control {
     /// Claims the parts and reserves space for the result. Releases the parts if no node has enough space.
     pub(crate) async fn concatenate(&self, new: ConcatenationRequest) -> Result<MaterialId, Problem> {
         let size = self.size_of(&new.parts)?;
-        let choose = || self.concat_candidates(&new.parts);
-        let mut best = match self.with_room(size, choose, |found| matches!(found, Some(Err(NoCandidate::Full)))).await?
-        {
-            Some(Ok(best)) => preferred(&new.preference, best)?.into_iter(),
-            Some(Err(reason)) => return self.existing_or_error(&new, Some(reason)),
-            None => return self.existing_or_error(&new, None),
+        let demand = Demand { size, preference: &new.preference, parts: &new.parts };
+        let is_needed = |node: &NodeId| self.would_create(new.by.as_ref(), new.command(node.clone()));
+        let (choice, place) = self.with_room(demand, deadline(), || self.concat_candidates(demand), is_needed).await?;
+        let mut best = match choice {
+            Ok(best) => best.into_iter(),
+            Err(reason) => return self.existing_or_error(&new, reason),
         };
         let first = best.next().ok_or_else(unexpected)?;
         let result = self.group.propose_by(new.by.clone(), new.command(first.node)).await?.into_result()?;
+        drop(place);
         let Outcome::Material { material, existed, .. } = result else { return Err(unexpected()) };
         if existed {
             return Ok(material);
@@ -88,7 +91,9 @@ impl Control {
         }
         let size = self.size_of(&new.parts)?;
         match last {
-            Some(generation) if self.release(&material, generation).await? => Err(combine_rejections(size, &refusals)),
+            Some(generation) if self.release(&material, generation).await? => {
+                Err(self.unless_passing(combine_rejections(size, &refusals)))
+            }
             // The node got its order first and has already finished.
             _ => Ok(material),
         }
@@ -105,11 +110,7 @@ impl Control {
 
     /// Handles a request for which no node is available. A dry run of the command finds an existing material or invalid
     /// parts, both of which take precedence over the placement error.
-    fn existing_or_error(
-        &self,
-        new: &ConcatenationRequest,
-        reason: Option<NoCandidate>,
-    ) -> Result<MaterialId, Problem> {
+    fn existing_or_error(&self, new: &ConcatenationRequest, reason: Problem) -> Result<MaterialId, Problem> {
         let no_nodes = || placement_error(NoCandidate::NoNodeUp, 0);
         let dry_run = self.group.read(|view| {
             let Some(node) = view.scan_keys::<Nodes>(&[], None).next().transpose()? else { return Ok(None) };
@@ -119,15 +120,18 @@ impl Control {
         let dry_run = dry_run.map_err(|error: StateError| unreadable(&error))?.ok_or_else(no_nodes)?;
         match dry_run.into_result()? {
             Outcome::Material { material, existed: true, .. } => Ok(material),
-            _ => Err(placement_error(reason.unwrap_or(NoCandidate::Unreadable), self.size_of(&new.parts)?)),
+            _ => Err(reason),
         }
     }
 
-    fn concat_candidates(&self, parts: &[MaterialId]) -> Result<Option<Result<Vec<Candidate>, NoCandidate>>, Problem> {
-        self.with_snapshot(|snapshot| {
-            candidates(snapshot.view, snapshot.observations, parts, snapshot.now_ms, snapshot.timing)
+    fn concat_candidates(&self, demand: Demand<'_>) -> Result<Choice, Problem> {
+        let found = self.with_snapshot(|snapshot| {
+            candidates(snapshot.view, snapshot.observations, demand.parts, snapshot.now_ms, snapshot.timing)
+        });
+        Ok(match found.map_err(|error| unreadable(&error))?.unwrap_or(Err(NoCandidate::Unreadable)) {
+            Ok(best) => preferred(demand.preference, best),
+            Err(reason) => Err(placement_error(reason, demand.size)),
         })
-        .map_err(|error| unreadable(&error))
     }
 
     fn size_of(&self, parts: &[MaterialId]) -> Result<u64, Problem> {

@@ -118,6 +118,7 @@ pub(crate) struct Control {
     wake: Notify,
     notifier: Arc<NodeNotifier>,
     reserve_combiners: reservations::ReserveCombiners,
+    room_queue: room_from_trash::RoomQueue,
     /// See [`Control::request_inventories_once`].
     has_requested_inventories: AtomicBool,
     search_index: Arc<search_index::SharedIndex>,
@@ -158,6 +159,7 @@ impl Control {
             wake: Notify::new(),
             notifier,
             reserve_combiners: Mutex::default(),
+            room_queue: room_from_trash::RoomQueue::default(),
             has_requested_inventories: AtomicBool::new(false),
         }
     }

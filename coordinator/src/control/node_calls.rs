@@ -52,6 +52,8 @@ impl Control {
             self.group.peers().call(reqwest::Method::GET, &format!("{holder}/internal/v1/blobs/{id}/{route}"));
         match fetch_json(request.timeout(timeout)).await {
             Err(problem) if problem.code == Code::NotFound => None,
+            // The file was deleted or has moved while the node read it.
+            Err(_) if !self.with_snapshot(|snapshot| snapshot.sound_holders(id)).ok()?.contains(holder) => None,
             answer => Some(answer.map_err(|problem| format!("{id} on {holder}: {}", problem.detail))),
         }
     }

@@ -4,9 +4,15 @@
 //! respond, the upload moves to the next candidate. Once the client knows the node, the upload stays there (see
 //! [`Control::reserve_again`]), until its sender asks to [leave an absent node](Control::leave_absent_node).
 
-use super::{Control, reservations::ReserveError, unreadable};
+use super::{
+    Control,
+    reservations::ReserveError,
+    room_from_trash::{Choice, PlaceInQueue, deadline},
+    unreadable,
+};
 use crate::core::{
     command::{Actor, Command},
+    deletions::room::Demand,
     idempotency::{RequestRecord, Requests},
     materials::{
         commands::NewUpload,
@@ -29,12 +35,14 @@ use crate::core::{
 use axum::http::HeaderValue;
 use microtome_proto::{
     Code, Generation, MaterialId, NodeId, Problem, Timestamp,
-    internal::S3Checksums,
+    internal::{DEFERRED_ROOM, S3Checksums},
     material::Origin,
     node::{Candidate, Lifecycle},
+    protocol::ONE_TRASH,
     wording,
 };
 use std::time::Duration;
+use tokio::time::Instant;
 
 /// Maximum number of nodes tried per upload.
 pub(super) const TRIES_MAX: usize = 4;
@@ -50,6 +58,8 @@ pub(crate) struct NewMaterial {
     pub(crate) expected_blake3: Option<String>,
     pub(crate) size: u64,
     pub(crate) size_deferred: bool,
+    /// See [`UploadContext::is_single_request`](microtome_proto::internal::UploadContext::is_single_request).
+    pub(crate) is_single_request: bool,
     pub(crate) origin: Option<Origin>,
     /// The uploader, if this is a part for later concatenation. All parts should go to the same node.
     pub(crate) part_from: Option<String>,
@@ -62,11 +72,35 @@ pub(crate) struct NewMaterial {
 
 /// Requirements of an upload on its node.
 #[derive(Clone, Copy)]
-struct UploadRequirements<'a> {
-    size: u64,
+pub(super) struct UploadRequirements<'a> {
+    pub(super) size: u64,
     /// See [`NewMaterial::part_from`].
-    part_from: Option<&'a str>,
-    preference: &'a NodePreference,
+    pub(super) part_from: Option<&'a str>,
+    pub(super) preference: &'a NodePreference,
+}
+
+impl<'a> UploadRequirements<'a> {
+    fn demand(self) -> Demand<'a> {
+        Demand { size: self.size, preference: self.preference, parts: &[] }
+    }
+}
+
+impl NewMaterial {
+    fn command(&self, node: NodeId) -> Command {
+        Command::CreateMaterial(NewUpload {
+            id: Some(new_material_id()),
+            request: self.request.clone(),
+            spec: self.spec.clone(),
+            expected_blake3: self.expected_blake3.clone(),
+            size: self.size,
+            size_deferred: self.size_deferred,
+            is_single_request: self.is_single_request,
+            origin: self.origin.clone(),
+            partial: self.part_from.is_some(),
+            node,
+            s3_checksums: self.s3_checksums.clone(),
+        })
+    }
 }
 
 pub(crate) struct CreatedMaterial {
@@ -101,13 +135,15 @@ pub(super) fn new_material_id() -> MaterialId {
 impl Control {
     /// Creates a material and reserves space for its upload. Requests with the same idempotency key are serialised, so
     /// no client learns of a node while the first request is still choosing one.
-    pub(crate) async fn create(&self, new: NewMaterial) -> Result<CreatedMaterial, Problem> {
-        // An upload of deferred size needs at least one byte.
-        let size = new.size.max(u64::from(new.size_deferred));
+    pub(crate) async fn create(&self, mut new: NewMaterial) -> Result<CreatedMaterial, Problem> {
+        new.is_single_request &= self.group.protocol() >= ONE_TRASH;
+        let size = if new.size_deferred { DEFERRED_ROOM } else { new.size };
         let needs = UploadRequirements { size, part_from: new.part_from.as_deref(), preference: &new.preference };
         let metadata = new.metadata.as_deref();
-        let lacks_room = |found: &Result<_, Problem>| found.as_ref().is_err_and(|reason| reason.code == Code::NoSpace);
-        let (first, others) = match self.with_room(size, || self.candidates(needs), lacks_room).await? {
+        let deadline = deadline();
+        let is_needed = |node: &NodeId| self.would_create(new.by.as_ref(), new.command(node.clone()));
+        let (choice, place) = self.with_room(needs.demand(), deadline, || self.candidates(needs), is_needed).await?;
+        let (first, mut others) = match choice {
             Ok(mut best) => (best.remove(0).node, best),
             // A retry needs no real candidate, only a node id for the command.
             Err(reason) => match self.earlier_node(new.request.as_ref())? {
@@ -115,24 +151,9 @@ impl Control {
                 None => return Err(reason),
             },
         };
-        let mut others = others.into_iter();
-        let command = Command::CreateMaterial(NewUpload {
-            id: Some(new_material_id()),
-            request: new.request,
-            spec: new.spec,
-            expected_blake3: new.expected_blake3,
-            size: new.size,
-            size_deferred: new.size_deferred,
-            origin: new.origin,
-            partial: needs.part_from.is_some(),
-            node: first,
-            s3_checksums: new.s3_checksums,
-        });
-        let Outcome::Material { material, existed, .. } =
-            self.group.propose_by(new.by, command).await?.into_result()?
-        else {
-            return Err(unexpected());
-        };
+        let outcome = self.group.propose_by(new.by.clone(), new.command(first)).await?.into_result()?;
+        drop(place);
+        let Outcome::Material { material, existed, .. } = outcome else { return Err(unexpected()) };
         if existed {
             return self.reserve_again(material, needs, metadata).await;
         }
@@ -148,22 +169,30 @@ impl Control {
                 return Err(rejection);
             }
             tracing::warn!(%material, node = %assigned.node, %rejection, "a node did not accept an upload");
-            // A node that has just started can take a replica a moment later.
-            if rejection.code != Code::NotReady {
+            // A node that has just started, or lacks room, can take a replica a moment later.
+            if !matches!(rejection.code, Code::NotReady | Code::NoSpace) {
                 let now_ms = self.now_ms();
                 self.observe(|observed| observed.replica_failed(&material, &assigned.node, now_ms));
             }
             refusals.push(rejection);
-            match others.next().filter(|_| refusals.len() < TRIES_MAX) {
-                Some(next) => self.move_upload(&material, assigned.generation, next.node).await?,
-                None => break,
+            if !others.is_empty() && refusals.len() < TRIES_MAX {
+                self.move_upload(&material, assigned.generation, others.remove(0).node).await?;
+                continue;
             }
+            if Instant::now() > deadline || !self.is_passing(&combine_rejections(size, &refusals))? {
+                break;
+            }
+            self.await_report(&assigned.node).await;
+            let Ok((Ok(best), _place)) = self.candidates_with_room(needs, deadline).await else { break };
+            others = best;
+            refusals.clear();
+            self.move_upload(&material, assigned.generation, others.remove(0).node).await?;
         }
         if !self.abort_upload(&material).await? {
             // The upload completed anyway, because the client sent the request twice.
             return Ok(CreatedMaterial { id: material, existed: true, upload_expires: None });
         }
-        Err(combine_rejections(size, &refusals))
+        Err(self.unless_passing(combine_rejections(size, &refusals)))
     }
 
     /// Aborts an upload that no node accepts and deletes its material. Returns `false` if the upload has completed.
@@ -224,7 +253,8 @@ impl Control {
         needs: UploadRequirements<'_>,
         metadata: Option<&str>,
     ) -> Result<CreatedMaterial, Problem> {
-        let size = self.record(&material)?.size.max(1);
+        let size = self.record(&material)?.size.max(needs.size).max(1);
+        let deadline = deadline();
         let (mut tried, mut refusals, mut upload_expires) = (Vec::new(), Vec::new(), None);
         while let Some(assigned) = self.assigned(&material)? {
             let node = assigned.node.clone();
@@ -252,11 +282,19 @@ impl Control {
                 refusals.push(Problem::new(Code::Gone, format!("{node} was removed from the cluster")));
             }
             tried.push(node);
-            let candidates = self.candidates(UploadRequirements { size, ..needs })?.unwrap_or_default();
+            let (choice, _place) = self.candidates_with_room(UploadRequirements { size, ..needs }, deadline).await?;
+            let candidates = choice.unwrap_or_default();
+            let has_room_again = candidates.iter().any(|other| other.node == assigned.node);
+            if has_room_again && Instant::now() < deadline && self.is_passing(&combine_rejections(size, &refusals))? {
+                self.await_report(&assigned.node).await;
+                tried.clear();
+                refusals.clear();
+                continue;
+            }
             let mut others = candidates.into_iter().filter(|other| !tried.contains(&other.node));
             match others.next().filter(|_| refusals.len() < TRIES_MAX) {
                 Some(next) => self.move_upload(&material, assigned.generation, next.node).await?,
-                None => return Err(combine_rejections(size, &refusals)),
+                None => return Err(self.unless_passing(combine_rejections(size, &refusals))),
             }
         }
         Ok(CreatedMaterial { id: material, existed: true, upload_expires })
@@ -286,8 +324,16 @@ impl Control {
         found.map_err(|error: StateError| unreadable(&error))
     }
 
-    /// Returns the best nodes that can take an upload, in order and never empty, or the reason why there are none.
-    fn candidates(&self, needs: UploadRequirements<'_>) -> Result<Result<Vec<Candidate>, Problem>, Problem> {
+    /// Chooses nodes for bytes whose material exists.
+    pub(super) async fn candidates_with_room(
+        &self,
+        needs: UploadRequirements<'_>,
+        deadline: Instant,
+    ) -> Result<(Choice, PlaceInQueue<'_>), Problem> {
+        self.with_room(needs.demand(), deadline, || self.candidates(needs), |_| Ok(true)).await
+    }
+
+    fn candidates(&self, needs: UploadRequirements<'_>) -> Result<Choice, Problem> {
         let UploadRequirements { size, part_from, preference } = needs;
         let found =
             self.with_snapshot(|snapshot| best_candidates(&snapshot, size, part_from, preference, CANDIDATES_MAX));
@@ -357,7 +403,9 @@ impl Control {
             return Ok(UploadPlace::Awaited);
         }
         let size = self.record(material)?.size.max(1);
-        let mut others = match self.candidates(UploadRequirements { size, part_from: None, preference })? {
+        let needs = UploadRequirements { size, part_from: None, preference };
+        let choice = self.candidates_with_room(needs, deadline()).await?.0;
+        let mut others = match choice {
             // Only the absent node meets the sender's demands.
             Err(problem) if problem.code == Code::Conflict => Vec::new(),
             found => found?,
@@ -392,7 +440,7 @@ impl Control {
             }
             generation = assigned.generation;
         }
-        Err(combine_rejections(self.record(material)?.size, &refusals))
+        Err(self.unless_passing(combine_rejections(self.record(material)?.size, &refusals)))
     }
 }
 

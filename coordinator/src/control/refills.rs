@@ -1,12 +1,12 @@
 //! Has a node take the bytes of a file whose record is here already.
 
-use super::{Control, placement::placement_error, reservations::ReserveError};
+use super::{Control, placement::UploadRequirements, room_from_trash::deadline};
 use crate::{
     control::NewMaterial,
     core::{
         command::Command,
         materials::{lineage::Lineage, records::MaterialRecord, spec::MaterialSpec},
-        placement::{node_preference::NodePreference, upload_target::candidates},
+        placement::node_preference::NodePreference,
         standby::commands::StandbyCommand,
     },
 };
@@ -36,9 +36,8 @@ impl Control {
         if goes_on && self.reserve_refill(id).await.is_ok() {
             return Ok(Some(id.clone()));
         }
-        let nodes = self
-            .look(|state| candidates(&state, file.size, None))?
-            .map_err(|reason| placement_error(reason, file.size))?;
+        let needs = UploadRequirements { size: file.size, part_from: None, preference: &NodePreference::default() };
+        let nodes = self.candidates_with_room(needs, deadline()).await?.0?;
         let Some(free) = nodes.into_iter().find(|candidate| file.replica(&candidate.node).is_none()) else {
             return Ok(Some(Box::pin(self.create(repeat_of(id, file))).await?.id));
         };
@@ -54,7 +53,7 @@ impl Control {
         let Some(assigned) = self.assigned(id)? else {
             return Err(Problem::new(Code::NotReady, format!("the replicas of {id} have just changed")));
         };
-        self.reserve(id, &assigned, None).await.map(drop).map_err(ReserveError::into_problem)
+        self.reserve(id, &assigned, None).await.map(drop).map_err(|refusal| self.unless_passing(refusal.into_problem()))
     }
 }
 
@@ -69,6 +68,7 @@ fn repeat_of(id: &MaterialId, file: MaterialRecord) -> NewMaterial {
         expected_blake3: file.blake3,
         size: file.size,
         size_deferred: false,
+        is_single_request: false,
         origin: None,
         part_from: None,
         preference: NodePreference::default(),

@@ -113,7 +113,8 @@ fn add_repair(gauges: &mut Gauges<'_>, healing: &Healing) {
 }
 
 fn add_placement(gauges: &mut Gauges<'_>, placement: &PlacementStatus) {
-    gauges.add("room_bytes", "Bytes that the nodes that take new data have room for", placement.room);
+    gauges.add("room_bytes", "Bytes that the nodes that take new data have room for, with the trash", placement.room);
+    gauges.add("trash_bytes", "Bytes that the replicas of the trash's files take", placement.trash_bytes);
     // Counts that are too low would end an alert.
     if !placement.is_complete {
         return;

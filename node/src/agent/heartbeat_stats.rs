@@ -45,6 +45,7 @@ impl StatsReporter {
         let mut news =
             NodeNews { has_sick_disk: disks.iter().any(|disk| disk.layout.latency.is_sick()), ..NodeNews::default() };
         news.failed_calls = self.node.calls.failed_calls();
+        news.room_lacking = disks.iter().map(|disk| disk.space.lacking()).fold(0, u64::saturating_add);
         if disks.len() > 1 {
             news.file_size_max = disks.iter().filter(|disk| !disk.is_draining()).map(|disk| disk.space.room()).max();
         }

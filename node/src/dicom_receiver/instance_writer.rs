@@ -97,7 +97,9 @@ impl InstanceWriter {
         mem::swap(&mut self.buffer, &mut file.spare);
         Ok(spawn_blocking(move || {
             // Making the slide copies the instance, so a disk that it fills by itself would never be emptied.
-            file.room.raise_to(file.len + 2 * file.spare.len() as u64).map_err(io::Error::other)?;
+            let needed = file.len + 2 * file.spare.len() as u64;
+            let raised = file.room.space().with_room(|| file.room.raise_to(needed));
+            tokio::runtime::Handle::current().block_on(raised).map_err(io::Error::other)?;
             file.writer.write_at(&file.spare, file.len)?;
             file.len += file.spare.len() as u64;
             file.spare.clear();

@@ -164,7 +164,9 @@ async fn files_of(inbox: &Inbox, material: &Material) -> anyhow::Result<Vec<(Str
     let source: Arc<dyn ReadAt> = if let Some(blob) = inbox.store.blobs.get(&material.id) {
         Arc::new(BlockingReader(blob))
     } else {
-        let (path, _room) = (inbox.partial_file(material.id.as_str()), inbox.store.space.try_reserve(material.size)?);
+        let path = inbox.partial_file(material.id.as_str());
+        let space = &inbox.store.space;
+        let _room = space.with_room(|| space.try_reserve(material.size)).await?;
         inbox.store.client_for(Transfer::Fetch, &material.id).await?.download(material, &path, &|_| {}).await?;
         // The file lasts while it is open.
         Arc::new(

@@ -340,8 +340,8 @@ pub(super) fn set_expires(response: &mut Response, at: Option<Timestamp>) {
 /// Terminates the upload and deletes its material.
 ///
 /// The deletion is committed first, because that alone guarantees that the data is eventually removed. Local data is
-/// then deleted immediately, so that later requests fail. A complete replica is kept if the coordinators do not know
-/// the material, because their state may have been restored from an older backup.
+/// then deleted immediately, so that later requests fail. A complete replica is kept if the trash has taken the
+/// material, or if the coordinators do not know it, because their state may have been restored from an older backup.
 async fn delete(node: &Arc<Node>, id: &MaterialId, caller: &Caller, uri: &Uri) -> Result<Response, Problem> {
     let is_local = node.transfers.uploads.get(id).is_some() || node.store.blobs.get(id).is_some();
     // A concatenation that has not started on any node can be terminated here too, unless the caller's ownership would
@@ -359,6 +359,12 @@ async fn delete(node: &Arc<Node>, id: &MaterialId, caller: &Caller, uri: &Uri) -
         Err(problem) if matches!(problem.code, Code::NotFound | Code::Gone) => Some(problem),
         Err(problem) => return Err(problem),
     };
+    if unknown.is_none() && node.store.blobs.get(id).is_some() {
+        let is_gone = node.store.client.locate(id).await.is_err_and(|error| error.code() == Some(Code::NotFound));
+        if !is_gone {
+            return Ok(StatusCode::NO_CONTENT.into_response());
+        }
+    }
     let (owner, id) = (Arc::clone(node), id.clone());
     in_task(&node.store.tasks, async move {
         let deleted = match &unknown {

@@ -112,8 +112,8 @@ impl LocalInput {
 
     /// A program that opened the file in its source would not notice a change.
     async fn copied(self, store: &ReplicaStore, handle: &AttemptHandle) -> Result<Self, AttemptError> {
-        let reservation =
-            store.space.try_reserve(self.size).map_err(|error| AttemptError::Rejected(error.to_string()))?;
+        let reserved = store.space.with_room(|| store.space.try_reserve(self.size)).await;
+        let reservation = reserved.map_err(|error| AttemptError::Rejected(error.to_string()))?;
         let progress = handle.clone();
         let copy = blocking(move || {
             let path = self.path().to_owned();
@@ -147,8 +147,8 @@ impl LocalInput {
             _ => AttemptError::Rejected(format!("{id}: {error}")),
         };
         let material = store.client.material(id).await.map_err(fetch_error)?;
-        let reservation =
-            store.space.try_reserve(material.size).map_err(|error| AttemptError::Rejected(error.to_string()))?;
+        let reserved = store.space.with_room(|| store.space.try_reserve(material.size)).await;
+        let reservation = reserved.map_err(|error| AttemptError::Rejected(error.to_string()))?;
         let folder = folder.join("fetched");
         let target = folder.clone();
         blocking(move || std::fs::create_dir_all(target))

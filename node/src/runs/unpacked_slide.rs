@@ -19,8 +19,8 @@ impl UnpackedSlide {
         folder: PathBuf,
         handle: &AttemptHandle,
     ) -> Result<Self, AttemptError> {
-        let reservation =
-            store.space.try_reserve(input.size).map_err(|error| AttemptError::Rejected(error.to_string()))?;
+        let reserved = store.space.with_room(|| store.space.try_reserve(input.size)).await;
+        let reservation = reserved.map_err(|error| AttemptError::Rejected(error.to_string()))?;
         let (source, size, name, progress) = (input.source(), input.size, input.name.clone(), handle.clone());
         let unpack = move || -> Result<Self, SlideError> {
             let source = source?;

@@ -63,7 +63,7 @@ impl BroadKind {
 }
 
 impl AlertKind {
-    const ALL: [Self; 33] = [
+    const ALL: [Self; 34] = [
         Self::NoLeader,
         Self::CoordinatorDown,
         Self::LogBehind,
@@ -82,6 +82,7 @@ impl AlertKind {
         Self::DiskUsage,
         Self::DiskFailing,
         Self::DiskForecast,
+        Self::TrashGaveWay,
         Self::ArchiveFailing,
         Self::SourceFailing,
         Self::AuditLogFailing,
@@ -119,6 +120,7 @@ impl AlertKind {
             Self::DiskUsage => ("room", BroadKind::DiskUsage),
             Self::DiskFailing => ("disk", BroadKind::DiskUsage),
             Self::DiskForecast => ("disk_forecast", BroadKind::DiskForecast),
+            Self::TrashGaveWay => ("trash", BroadKind::DiskUsage),
             Self::ArchiveFailing => ("archive", BroadKind::ArchiveFailing),
             Self::SourceFailing => ("source", BroadKind::ArchiveFailing),
             Self::AuditLogFailing => ("audit_log", BroadKind::ArchiveFailing),

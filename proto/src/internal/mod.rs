@@ -94,7 +94,7 @@ pub use server_health::{
     Aged, DicomBacklog, DiskHealth, DiskState, HealthReport, NodeDisk, ReplicaHealth, SecretsInUse, ServerHealth,
 };
 pub use share_links::{Alias, Representation, SHARE_ROUTE, SharedCase, SharedMaterial, SharedPath, ZarrVersion};
-pub use upload_reservation::{Reserve, SIZE_DEFERRED, UploadContext};
+pub use upload_reservation::{DEFERRED_ROOM, Reserve, SINGLE_REQUEST, SIZE_DEFERRED, UploadContext};
 
 #[cfg(test)]
 mod tests {

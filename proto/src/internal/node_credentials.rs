@@ -85,6 +85,8 @@ pub struct NodeNews {
     pub has_sick_disk: bool,
     /// On a node with several disks, the size of the largest file that one of them has room for.
     pub file_size_max: Option<u64>,
+    /// Bytes that have to be freed for the work that waits on the node.
+    pub room_lacking: u64,
     pub wants_urls: bool,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub failed_calls: Vec<super::calls::FailedCall>,

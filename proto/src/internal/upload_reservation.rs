@@ -6,6 +6,10 @@ use std::ops::Not;
 
 /// Size of an upload with deferred length.
 pub const SIZE_DEFERRED: u64 = u64::MAX;
+/// The room that a node needs to begin such an upload.
+pub const DEFERRED_ROOM: u64 = 64 << 20;
+/// The header with which a server creates an upload that is a [single request](UploadContext::is_single_request).
+pub const SINGLE_REQUEST: &str = "microtome-single-request";
 
 /// Reserves space on a node before the coordinator directs the client there. Idempotent.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -45,7 +49,7 @@ pub struct Reserve {
     pub description: Option<MaterialDescription>,
 }
 
-/// Origin and destination of an upload, for the upload check.
+/// Origin and destination of an upload.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct UploadContext {
@@ -58,6 +62,9 @@ pub struct UploadContext {
     /// Whether it is the output of a run. Outputs are not checked.
     #[serde(skip_serializing_if = "Not::not")]
     pub is_output: bool,
+    /// Whether its bytes come in one request that nobody can resume, as those of a PUT do.
+    #[serde(skip_serializing_if = "Not::not")]
+    pub is_single_request: bool,
 }
 
 impl UploadContext {

@@ -14,6 +14,7 @@ use microtome_proto::{
     cluster::Cluster,
     evidence::{Evidence, EvidenceState, is_all_well},
     placement::{PlacementStatus, WaitEnd},
+    wording::period,
 };
 use own_reach::nodes_out_of_reach;
 
@@ -91,12 +92,26 @@ fn summary(cluster: &Cluster, placement: &PlacementStatus, alerts: &Alerts) -> V
         ("nodes", format!("{} of {} up", cluster.nodes_up, cluster.nodes)),
         ("disks", format!("{} free of {}", size(placement.room), size(placement.disk_total))),
         ("materials", format!("{}, {}", cluster.materials, size(cluster.bytes))),
+        ("trash", describe_trash(placement)),
         ("replicas", replicas),
         ("survives", placement.summary.clone()),
         ("misplaced", pluralise(placement.misplaced, "material", "materials")),
         ("last backup", alerts.backup_at.map_or_else(|| "none".to_owned(), time)),
         ("alert recipients", recipients),
     ]
+}
+
+fn describe_trash(placement: &PlacementStatus) -> String {
+    let Some(trash) = &placement.trash else { return "not known until the coordinators are upgraded".to_owned() };
+    if trash.keep_s == 0 && placement.trash_bytes == 0 {
+        return "keeps nothing".to_owned();
+    }
+    let reach = trash.reaches_back_to.map_or_else(|| period(trash.keep_s), |at| format!("to {}", time(at)));
+    let text = format!("{}, counted as free; reaches back {reach}", size(placement.trash_bytes));
+    match placement.removed_back_to.filter(|at| Some(*at) > trash.reaches_back_to) {
+        Some(at) => format!("{text}, but to {} for expired or overwritten files", time(at)),
+        None => text,
+    }
 }
 
 /// Returns the hints, and the lasting waits that no alert names.

@@ -1,12 +1,12 @@
-//! Samples disk usage, and estimates when a disk will be full.
+//! Samples disk usage, and estimates when a disk will be full. The trash counts as free.
 
 use super::{commands::AlertCommand, records::DiskHistory};
 use crate::{
-    placement::room::{NodeRoom, Room},
+    placement::room::{Disk, NodeRoom, Room},
     state::reader::{StateError, StateReader, TableReader as _},
     view_context::ClusterSnapshot,
 };
-use microtome_proto::{Timestamp, trend::RoomSample};
+use microtome_proto::{Timestamp, node::NodeReport, trend::RoomSample};
 use std::time::Duration;
 
 const SAMPLE_INTERVAL_MS: u64 = 3_600_000;
@@ -19,21 +19,23 @@ const FORECAST_MAX: Duration = Duration::from_secs(3_650 * 86_400);
 /// Returns a sample for each node whose last one is an hour old.
 pub fn due_samples(snapshot: &ClusterSnapshot<'_>, at: Timestamp) -> Result<Vec<AlertCommand>, StateError> {
     let statuses = snapshot.statuses()?;
+    let room = Room::load_with_trash(snapshot.view, &statuses)?;
     let mut commands = Vec::new();
-    for (node, status) in statuses.iter().filter(|(_, status)| status.is_up()) {
-        let history = snapshot.view.get_record::<DiskHistory>(node)?.unwrap_or_default();
-        let last = history.last().map_or(status.record.registered_at, |(sampled_at, _)| *sampled_at);
-        if let Some(report) = status.observation.map(|observation| &observation.report)
+    for node in room.nodes().iter().filter(|node| node.status.is_up()) {
+        let history = snapshot.view.get_record::<DiskHistory>(node.id)?.unwrap_or_default();
+        let last = history.last().map_or(node.status.record.registered_at, |(sampled_at, _)| *sampled_at);
+        if let Some(report) = node.report()
             && report.disk_total > 0
             && at.offset_from(last).unsigned_abs() >= SAMPLE_INTERVAL_MS
         {
-            commands.push(AlertCommand::RecordDiskUsage {
-                node: node.clone(),
-                used: report.disk_total.saturating_sub(report.disk_free),
-            });
+            commands.push(AlertCommand::RecordDiskUsage { node: node.id.clone(), used: used(report, room.disk(node)) });
         }
     }
     Ok(commands)
+}
+
+fn used(report: &NodeReport, disk: Disk) -> u64 {
+    report.disk_total.saturating_sub(report.disk_free).saturating_sub(disk.trash)
 }
 
 /// Returns `None` if the node's disk usage does not grow, or its history is too short.
@@ -52,11 +54,11 @@ pub fn room_trend(
     now: Timestamp,
 ) -> Result<(Vec<RoomSample>, Option<Timestamp>), StateError> {
     let statuses = snapshot.statuses()?;
-    let room = Room::load(snapshot.view, &statuses)?;
+    let room = Room::load_with_trash(snapshot.view, &statuses)?;
     let mut histories = Vec::new();
-    for (node, report) in room.on_distinct_disks().filter_map(|node| Some((node.id, node.report()?))) {
-        let mut history = snapshot.view.get_record::<DiskHistory>(node)?.unwrap_or_default();
-        history.push((now, report.disk_total.saturating_sub(report.disk_free)));
+    for (node, report) in room.on_distinct_disks().filter_map(|node| Some((node, node.report()?))) {
+        let mut history = snapshot.view.get_record::<DiskHistory>(node.id)?.unwrap_or_default();
+        history.push((now, used(report, room.disk(node))));
         histories.push(history);
     }
     let used_at = |at| {

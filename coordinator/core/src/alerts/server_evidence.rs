@@ -55,7 +55,7 @@ impl AlertInputs<'_> {
             evidence.extend(of_encryption(&server));
             evidence.extend(self.of_clock(&server, coordinator.clock_offset_ms.filter(|_| coordinator.live)));
         }
-        let room = Room::load(self.snapshot.view, statuses)?;
+        let room = Room::load_with_trash(self.snapshot.view, statuses)?;
         for node in room.nodes() {
             let server = server(format!("node {}", node.id), format!("node {}", node.status.record.name));
             evidence.push(self.of_node(&server, node.id, node.status));

@@ -51,7 +51,7 @@ impl ClusterSnapshot<'_> {
     /// Fails if the state cannot be read.
     pub fn node_statistics(&self) -> Result<Vec<NodeStatistics>, StateError> {
         let statuses = self.statuses()?;
-        let room = Room::load(self.view, &statuses)?;
+        let room = Room::load_with_trash(self.view, &statuses)?;
         room.nodes()
             .iter()
             .map(|node| {

@@ -1,6 +1,6 @@
 //! Says in `status` whether deletions can be undone.
 
-use super::records::KeptBytes;
+use super::giving_way::{trash, trash_bytes};
 use crate::{
     alerts::check::Check,
     cluster::records::Meta,
@@ -13,24 +13,25 @@ use microtome_proto::{
     wording::{period, size},
 };
 
+/// For this long it is a problem that files which people had deleted have given way.
+const PROBLEM_MS: u64 = 86_400_000;
+
 pub(crate) fn evidence(view: &dyn StateReader, at: Timestamp) -> Result<Evidence, StateError> {
     let check = Check::new("trash", "", at);
-    let meta = view.get_record::<Meta>(&())?.unwrap_or_default();
-    let Some(keep_s) = meta.keep_deleted_s else {
-        let remedy = "Set keep_deleted = \"14d\" under [cluster] on all coordinators.";
+    let keep_s = trash(view, at)?.keep_s;
+    if keep_s == 0 {
+        let remedy = "Take keep_deleted out of [cluster] on all coordinators, or set it to \"14d\".";
         return Ok(check.not_set_up("Deleted and overwritten files cannot be brought back", remedy));
-    };
-    if let Some(last) = meta.gave_way.filter(|last| at.millis_since(last.deleted_at) / 1_000 < keep_s) {
+    }
+    let last = view.get_record::<Meta>(&())?.and_then(|meta| meta.deleted_gave_way);
+    if let Some(last) = last.filter(|last| at.millis_since(last.at) < PROBLEM_MS) {
         let summary = format!(
-            "For lack of room, the trash gave up files that were deleted up to {}, at {}",
-            time(last.deleted_at),
-            time(last.at)
+            "For lack of room, the trash gave up files that people had deleted up to {}",
+            time(last.deleted_at)
         );
-        return Ok(check.not_set_up(summary, "To keep deleted files for the whole period, add room."));
+        let remedy = "To keep deleted files for the whole period, add room. This ends a day after the last such file.";
+        return Ok(check.failed(summary, remedy));
     }
-    let mut bytes = 0;
-    for entry in view.scan_records::<KeptBytes>(&[], None) {
-        bytes += entry?.1.bytes;
-    }
-    Ok(check.good(format!("Deleted files are kept for {}. Their replicas take {}", period(keep_s), size(bytes))))
+    let bytes = size(trash_bytes(view)?);
+    Ok(check.good(format!("Deleted files are kept for {}. Their replicas take {bytes}", period(keep_s))))
 }

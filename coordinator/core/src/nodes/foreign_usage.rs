@@ -7,6 +7,8 @@ use microtome_proto::node::NodeReport;
 
 /// How long deleted replicas are assumed to occupy the disk at most.
 const FREEING_MS_MAX: u64 = 60_000;
+/// How long work waits for that room. Some file systems show it only after five seconds.
+const AWAITED_MS: u64 = 6_000;
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct ForeignUsage {
@@ -15,6 +17,8 @@ pub struct ForeignUsage {
     stored: u64,
     /// The bytes of deleted replicas that still occupy the disk, and since when there have been any.
     freeing: Option<(u64, u64)>,
+    /// When a report last had fewer bytes of replicas than the one before.
+    shrank_ms: u64,
 }
 
 impl ForeignUsage {
@@ -26,7 +30,16 @@ impl ForeignUsage {
         let (earlier, since_ms) = recent.unwrap_or((0, now_ms));
         let deleted = earlier.saturating_add(self.stored.saturating_sub(stored));
         let freeing = deleted.min(unexplained.saturating_sub(self.bytes));
-        Self { bytes: unexplained - freeing, stored, freeing: (freeing > 0).then_some((freeing, since_ms)) }
+        let shrank_ms = if stored < self.stored { now_ms } else { self.shrank_ms };
+        Self { bytes: unexplained - freeing, stored, freeing: (freeing > 0).then_some((freeing, since_ms)), shrank_ms }
+    }
+
+    /// Returns the bytes of replicas that were deleted a moment ago, and still occupied the disk in the last report.
+    pub(crate) fn just_deleted(&self, now_ms: u64) -> u64 {
+        match self.freeing {
+            Some((bytes, _)) if now_ms.saturating_sub(self.shrank_ms) < AWAITED_MS => bytes,
+            _ => 0,
+        }
     }
 }
 

@@ -52,14 +52,14 @@ pub fn preview_removal(
         RemovalMode::Drained => record.scheduling = Scheduling::Draining,
         RemovalMode::Removed => record.lifecycle = Lifecycle::Removed,
     });
-    let room = Room::load(snapshot.view, &statuses)?;
+    let room = Room::load_with_trash(snapshot.view, &statuses)?;
     let free_space = room.total();
     let mut scan = RemovalScan {
         node,
         mode,
         statuses: &statuses,
         room,
-        before: Room::load(snapshot.view, &statuses_before)?,
+        before: Room::load_with_trash(snapshot.view, &statuses_before)?,
         closer: 0,
         deleted_only_here: 0,
         awaited: Counts::default(),
@@ -121,7 +121,7 @@ impl RemovalScan<'_> {
         self.impact.held.add(record.size);
         let is_elsewhere = |node: &NodeId| node != self.node && self.statuses.is(node, |status| status.counts());
         let is_only_here = !record.verified().any(|replica| is_elsewhere(&replica.node));
-        if record.kept.is_some() && (self.mode == RemovalMode::Removed || !is_only_here) {
+        if record.was_removed() && (self.mode == RemovalMode::Removed || !is_only_here) {
             self.deleted_only_here += u64::from(is_only_here);
             return;
         }

@@ -17,8 +17,16 @@ use microtome_proto::{
 };
 use std::{collections::BTreeSet, sync::Arc};
 
-static NO_NEWS: NodeNews =
-    NodeNews { has_sick_disk: false, file_size_max: None, wants_urls: false, failed_calls: Vec::new() };
+/// Until a node has been away for this long, the repairs for it cost no file of the trash.
+const BRIEF_ABSENCE_MS: u64 = 3_600_000;
+
+static NO_NEWS: NodeNews = NodeNews {
+    has_sick_disk: false,
+    file_size_max: None,
+    room_lacking: 0,
+    wants_urls: false,
+    failed_calls: Vec::new(),
+};
 
 /// A node's record and availability.
 #[derive(Debug, Clone)]
@@ -30,6 +38,8 @@ pub struct NodeStatus<'a> {
     pub reach: &'a NodeReach,
     /// The rest of the repair delay. `None` if the node is not down, or the delay has passed.
     pub repair_in_ms: Option<u64>,
+    /// Whether it is a member that is down, but for less than an hour. A new leader counts from its election.
+    pub is_briefly_away: bool,
     /// Latest heartbeat data.
     pub observation: Option<&'a NodeObservation>,
     /// Whether its data folder takes no write, or is not the right one.
@@ -239,9 +249,12 @@ fn status_of<'a>(
     let absence_ms = silence_ms.max(reach.uncallable_ms(now_ms));
     let availability = availability_after(absence_ms, observation, timing);
     let is_awaited = availability == Availability::Down && absence_ms < timing.repair_after_ms;
+    let is_briefly_away =
+        record.lifecycle == Lifecycle::Member && availability == Availability::Down && absence_ms < BRIEF_ABSENCE_MS;
     NodeStatus {
         record,
         availability,
+        is_briefly_away,
         heartbeats: availability_after(silence_ms, observation, timing),
         reach,
         repair_in_ms: if is_awaited { Some(timing.repair_after_ms - absence_ms) } else { None },

@@ -1,12 +1,18 @@
 //! Chooses the node for a clone, or says why there is none.
 
-use crate::placement::{
-    obstacle::{NodeObstacle, Obstacle},
-    room::{NodeRoom, Room},
-    rule::{Rating, Spread, rate, without},
+use crate::{
+    deletions::stand_ins::StandInRoom,
+    placement::{
+        obstacle::{NodeObstacle, Obstacle},
+        room::{NodeRoom, Room},
+        rule::{Rating, Spread, rate, without},
+    },
 };
 use microtome_proto::{NodeId, node::Scheduling, placement::WaitEnd};
 use std::cmp::Reverse;
+
+/// A clone that is not worth a file of the trash leaves this fraction of a disk free.
+const SPARED_DIVISOR: u64 = 50;
 
 /// Lower values are cloned first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -44,6 +50,9 @@ pub(crate) struct CloneRequest {
     /// The spread with those, which a drain keeps if it can.
     pub(crate) spread: Spread,
     pub(crate) population: usize,
+    /// Number of replicas on nodes that are [briefly away](crate::nodes::status::NodeStatus::is_briefly_away).
+    pub(crate) briefly_away: usize,
+    pub(crate) is_in_trash: bool,
 }
 
 impl CloneRequest {
@@ -55,6 +64,11 @@ impl CloneRequest {
         } else {
             Urgency::Spread
         }
+    }
+
+    /// Whether the clone would be a [stand-in](crate::deletions::stand_ins).
+    fn stands_in(&self) -> bool {
+        self.briefly_away > 0 && self.staying.len() + self.briefly_away >= self.population
     }
 
     /// Returns the request for the next missing replica, once `node` has got one.
@@ -121,9 +135,18 @@ impl Room<'_> {
         if request.absent.contains(node.id) && of_holder.is_some() {
             return of_holder;
         }
-        let is_full = node.report().is_some_and(|report| report.disk_full || self.for_one_file(node) < conditions.size);
+        let lacks = |bytes| node.report().is_some_and(|report| report.disk_full || self.for_one_file(node) < bytes);
+        let with_margin = conditions.size.saturating_add(self.disk(node).total / SPARED_DIVISOR);
+        let spares_trash = request.stands_in()
+            && match self.stand_in_room {
+                StandInRoom::Any => false,
+                StandInRoom::Spare => lacks(with_margin),
+                StandInRoom::None => true,
+            };
+        let is_full = lacks(if request.is_in_trash && request.draining == 0 { with_margin } else { conditions.size });
         let obstacles = [
             (node.status.record.scheduling == Scheduling::Cordoned, NodeObstacle::Cordoned),
+            (spares_trash, NodeObstacle::SparesTrash),
             (is_full, NodeObstacle::NoRoom),
             (node.status.has_faulty_disk, NodeObstacle::FaultyDisk),
             (node.status.is_cut_from_all(&request.sources), NodeObstacle::CutFromSources),
@@ -132,6 +155,29 @@ impl Room<'_> {
             (node.clones >= conditions.clones_per_node_max, NodeObstacle::Busy),
         ];
         obstacles.into_iter().find(|(applies, _)| *applies).map(|(_, obstacle)| obstacle).max(of_holder)
+    }
+
+    /// Returns the nodes on which the trash may make room for a clone, if no node can take it as things are.
+    pub(crate) fn lacking_only_room(&self, request: &CloneRequest, conditions: CloneConditions<'_>) -> Vec<NodeId> {
+        let mut nodes = Vec::new();
+        if request.stands_in() {
+            return nodes;
+        }
+        for target in self.targets(request, conditions.size) {
+            let node = target.node;
+            match self.obstacle(node, request, conditions) {
+                None | Some(NodeObstacle::Busy) => return Vec::new(),
+                Some(NodeObstacle::NoRoom)
+                    if node.status.accepts_work()
+                        && !node.status.is_cut_from_all(&request.sources)
+                        && !conditions.failed_on.contains(node.id) =>
+                {
+                    nodes.push(node.id.clone());
+                }
+                Some(_) => {}
+            }
+        }
+        nodes
     }
 
     /// Returns the best node. One that is busy is waited for, and a drain also waits for one that will be back if the

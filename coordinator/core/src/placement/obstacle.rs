@@ -31,6 +31,8 @@ pub(crate) enum NodeObstacle {
     JustStarted,
     Deleting,
     Damaged,
+    /// The clone would only stand in for a node that is briefly away, and the room is needed otherwise.
+    SparesTrash,
     /// Unreachable, or down and expected back.
     Silent,
     CloneFailed,
@@ -57,9 +59,12 @@ impl NodeObstacle {
     pub(crate) fn ends(self) -> WaitEnd {
         match self {
             Self::Cloning | Self::Busy | Self::JustStarted | Self::Deleting => WaitEnd::Soon,
-            Self::Damaged | Self::Silent | Self::CloneFailed | Self::CutFromSources | Self::Maintenance => {
-                WaitEnd::Later
-            }
+            Self::Damaged
+            | Self::SparesTrash
+            | Self::Silent
+            | Self::CloneFailed
+            | Self::CutFromSources
+            | Self::Maintenance => WaitEnd::Later,
             Self::NoRoom | Self::FaultyDisk | Self::Cordoned | Self::Down => WaitEnd::ByAdministrator,
         }
     }
@@ -72,6 +77,11 @@ impl NodeObstacle {
             Self::JustStarted => "has only just started, or is reporting its inventory".to_owned(),
             Self::Deleting => "has to delete an earlier replica first. If it does not, its log says why".to_owned(),
             Self::Damaged => "has a damaged replica. If it is not repaired, check the disk".to_owned(),
+            Self::SparesTrash => {
+                "has no room to spare beside the trash, which gives way once the missing node has been \
+                away for an hour. Bring that node back, or remove it with 'microtome nodes rm'"
+                    .to_owned()
+            }
             Self::Silent | Self::Down if status.runs() => {
                 "runs, but the network cuts it off. 'microtome status' names the calls that fail".to_owned()
             }

@@ -29,7 +29,7 @@ pub fn next_page(
     at: Timestamp,
 ) -> Result<(PopulationChange, Vec<MaterialId>), StateError> {
     let statuses = snapshot.statuses()?;
-    let mut room = Room::load(snapshot.view, &statuses)?;
+    let mut room = Room::load_with_trash(snapshot.view, &statuses)?;
     let mut change = PopulationChange { room: room.total(), ..request.so_far.clone().unwrap_or_default() };
     change.bytes_by_node.iter().for_each(|(node, bytes)| room.take(node, *bytes));
     let (selected, next) = select(snapshot.view, request, change.next)?;

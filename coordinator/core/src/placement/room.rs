@@ -4,6 +4,8 @@
 //! since their reports. A planning round or a preview takes from it what it assigns.
 
 use crate::{
+    cluster::records::Meta,
+    deletions::{giving_way::KeptBytes, stand_ins::StandInRoom},
     nodes::{
         observations::NodeObservation,
         records::NodeTotals,
@@ -15,8 +17,9 @@ use crate::{
     },
     replicas::records::{IncomingReplicaRecord, IncomingReplicas},
     state::reader::{StateError, StateReader, TableReader as _},
+    view_context::ClusterSnapshot,
 };
-use microtome_proto::{MaterialId, NodeId, internal::Heartbeat, node::NodeReport};
+use microtome_proto::{MaterialId, NodeId, Timestamp, internal::Heartbeat, node::NodeReport};
 use std::{collections::BTreeMap, sync::Arc};
 
 /// A disk is nearly full if it has room for less than 1/N of its size.
@@ -35,6 +38,8 @@ pub(crate) struct Disk {
     pub(crate) free: u64,
     /// Bytes in use once all transfers and deletions have finished.
     pub(crate) used_eventually: u64,
+    /// The part of `free` that the trash has yet to give up. See [`Room::count_trash_as_free`].
+    pub(crate) trash: u64,
 }
 
 /// A member node.
@@ -58,6 +63,13 @@ impl NodeRoom<'_> {
         self.status.observation.map(|observation| &observation.report)
     }
 
+    /// Returns the bytes of its deleted replicas that its last report does not show as free.
+    pub(crate) fn being_freed(&self, now_ms: u64) -> u64 {
+        let Some(observation) = self.status.observation else { return 0 };
+        let since_report = observation.assigned_bytes.unwrap_or(0).saturating_sub(self.assigned - self.unreported);
+        since_report + observation.foreign_usage.just_deleted(now_ms)
+    }
+
     fn add_incoming(&mut self, material: &MaterialId, record: &IncomingReplicaRecord) {
         let idle_ms = self.status.observation.and_then(|observation| {
             let transfer = observation.incoming.get(material).filter(|it| it.generation == record.generation)?;
@@ -77,6 +89,7 @@ pub(crate) struct Room<'a> {
     nodes: Vec<NodeRoom<'a>>,
     /// By [`Site::disk`].
     disks: Vec<Disk>,
+    pub(super) stand_in_room: StandInRoom,
 }
 
 impl<'a> Room<'a> {
@@ -93,7 +106,11 @@ impl<'a> Room<'a> {
                 nodes.push(NodeRoom { id, status, site, transfers: 0, clones: 0, assigned, unreported: 0 });
             }
         }
-        let mut room = Self { nodes, disks: vec![Disk::default(); layout.sites.len()], layout };
+        let disks = vec![Disk::default(); layout.sites.len()];
+        let mut room = Self { nodes, disks, layout, stand_in_room: StandInRoom::Any };
+        if room.nodes.iter().any(|node| node.status.is_briefly_away) {
+            room.stand_in_room = StandInRoom::at(view, room.reported_at())?;
+        }
         for entry in view.scan_records::<IncomingReplicas>(&[], None) {
             let ((node, material), record) = entry?;
             if let Some(index) = room.index(&node) {
@@ -102,6 +119,34 @@ impl<'a> Room<'a> {
         }
         room.measure_disks();
         Ok(room)
+    }
+
+    /// Loads the room as people see it, for whom the trash is free room.
+    pub(crate) fn load_with_trash(view: &dyn StateReader, statuses: &'a NodeStatuses<'a>) -> Result<Self, StateError> {
+        let mut room = Self::load(view, statuses)?;
+        room.count_trash_as_free(view)?;
+        Ok(room)
+    }
+
+    /// Adds what the trash would give up to the room. No upload or clone may be assigned by these figures.
+    pub(crate) fn count_trash_as_free(&mut self, view: &dyn StateReader) -> Result<(), StateError> {
+        if view.get_record::<Meta>(&())?.unwrap_or_default().suspends_expiry(self.reported_at()) {
+            return Ok(());
+        }
+        for entry in view.scan_records::<KeptBytes>(&[], None) {
+            let (node, kept) = entry?;
+            if let Some(index) = self.index(&node).filter(|index| self.nodes[*index].status.is_up()) {
+                let disk = &mut self.disks[self.nodes[index].site.disk];
+                disk.trash += kept.bytes;
+                disk.free = disk.free.saturating_add(kept.bytes).min(disk.total);
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the time of the latest report.
+    fn reported_at(&self) -> Timestamp {
+        self.nodes.iter().filter_map(|node| Some(node.status.observation?.beat_at)).max().unwrap_or_default()
     }
 
     /// The most cautious of the current reports describes a disk. Its other nodes add only what that cannot include.
@@ -116,7 +161,7 @@ impl<'a> Room<'a> {
             let disk = &mut self.disks[node.site.disk];
             if disk.total == 0 {
                 let used_eventually = foreign_usage.bytes.saturating_add(node.assigned);
-                *disk = Disk { total: report.disk_total, free: report.disk_free, used_eventually };
+                *disk = Disk { total: report.disk_total, free: report.disk_free, used_eventually, trash: 0 };
             } else if node.status.counts() {
                 let added = report.disk_promised.saturating_add(node.assigned);
                 disk.used_eventually = disk.used_eventually.saturating_add(added).saturating_sub(in_report);
@@ -149,6 +194,25 @@ impl<'a> Room<'a> {
         self.disks[node.site.disk]
     }
 
+    /// Returns the nodes that are up and lie on a node's disk.
+    pub(crate) fn on_disk_of(&self, node: &NodeRoom<'_>) -> impl Iterator<Item = &NodeRoom<'a>> + use<'a, '_> {
+        let disk = node.site.disk;
+        let others = match self.index(node.id) {
+            Some(index) if !self.layout.has_shared_disks => &self.nodes[index..=index],
+            _ => &self.nodes[..],
+        };
+        others.iter().filter(move |other| other.site.disk == disk && other.status.is_up())
+    }
+
+    /// Returns the bytes that the trash has on a node's disk.
+    pub(crate) fn trash_on_disk_of(&self, view: &dyn StateReader, node: &NodeRoom<'_>) -> Result<u64, StateError> {
+        let mut bytes = 0;
+        for sharer in self.on_disk_of(node) {
+            bytes += view.get_record::<KeptBytes>(sharer.id)?.unwrap_or_default().bytes;
+        }
+        Ok(bytes)
+    }
+
     /// Returns the bytes that a node has room for.
     pub(crate) fn on(&self, node: &NodeRoom<'_>) -> u64 {
         let report = node.report().filter(|report| !report.disk_full);
@@ -157,14 +221,16 @@ impl<'a> Room<'a> {
 
     /// Returns the size of the largest file that a node has room for. A file lies on one of its disks.
     pub(crate) fn for_one_file(&self, node: &NodeRoom<'_>) -> u64 {
-        self.on(node).min(node.status.news.file_size_max.unwrap_or(u64::MAX))
+        let on_one_disk = node.status.news.file_size_max.unwrap_or(u64::MAX);
+        self.on(node).min(on_one_disk.saturating_add(self.disk(node).trash))
     }
 
-    /// Returns the bytes that a node would have to free for a file.
-    pub(crate) fn lacking(&self, node: &NodeRoom<'_>, size: u64) -> u64 {
+    /// Returns the bytes that a node would have to free for a file, `beside` others of this total size.
+    pub(crate) fn lacking(&self, node: &NodeRoom<'_>, size: u64, beside: u64) -> u64 {
         let reserve = node.report().map_or(0, |report| report.disk_reserve);
         let below_reserve = reserve.saturating_sub(self.disk(node).free);
-        size.saturating_sub(self.for_one_file(node)).saturating_add(below_reserve)
+        let for_all = size.saturating_add(beside).saturating_sub(self.on(node));
+        size.saturating_sub(self.for_one_file(node)).max(for_all).saturating_add(below_reserve)
     }
 
     pub(crate) fn is_nearly_full(&self, node: &NodeRoom<'_>) -> bool {
@@ -229,6 +295,16 @@ impl<'a> Room<'a> {
         disk.free = disk.free.saturating_add(bytes);
         disk.used_eventually = disk.used_eventually.saturating_sub(bytes);
     }
+}
+
+/// Whether a node was assigned at least as much as it has room for.
+///
+/// # Errors
+/// Fails if the state cannot be read.
+pub fn is_overbooked(snapshot: &ClusterSnapshot<'_>, node: &NodeId) -> Result<bool, StateError> {
+    let statuses = snapshot.statuses()?;
+    let room = Room::load(snapshot.view, &statuses)?;
+    Ok(room.node(node).is_some_and(|node| node.report().is_some() && room.on(node) == 0))
 }
 
 /// Returns the bytes of a node's replicas that this heartbeat includes, whether written, preallocated or reserved.

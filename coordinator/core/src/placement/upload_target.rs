@@ -32,16 +32,19 @@ pub enum NoCandidate {
 }
 
 /// Returns a non-empty list of nodes for an upload of `size` bytes, best first, or the reason why there is none. A partial
-/// upload names its sender, and gets the order of [`upload_affinity`].
+/// upload names its sender, and gets the order of [`upload_affinity`]. The trash counts as free room.
 pub fn candidates(
     snapshot: &ClusterSnapshot<'_>,
     size: u64,
     part_from: Option<&str>,
 ) -> Result<Result<Vec<Candidate>, NoCandidate>, StateError> {
-    best_candidates(snapshot, size, part_from, &NodePreference::default(), usize::MAX)
+    let statuses = snapshot.statuses()?;
+    let room = Room::load_with_trash(snapshot.view, &statuses)?;
+    Ok(rank(&room, size, part_from, &NodePreference::default(), usize::MAX))
 }
 
-/// Like [`candidates`], but only the first `count` in the order of `preference`. Those that fail its requirements come last.
+/// Like [`candidates`], but only the first `count` of those that have the room now, in the order of `preference`. Those
+/// that fail its requirements come last.
 pub fn best_candidates(
     snapshot: &ClusterSnapshot<'_>,
     size: u64,
@@ -50,7 +53,16 @@ pub fn best_candidates(
     count: usize,
 ) -> Result<Result<Vec<Candidate>, NoCandidate>, StateError> {
     let statuses = snapshot.statuses()?;
-    let room = Room::load(snapshot.view, &statuses)?;
+    Ok(rank(&Room::load(snapshot.view, &statuses)?, size, part_from, preference, count))
+}
+
+fn rank(
+    room: &Room<'_>,
+    size: u64,
+    part_from: Option<&str>,
+    preference: &NodePreference,
+    count: usize,
+) -> Result<Vec<Candidate>, NoCandidate> {
     let mut ranked = Vec::with_capacity(room.nodes().len());
     let mut has_uncallable = false;
     for node in room.accepting_work().filter(|node| room.for_one_file(node) >= size) {
@@ -66,14 +78,14 @@ pub fn best_candidates(
         ranked.push(Ranked { unmet, score, position: ranked.len(), node });
     }
     if ranked.is_empty() {
-        return Ok(Err(if has_uncallable { NoCandidate::Uncallable } else { room.no_candidate_reason() }));
+        return Err(if has_uncallable { NoCandidate::Uncallable } else { room.no_candidate_reason() });
     }
     if ranked.len() > count {
         ranked.select_nth_unstable_by(count, Ranked::compare);
         ranked.truncate(count);
     }
     ranked.sort_unstable_by(Ranked::compare);
-    Ok(Ok(ranked.iter().map(|ranked| room.candidate(ranked.node, size)).collect()))
+    Ok(ranked.iter().map(|ranked| room.candidate(ranked.node, size)).collect())
 }
 
 struct Ranked<'a> {

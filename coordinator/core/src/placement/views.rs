@@ -1,6 +1,7 @@
 //! Words the planner's totals: the losses that materials survive, and the work that waits.
 
 use crate::{
+    deletions::giving_way,
     materials::records::Materials,
     nodes::status::NodeStatuses,
     placement::{
@@ -40,7 +41,7 @@ impl ClusterSnapshot<'_> {
         default_population: u32,
     ) -> Result<PlacementStatus, StateError> {
         let statuses = self.statuses()?;
-        let room = Room::load(self.view, &statuses)?;
+        let room = Room::load_with_trash(self.view, &statuses)?;
         let members = room.layout.spread_over(|node| statuses.is(node, |status| status.is_member()));
         let running = room.layout.spread_over(|node| statuses.is(node, |status| status.counts()));
         let has_zones = room.nodes().iter().any(|node| node.status.record.zone.is_some());
@@ -76,6 +77,7 @@ impl ClusterSnapshot<'_> {
                  'microtome materials population {default_population} --all' raises them."
             ));
         }
+        let at = self.observations.wall_clock_at(self.now_ms).unwrap_or_default();
         Ok(PlacementStatus {
             summary: if let Some(node) = just_left {
                 format!("not known while {} is unreachable", statuses.name_and_id(node))
@@ -89,6 +91,9 @@ impl ClusterSnapshot<'_> {
             below_default_population: below_default,
             is_complete: totals.is_complete,
             room: room.total(),
+            trash_bytes: giving_way::trash_bytes(self.view)?,
+            trash: Some(giving_way::trash(self.view, at)?),
+            removed_back_to: giving_way::removed_back_to(self.view, at)?,
             disk_total: room.size_of_disks(),
             waits,
             hints,

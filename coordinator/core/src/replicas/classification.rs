@@ -110,6 +110,8 @@ impl<'m> ReplicaSummary<'m> {
             absent: holders(|status| status.is_in_maintenance() || status.is_in_repair_delay()),
             deleting: nodes_of(record.replicas.iter().filter(|replica| replica.state == ReplicaState::Dropping)),
             missing: self.shortage(record),
+            briefly_away: holders(|status| status.is_briefly_away && !status.is_draining()).len(),
+            is_in_trash: record.is_deleted(),
             draining: draining.len(),
             spread: room.spread(population, staying.iter().chain(&draining)),
             staying,

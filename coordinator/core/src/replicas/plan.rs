@@ -18,10 +18,7 @@ use crate::{
     replicas::totals::Waits,
     state::reader::{StateError, TableReader as _},
 };
-use microtome_proto::{
-    MaterialId,
-    placement::{PlacementWork, WaitEnd},
-};
+use microtome_proto::{MaterialId, placement::WaitEnd};
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
@@ -30,7 +27,7 @@ use std::{
 /// After this many groups that have to wait, a round skips ahead, by a different amount each time, and tries as many again.
 const WAITING_GROUPS_MAX: usize = 1_000;
 /// Number of waiting clones for which a round asks the trash for room.
-const LACKING_ROOM_MAX: usize = 8;
+const LACKING_ROOM_MAX: usize = 32;
 
 pub(crate) fn plan(
     ctx: &PlanContext<'_>,
@@ -141,7 +138,8 @@ impl<'q> CloneRound<'q> {
         let ((size, id), group) = (turn.material, &*turn.group);
         let failed_on = &ctx.observations.failed_on(id);
         let clones_per_node_max = group.request.urgency().share_of(ctx.limits.copies_per_node_max);
-        match room.choose(&group.request, CloneConditions { size: *size, clones_per_node_max, failed_on }) {
+        let conditions = CloneConditions { size: *size, clones_per_node_max, failed_on };
+        match room.choose(&group.request, conditions) {
             Ok(target) => {
                 let (material, node, replaces) = (id.clone(), target.node.id.clone(), target.replaces.cloned());
                 room.start_clone(&node, *size);
@@ -159,11 +157,9 @@ impl<'q> CloneRound<'q> {
                 self.given_up.push(id);
             }
             Err(obstacle) => {
-                if matches!(obstacle, Obstacle::At(_, NodeObstacle::NoRoom))
-                    && group.work.iter().any(|work| *work != PlacementWork::Spread)
-                    && self.lacking_room.len() < LACKING_ROOM_MAX
-                {
-                    self.lacking_room.push(LackOfRoom { size: *size, holders: group.request.staying.clone() });
+                // A file in the trash has no work, and no other gives way to it.
+                if !group.work.is_empty() && !matches!(obstacle, Obstacle::At(_, NodeObstacle::Busy)) {
+                    self.ask_for_room(room, &turn, conditions);
                 }
                 // A failed clone says nothing about the other materials.
                 let count = if failed_on.is_empty() { 1 + turn.behind.len() as u64 } else { 1 };
@@ -175,5 +171,18 @@ impl<'q> CloneRound<'q> {
             }
         }
         self.line_up(turn.next());
+    }
+
+    /// Asks for those behind it too, so that second copies keep up with the uploads.
+    fn ask_for_room(&mut self, room: &Room<'_>, turn: &Turn<'q>, conditions: CloneConditions<'_>) {
+        let count_max = LACKING_ROOM_MAX - self.lacking_room.len();
+        if count_max == 0 {
+            return;
+        }
+        let nodes = room.lacking_only_room(&turn.group.request, conditions);
+        if !nodes.is_empty() {
+            let waiting = [turn.material].into_iter().chain(turn.behind.clone()).take(count_max);
+            self.lacking_room.extend(waiting.map(|(size, _)| LackOfRoom { size: *size, nodes: nodes.clone() }));
+        }
     }
 }

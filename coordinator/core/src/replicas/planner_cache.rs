@@ -63,6 +63,7 @@ struct NodeFlags {
     up_since_ms: Option<u64>,
     has_reported_inventory: bool,
     is_in_repair_delay: bool,
+    is_briefly_away: bool,
     is_in_maintenance: bool,
 }
 
@@ -75,6 +76,7 @@ impl NodeFlags {
             up_since_ms: status.observation.map(|observation| observation.up_since_ms),
             has_reported_inventory: status.has_reported_inventory(),
             is_in_repair_delay: status.is_in_repair_delay(),
+            is_briefly_away: status.is_briefly_away,
             is_in_maintenance: status.is_in_maintenance(),
         }
     }

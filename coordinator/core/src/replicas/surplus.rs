@@ -13,14 +13,29 @@ use crate::{
     runs::records::{Runs, RunsOnNode},
     state::{
         key_encoding,
-        reader::{StateError, TableReader as _},
+        reader::{StateError, StateReader, TableReader as _},
     },
 };
-use microtome_proto::{NodeId, RunId, material::ReplicaState, placement::PlacementWork};
+use microtome_proto::{MaterialId, NodeId, RunId, material::ReplicaState, placement::PlacementWork};
 use std::cmp::Reverse;
 
 fn is_confirmed(status: &NodeStatus<'_>) -> bool {
     status.is_up() && status.has_reported_inventory()
+}
+
+/// Returns a run on the node that has the material as its input.
+pub(crate) fn reading_run(
+    view: &dyn StateReader,
+    material: &MaterialId,
+    node: &NodeId,
+) -> Result<Option<RunId>, StateError> {
+    for entry in view.scan_keys::<RunsOnNode>(&key_encoding::node(node), None) {
+        let (_, id) = entry?;
+        if view.get_record::<Runs>(&id)?.is_some_and(|run| run.inputs.contains(material)) {
+            return Ok(Some(id));
+        }
+    }
+    Ok(None)
 }
 
 impl<'a> MaterialExaminer<'a> {
@@ -65,7 +80,7 @@ impl<'a> MaterialExaminer<'a> {
             let is_verified = replica.state == ReplicaState::Verified;
             let adds_spread =
                 is_verified && self.room.spread(self.population, staying.iter().chain([&replica.node])) > spread;
-            if is_verified && let Some(run) = self.reading_run(&replica.node)? {
+            if is_verified && let Some(run) = reading_run(self.ctx.view, self.id, &replica.node)? {
                 obstacle = Some(Obstacle::Run(run));
             } else if adds_spread && expected != staying {
                 obstacle = obstacle.or_else(|| self.unreliable_holder());
@@ -110,17 +125,6 @@ impl<'a> MaterialExaminer<'a> {
         let lacks_room =
             self.room.node(&replica.node).map(|node| (!node.status.accepts_work(), self.room.is_nearly_full(node)));
         (is_moved, progress, replica.is_unordered, lacks_room, replica.generation)
-    }
-
-    /// Returns a run on the node that has the material as its input.
-    fn reading_run(&self, node: &NodeId) -> Result<Option<RunId>, StateError> {
-        for entry in self.ctx.view.scan_keys::<RunsOnNode>(&key_encoding::node(node), None) {
-            let (_, id) = entry?;
-            if self.ctx.view.get_record::<Runs>(&id)?.is_some_and(|run| run.inputs.contains(self.id)) {
-                return Ok(Some(id));
-            }
-        }
-        Ok(None)
     }
 
     /// Returns when all holders will have been up for `trim_after_ms`, and the last of them.

@@ -4,6 +4,7 @@ use super::truncate_reason;
 use crate::{
     core::{
         command::Command,
+        placement::room::is_overbooked,
         retention::{commands::RetentionCommand, idle_expiry},
     },
     http::{App, Shared, validate},
@@ -61,8 +62,11 @@ async fn record(app: &App, node: NodeId, material: MaterialId, report: ReplicaRe
         ReplicaReport::Failed { generation, reason } => {
             let reason = truncate_reason(reason);
             tracing::warn!(%material, %node, reason, "a node cannot store a replica");
-            let now_ms = app.control.now_ms();
-            app.control.observe(|observed| observed.replica_failed(&material, &node, now_ms));
+            // If other work has only taken its room, the node may try again as soon as there is some.
+            if !app.read_local(|snapshot| is_overbooked(&snapshot, &node))? {
+                let now_ms = app.control.now_ms();
+                app.control.observe(|observed| observed.replica_failed(&material, &node, now_ms));
+            }
             Command::ReplicaGone { material, node, generation }
         }
         ReplicaReport::Refused { generation, reason } => {

@@ -53,6 +53,8 @@ use std::collections::BTreeSet;
 pub(crate) struct UploadDetails {
     /// The client sends the size to the node later.
     pub(crate) size_deferred: bool,
+    /// Nobody can resume it.
+    pub(crate) is_single_request: bool,
     /// The uploader, if this is a part for later concatenation.
     pub(crate) part_from: Option<String>,
     pub(crate) owner: Option<Owner>,
@@ -202,7 +204,13 @@ pub(crate) async fn update(
     patch.population.map_or(Ok(()), validate::population)?;
     validate::lifetime("expires_in_s", patch.expires_in_s.flatten())?;
     validate::lifetime("idle_expires_in_s", patch.idle_expires_in_s.flatten())?;
-    let (material, PatchMaterial { name, population, expires_in_s, idle_expires_in_s: idle_s }) = (id.clone(), patch);
+    let PatchMaterial { name, population, expires_in_s, idle_expires_in_s: idle_s, follows_place } = patch;
+    let material = id.clone();
+    let mut commands = Vec::new();
+    // First, so that a period in the same request stays.
+    if follows_place {
+        commands.push(Command::Retention(RetentionCommand::FollowPlace { material: id.clone() }));
+    }
     let command = match (expires_in_s, idle_s) {
         (None, None) => Command::UpdateMaterial { material, name, population },
         _ => {
@@ -210,7 +218,10 @@ pub(crate) async fn update(
             Command::Retention(RetentionCommand::Set { material, name, population, expires_at, idle_s })
         }
     };
-    app.propose_edit(by, Edited::Material(id.clone()), seen, vec![command]).await?;
+    if !follows_place || !matches!(command, Command::UpdateMaterial { name: None, population: None, .. }) {
+        commands.push(command);
+    }
+    app.propose_edit(by, Edited::Material(id.clone()), seen, commands).await?;
     app.material_for(&subject, &id).map(|material| json_for(&client, material))
 }
 
@@ -273,6 +284,7 @@ impl App {
             expected_blake3,
             size: params.size,
             size_deferred: details.size_deferred,
+            is_single_request: details.is_single_request,
             origin: params.origin,
             part_from: details.part_from,
             preference,

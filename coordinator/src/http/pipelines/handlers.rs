@@ -31,7 +31,9 @@ use axum::{
 };
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use microtome_proto::{
-    Code, MaterialId, Problem, media_type,
+    Code, MaterialId, Problem,
+    internal::SINGLE_REQUEST,
+    media_type,
     page::Page,
     pipeline::{InstallPipeline, Pipeline, installed_id},
     proxy, tus,
@@ -231,6 +233,7 @@ where
     let mut headers = HeaderMap::new();
     headers.insert(HeaderName::from_static(tus::RESUMABLE), HeaderValue::from_static(tus::VERSION));
     headers.insert(HeaderName::from_static(tus::DEFER_LENGTH), HeaderValue::from_static("1"));
+    headers.insert(HeaderName::from_static(SINGLE_REQUEST), HeaderValue::from_static("1"));
     headers.insert(proxy::ADDRESSES, HeaderValue::from_static(proxy::INTERNAL));
     headers.extend(HeaderValue::try_from(metadata).map(|value| (HeaderName::from_static("upload-metadata"), value)));
     headers.extend(token.clone().map(|token| (header::AUTHORIZATION, token)));

@@ -189,6 +189,7 @@ impl Bucket<'_> {
     }
 
     pub(super) async fn start_upload(&self, params: CreateMaterial, details: UploadDetails) -> S3Result<S3Upload> {
+        let details = UploadDetails { is_single_request: true, ..details };
         let (material, _) = Box::pin(self.app.create(&HeaderMap::new(), params, details)).await?;
         Ok(S3Upload { url: upload_url(&material)?, material: material.id, ticket: None })
     }

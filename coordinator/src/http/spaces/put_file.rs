@@ -89,6 +89,7 @@ pub(crate) async fn create(
     }
     let details = UploadDetails {
         size_deferred,
+        is_single_request: true,
         owner: caller.owner(),
         terms,
         notify: app.notification_address(caller),

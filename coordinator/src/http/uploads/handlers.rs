@@ -18,6 +18,7 @@ use axum::{
 };
 use microtome_proto::{
     Code, Problem,
+    internal::SINGLE_REQUEST,
     limits::UPLOAD_METADATA_KEPT_LEN_MAX,
     material::{CreateMaterial, Material},
     proxy,
@@ -192,7 +193,8 @@ fn upload_details(request: &Parts, caller: &Caller) -> UploadDetails {
     let size_deferred = request.headers.contains_key(tus::DEFER_LENGTH);
     let metadata = text(&request.headers, tus::METADATA).filter(|all| all.len() <= UPLOAD_METADATA_KEPT_LEN_MAX);
     let metadata = metadata.map(str::to_owned);
-    UploadDetails { size_deferred, owner: caller.owner(), metadata, ..UploadDetails::default() }
+    let is_single_request = request.headers.contains_key(SINGLE_REQUEST);
+    UploadDetails { size_deferred, is_single_request, owner: caller.owner(), metadata, ..UploadDetails::default() }
 }
 
 fn parse_creation(headers: &HeaderMap) -> Result<CreateMaterial, Problem> {

@@ -112,7 +112,7 @@ impl ProxiedUpload {
             peers.proxy_request(Method::DELETE, &self.url).headers(self.base_headers()).timeout(RESPONSE_TIMEOUT);
         if let Err(error) = abort.send().await {
             let error = error.without_url();
-            tracing::debug!(%error, material = %self.id, "cannot abort an interrupted upload; it will expire");
+            tracing::debug!(%error, material = %self.id, "cannot abort an interrupted upload; its node or the leader ends it");
         }
     }
 

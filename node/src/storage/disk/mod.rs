@@ -16,6 +16,7 @@ mod quarantine_and_trash;
 mod right_of_way;
 mod rotation;
 mod space;
+mod wanted_room;
 
 pub(crate) use bulk_writer::{BulkWriter, LARGE_FILE_MIN};
 pub(crate) use error::{is_lost, problem};

@@ -19,7 +19,7 @@ use std::{
     path::{Path, PathBuf},
     sync::{
         Arc,
-        atomic::{AtomicBool, AtomicUsize, Ordering},
+        atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering},
     },
     time::{Duration, Instant},
 };
@@ -87,6 +87,8 @@ pub(crate) struct DiskSpace {
     /// Shared by the folders of one file system.
     reserved: Arc<Mutex<u64>>,
     reservations: AtomicUsize,
+    /// Bytes that work is [waiting for](Self::with_room).
+    pub(super) wanted: AtomicU64,
     last_usage: Mutex<DiskUsage>,
     full: AtomicBool,
     /// When a write last failed for lack of space.
@@ -107,6 +109,7 @@ impl DiskSpace {
             file_system,
             reserved: shared.map(|other| Arc::clone(&other.reserved)).unwrap_or_default(),
             reservations: AtomicUsize::new(0),
+            wanted: AtomicU64::new(0),
             last_usage: Mutex::default(),
             full: AtomicBool::new(false),
             write_failed_at: Mutex::default(),

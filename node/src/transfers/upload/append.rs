@@ -56,10 +56,9 @@ impl Upload {
         let (upload, owner) = (Arc::clone(self), Arc::clone(transfers));
         let span =
             info_span!(target: SPANS, "upload", material = %self.spec().replica.material, offset = params.offset);
-        let writing = in_task(
-            &transfers.store.tasks,
-            async move { upload.write_buffers(&owner, params, buffers).await }.instrument(span),
-        );
+        let write =
+            async move { upload.write_buffers(&owner, params, buffers).await.inspect_err(|_| upload.note_cut()) };
+        let writing = in_task(&transfers.store.tasks, write.instrument(span));
         tokio::join!(filler.run(body), writing).1
     }
 
@@ -141,7 +140,8 @@ impl Upload {
             let detail = format!("Upload-Length is {size}, but {offset} bytes have already been received");
             return Err(Problem::new(Code::BadRequest, detail));
         }
-        self.reservation.raise_to(size - offset).map_err(|error| no_space(&error))?;
+        let raised = self.reservation.space().with_room(|| self.reservation.raise_to(size - offset)).await;
+        raised.map_err(|error| no_space(&error))?;
         *state = WriterState::Unopened;
         let upload = Arc::clone(self);
         let stored = blocking(move || upload.incoming.set_size(size)).await;

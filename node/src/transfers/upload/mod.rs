@@ -16,6 +16,7 @@ mod check_state;
 mod checksum;
 mod complete;
 mod concat;
+mod cut;
 mod expire;
 mod hard_linked;
 mod idle_timer;
@@ -42,7 +43,7 @@ use crate::storage::{
 };
 use microtome_proto::{
     Code, Generation, MaterialId, Problem,
-    internal::{self, Reserve, SIZE_DEFERRED},
+    internal::{self, DEFERRED_ROOM, Reserve, SIZE_DEFERRED},
     limits::{CHECK_STATUSES_MAX, UPLOADS_MAX},
 };
 use parking_lot::RwLock;
@@ -174,9 +175,8 @@ impl Uploads {
             let detail = format!("{UPLOADS_MAX} uploads are in progress on this node: finish or cancel some of them");
             return Err(Problem::new(Code::NoSpace, detail));
         }
-        // Without a size, require enough space for one checkpoint.
         let is_deferred = reserve.size == SIZE_DEFERRED;
-        let size = if is_deferred { CHECKPOINT_BYTES } else { reserve.size };
+        let size = if is_deferred { DEFERRED_ROOM } else { reserve.size };
         let material = reserve.material.clone();
         let begun = transfers.store.blobs.begin_transfer(TransferSpec::upload(reserve), size).await;
         let (created, reservation) = begun.map_err(|refusal| match refusal {
@@ -203,7 +203,9 @@ impl Uploads {
             let reservation = target.space.restore_reservation(incoming.space_needed());
             let id = incoming.spec().replica.material.clone();
             let idle = incoming.idle_time();
-            transfers.uploads.uploads.write().insert(id, Arc::new(Upload::new(incoming, reservation, idle)));
+            let upload = Upload::new(incoming, reservation, idle);
+            upload.note_cut();
+            transfers.uploads.uploads.write().insert(id, Arc::new(upload));
         }
         let all = transfers.uploads.all();
         let transfers = Arc::clone(transfers);
@@ -224,7 +226,7 @@ impl Uploads {
                     () = upload.check_state.started() => {}
                 }
             }
-            tokio::join!(expire::run(&transfers), retry_checks(&transfers));
+            tokio::join!(expire::run(&transfers), cut::run(&transfers), retry_checks(&transfers));
         });
     }
 

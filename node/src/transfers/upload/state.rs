@@ -15,7 +15,7 @@ use std::{
     io,
     sync::{
         Arc,
-        atomic::{AtomicU64, Ordering},
+        atomic::{AtomicBool, AtomicU64, Ordering},
     },
     time::{Duration, Instant},
 };
@@ -31,6 +31,8 @@ pub(crate) struct Upload {
     pub(super) reservation: SpaceReservation,
     durable: AtomicU64,
     pub(super) idle: IdleTimer,
+    /// See [`Self::note_cut`].
+    pub(super) was_cut: AtomicBool,
     pub(super) leases: WriterLeases,
     pub(super) check_state: CheckState,
     pub(super) state: tokio::sync::Mutex<WriterState>,
@@ -57,6 +59,7 @@ impl Upload {
             reservation,
             durable: AtomicU64::new(0),
             idle: IdleTimer::since(idle),
+            was_cut: AtomicBool::new(false),
             leases: WriterLeases::default(),
             check_state: CheckState::default(),
             state: tokio::sync::Mutex::new(WriterState::Unopened),

@@ -6,6 +6,7 @@ use super::{
     body::{BodyBuffers, BodyEvent, FilledBuffer, too_long},
     checksum::{BodyDigests, DeclaredChecksum},
     lease::WriterLease,
+    no_space,
     state::{Upload, taken_over},
     writer::{UploadWriter, WriteCursor},
 };
@@ -13,7 +14,7 @@ use crate::{
     spawn_helpers::blocking,
     storage::{
         blobs::hash_tree::Leaf,
-        disk::{self, aligned_buffer::AlignedBuffer},
+        disk::{self, NoSpace, aligned_buffer::AlignedBuffer},
     },
 };
 use futures_util::{StreamExt as _, stream::FuturesOrdered};
@@ -72,6 +73,9 @@ pub(super) async fn receive(
             },
             came = buffers.next() => match came {
                 Some(BodyEvent::Bytes(buffer)) => {
+                    if let Err(error) = sink.reserve_space(buffer.len as u64).await {
+                        break Err(no_space(&error));
+                    }
                     sink.write(buffer);
                     if upload.reservation.space().is_full() {
                         break Err(disk_full());
@@ -158,7 +162,7 @@ impl UploadSink {
         if extra_permit.is_some() {
             self.buffers.lend(AlignedBuffer::default());
         }
-        let position = self.reserve_space(len as u64).and_then(|()| self.cursor.next(len));
+        let position = self.cursor.next(len);
         self.writing.push_back(spawn_blocking(move || {
             let leaves = position?.write(memory.filled(len), leaves)?;
             Ok(WrittenBuffer { memory, len, leaves, extra_permit })
@@ -166,14 +170,14 @@ impl UploadSink {
     }
 
     /// Reserves space for the next bytes of a deferred-length upload, a whole checkpoint at a time if possible.
-    fn reserve_space(&self, bytes: u64) -> io::Result<()> {
+    async fn reserve_space(&mut self, bytes: u64) -> Result<(), NoSpace> {
         let reservation = &self.upload.reservation;
         if !self.upload.is_size_deferred() {
             return Ok(());
         }
         if reservation.left() < bytes {
-            let raised = reservation.raise_to(CHECKPOINT_BYTES).or_else(|_| reservation.raise_to(bytes));
-            raised.map_err(|error| io::Error::new(io::ErrorKind::QuotaExceeded, error))?;
+            let raise = || reservation.raise_to(CHECKPOINT_BYTES).or_else(|_| reservation.raise_to(bytes));
+            reservation.space().with_room(raise).await?;
         }
         reservation.consume(bytes);
         Ok(())
