@@ -41,8 +41,13 @@ async fn a_folder_with_more_files_than_a_run_has_inputs_is_analysed_as_one_tree(
     assert!(run.state == RunState::Done && run.bytes_moved > 0, "{run:?}");
     assert_eq!(log(&cluster, &run.id, false).await, expected.concat());
 
-    let batch =
-        CreateBatch { space: Some("lab".to_owned()), prefix: "M1/".to_owned(), ..CreateBatch::of("tree", Vec::new()) };
+    // This is the same folder, without M10.
+    let batch = CreateBatch {
+        space: Some("lab".to_owned()),
+        prefix: "M1".to_owned(),
+        whole_names: true,
+        ..CreateBatch::of("tree", Vec::new())
+    };
     let unchanged = cluster.client.create_batch(&batch).await.unwrap();
     assert_eq!((unchanged.runs.total, unchanged.runs.earlier), (1, 1), "nothing to do is a success");
     succeed("put runs/M1/Data/C0.1/s_1.bcl --space lab --path M1/Data/C0.1/s_0.bcl");

@@ -48,7 +48,7 @@ def test_a_prefix_takes_no_other_patient(site: Site, client: Any) -> None:
     assert len(site.files("p", "p/P1")) == 4
 
     advice = 'path starts with "p/P2"'
-    commands = ["ls", "find", "materials table", "run tissue", "schedules add tissue arrival", "materials erase --yes"]
+    commands = ["ls", "find", "materials table", "run tissue", "schedules add arrival tissue", "materials erase --yes"]
     for command in commands:
         assert advice in refusal(site, *command.split(), "--space", "p", "--prefix", "p/P2"), command
     with pytest.raises(Exception, match=advice):
@@ -70,7 +70,7 @@ def test_a_schedule_takes_its_folder_and_no_missing_value(site: Site) -> None:
     site.scan("unknown.svs", "--space", "s", "--path", "P1/unknown.svs")
     site.scan("other.svs", "--space", "s", "--path", "P10/other.svs", "--attribute", "stain=ER")
     wanted = site.scan("er.svs", "--space", "s", "--path", "P1/er.svs", "--attribute", "stain=ER")
-    schedule = site.json("schedules", "add", "tissue", "0 0 1 1 *", *options)["id"]
+    schedule = site.json("schedules", "add", "0 0 1 1 *", "tissue", *options)["id"]
     site.run("schedules", "run", schedule)
     batch = eventually(lambda: site.get(f"schedules/{schedule}").get("last_batch"))
     runs = eventually(lambda: site.get(f"batches/{batch}/runs")["items"])
@@ -81,7 +81,7 @@ def test_a_change_stays_in_the_places_that_are_named(site: Site, client: Any) ->
     lung = site.scan("l17.svs", "--space", "lung", "--attribute", "pid=17")
     site.scan("b17.svs", "--space", "breast", "--attribute", "pid=17")
     patient = ["--filter", "pid = 17"]
-    site.write("both.csv", b"pid,age\n17,61\n")
+    site.write("both.csv", b"file,age\nl17.svs,61\nb17.svs,48\n")
     commands = ["rm", "materials erase --yes", "materials set --attribute a=1", "materials hold --legal Claim"]
     for command in [*commands, "materials population 1", "materials attach both.csv"]:
         assert "1 in the space 'breast', 1 in the space 'lung'" in refusal(site, *command.split(), *patient), command
