@@ -191,6 +191,58 @@ export type DefectKind =
 export type Verdict = "good" | "look";
 export type CasePriority = "routine" | "urgent";
 export type CaseState = "open" | "in_progress" | "closed";
+export type Code =
+  | "bad_request"
+  | "unauthorized"
+  | "token_expired"
+  | "wrong_login"
+  | "material_token_expired"
+  | "forbidden"
+  | "token_revoked"
+  | "encryption_needed"
+  | "final_upload"
+  | "no_rights"
+  | "not_found"
+  | "outside_slide"
+  | "no_icc_profile"
+  | "method_not_allowed"
+  | "too_slow"
+  | "conflict"
+  | "on_hold"
+  | "offset_mismatch"
+  | "stale_generation"
+  | "wrong_cluster"
+  | "wrong_address"
+  | "version_gap"
+  | "gone"
+  | "tus_version"
+  | "precondition_failed"
+  | "too_large"
+  | "unsupported_media_type"
+  | "range_not_satisfiable"
+  | "not_a_slide"
+  | "unsupported_slide"
+  | "damaged_slide"
+  | "bad_icc_profile"
+  | "hash_mismatch"
+  | "refused_by_check"
+  | "bad_run"
+  | "locked"
+  | "checksum_mismatch"
+  | "head_too_large"
+  | "too_many_requests"
+  | "internal"
+  | "not_implemented"
+  | "no_leader"
+  | "upload_idle"
+  | "upgrading"
+  | "unavailable"
+  | "restoring"
+  | "archive_unavailable"
+  | "not_checked"
+  | "not_ready"
+  | "no_space"
+  | "quota_exceeded";
 export type DeletionKind = "files" | "overwritten" | "case" | "expired" | "first_site";
 export type EvidenceState = "failed" | "unknown" | "not_set_up" | "good";
 export type AlertKind =
@@ -1022,14 +1074,21 @@ export interface PlacementStatus {
   is_complete: boolean;
   losses: LossImpact[];
   misplaced: number;
+  removed_back_to?: Timestamp;
   room: number;
   summary: string;
+  trash?: Trash;
+  trash_bytes: number;
   waits: PlacementWait[];
 }
 export interface LossImpact {
   at_risk: number;
   is_survived: boolean;
   of: FailureDomain;
+}
+export interface Trash {
+  keep_s: number;
+  reaches_back_to?: Timestamp;
 }
 export interface PlacementWait {
   count: number;
@@ -1217,19 +1276,20 @@ export interface DeletedMaterial {
   results: ResultCounts;
 }
 export interface Problem {
-  code: string;
+  code: Code;
   detail: string;
+  retry_after_s?: number;
   status: number;
   title: string;
   type: string;
   way_out: string;
 }
+export interface ResultCounts {
+  kept: number;
+  removed: number;
+}
 export interface RestoreMaterials {
   materials: MaterialId[];
-}
-export interface Trash {
-  keep_s: number;
-  reaches_back_to?: Timestamp;
 }
 export interface Deletion {
   at: Timestamp;
@@ -1237,7 +1297,7 @@ export interface Deletion {
   bytes: number;
   case?: CaseId;
   files: number;
-  gave_way?: number;
+  gave_way: number;
   id: DeletionId;
   is_own: boolean;
   kind: DeletionKind;
@@ -1363,10 +1423,6 @@ export interface Grant {
   scope: string;
   suspended?: string;
   used_at?: Timestamp;
-}
-export interface ResultCounts {
-  kept: number;
-  removed: number;
 }
 export interface Provenance {
   databases?: RunFile[];

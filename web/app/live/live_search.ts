@@ -152,5 +152,5 @@ export class LiveSearch<S extends keyof Queries> {
 }
 
 function searchedFields(material: Material): string {
-  return JSON.stringify([material.name, material.case, material.content, material.state === "deleting"]);
+  return JSON.stringify([material.name, material.case, material.content, material.trashed_until, material.state === "deleting"]);
 }

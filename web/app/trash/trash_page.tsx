@@ -44,7 +44,7 @@ function describe({ kind, files, places, case: caseId }: Deletion): string {
   return place ? `${what} in ${place}` : what;
 }
 
-function paths({ names, files, gave_way: gaveWay = 0 }: Deletion): Child {
+function paths({ names, files, gave_way: gaveWay }: Deletion): Child {
   const shown = namesHidden.value ? [] : names;
   return (
     <div class="deleted-paths">

@@ -60,7 +60,7 @@ async function refreshLogin(page: Page): Promise<void> {
 before(async () => {
   [provider, dicomPort] = [new IdentityProvider(`http://127.0.0.1:${await reservePort()}`), await reservePort()];
   cluster.configure(`
-    accounts.idle_after = "30m"
+    accounts.idle_after = "30min"
     login = { name = "the hospital", issuer = "${provider.issuer}/", client_id = "microtome", client_secret = "${CLIENT_SECRET}", member_group = "staff", administrator_group = "it", emergency_user = "admin", teams.Histology = ["pathology"] }
     dicom = { listen = "127.0.0.1:${dicomPort}", senders = [{ ae_title = "SCANNER", from = ["127.0.0.1"], space = "scans" }] }`);
   [browser] = await Promise.all([launchBrowser(), cluster.start(SLIDE)]);

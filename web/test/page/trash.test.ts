@@ -123,7 +123,7 @@ test("cancelling the dialog keeps the ticks", async () => {
   await assertAccessible(page);
   await press(dialog(), "Cancel");
   await dialog().waitFor({ state: "detached" });
-  // Its dialog is a round trip away, so by then a cleared selection would show.
+  // Without ticks there would be no menu to ask again.
   await askToDelete([]);
   assert.equal(await page.locator(".tick-box input:checked").count(), 2);
   assert.deepEqual(await deletionsIn("study"), []);
