@@ -34,7 +34,7 @@ impl FailureGuard {
 
     /// Reports the replica as failed.
     pub(crate) fn report_failed(self, generation: Generation, reason: String) {
-        self.report(ReplicaReport::Failed { generation, reason });
+        self.report(ReplicaReport::Failed { generation, reason, lacks_room: false });
     }
 
     /// Sends the report in the background, then releases the guard.

@@ -29,7 +29,7 @@ async fn an_idle_upload_expires_and_releases_its_space() {
     assert!(!node.head(&whole).await.headers().contains_key("upload-expires"));
 
     let is_failed = |report: &ReplicaReport| match report {
-        ReplicaReport::Failed { generation, reason } => {
+        ReplicaReport::Failed { generation, reason, .. } => {
             assert_eq!(*generation, Generation(1));
             assert!(reason.contains("1000000 of 3000000 bytes"), "{reason}");
             true

@@ -240,6 +240,9 @@ pub enum ReplicaReport {
         generation: Generation,
         /// Message for the operator.
         reason: String,
+        /// Whether other work had only taken its room.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        lacks_room: bool,
     },
     /// The upload check rejected the complete upload, so the material is deleted.
     Refused {

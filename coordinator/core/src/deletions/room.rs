@@ -56,6 +56,12 @@ pub(crate) struct LackOfRoom {
     pub(crate) nodes: Vec<NodeId>,
 }
 
+pub(crate) struct PlannedRoom {
+    pub(crate) commands: Vec<Command>,
+    /// Whether every clone will get its room.
+    pub(crate) serves_all: bool,
+}
+
 /// Returns `None` if even an empty trash would not be enough. `ahead` has the sizes of the uploads that wait before it.
 ///
 /// # Errors
@@ -97,7 +103,7 @@ pub fn has_room_to_give(snapshot: &ClusterSnapshot<'_>) -> Result<bool, StateErr
 }
 
 /// Makes room for what the nodes wait with, and for clones, which come with the most urgent first.
-pub(crate) fn plan(ctx: &PlanContext<'_>, room: &Room<'_>, clones: &[LackOfRoom]) -> Result<Vec<Command>, StateError> {
+pub(crate) fn plan(ctx: &PlanContext<'_>, room: &Room<'_>, clones: &[LackOfRoom]) -> Result<PlannedRoom, StateError> {
     let mut search = Search::new(ctx, room)?;
     for node in room.nodes().iter().filter(|node| node.status.is_up()) {
         let Some(report) = node.report() else { continue };
@@ -112,11 +118,12 @@ pub(crate) fn plan(ctx: &PlanContext<'_>, room: &Room<'_>, clones: &[LackOfRoom]
             search.free_cheapest(&[(node, lacking)])?;
         }
     }
+    let mut serves_all = true;
     for clone in clones {
-        let nodes = clone.nodes.iter().filter_map(|node| room.node(node));
-        search.make_room(&nodes.map(|node| (node, clone.size)).collect::<Vec<_>>())?;
+        let needs: Vec<_> = clone.nodes.iter().filter_map(|node| Some((room.node(node)?, clone.size))).collect();
+        serves_all &= search.make_room(&needs)?.is_some();
     }
-    Ok(search.commands())
+    Ok(PlannedRoom { commands: search.commands(), serves_all })
 }
 
 /// A node, and a number of bytes on it.

@@ -30,6 +30,8 @@ pub(crate) enum NodeObstacle {
     Busy,
     JustStarted,
     Deleting,
+    /// It lacks room that is being freed.
+    Freeing,
     Damaged,
     /// The clone would only stand in for a node that is briefly away, and the room is needed otherwise.
     SparesTrash,
@@ -58,7 +60,7 @@ impl NodeObstacle {
 
     pub(crate) fn ends(self) -> WaitEnd {
         match self {
-            Self::Cloning | Self::Busy | Self::JustStarted | Self::Deleting => WaitEnd::Soon,
+            Self::Cloning | Self::Busy | Self::JustStarted | Self::Deleting | Self::Freeing => WaitEnd::Soon,
             Self::Damaged
             | Self::SparesTrash
             | Self::Silent
@@ -76,6 +78,7 @@ impl NodeObstacle {
             Self::Busy => "is the best place, and busy with other clones (copies_per_node_max)".to_owned(),
             Self::JustStarted => "has only just started, or is reporting its inventory".to_owned(),
             Self::Deleting => "has to delete an earlier replica first. If it does not, its log says why".to_owned(),
+            Self::Freeing => "waits for the room that deleted files are giving up".to_owned(),
             Self::Damaged => "has a damaged replica. If it is not repaired, check the disk".to_owned(),
             Self::SparesTrash => {
                 "has no room to spare beside the trash, which gives way once the missing node has been \

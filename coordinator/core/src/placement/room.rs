@@ -17,7 +17,6 @@ use crate::{
     },
     replicas::records::{IncomingReplicaRecord, IncomingReplicas},
     state::reader::{StateError, StateReader, TableReader as _},
-    view_context::ClusterSnapshot,
 };
 use microtome_proto::{MaterialId, NodeId, Timestamp, internal::Heartbeat, node::NodeReport};
 use std::{collections::BTreeMap, sync::Arc};
@@ -295,16 +294,6 @@ impl<'a> Room<'a> {
         disk.free = disk.free.saturating_add(bytes);
         disk.used_eventually = disk.used_eventually.saturating_sub(bytes);
     }
-}
-
-/// Whether a node was assigned at least as much as it has room for.
-///
-/// # Errors
-/// Fails if the state cannot be read.
-pub fn is_overbooked(snapshot: &ClusterSnapshot<'_>, node: &NodeId) -> Result<bool, StateError> {
-    let statuses = snapshot.statuses()?;
-    let room = Room::load(snapshot.view, &statuses)?;
-    Ok(room.node(node).is_some_and(|node| node.report().is_some() && room.on(node) == 0))
 }
 
 /// Returns the bytes of a node's replicas that this heartbeat includes, whether written, preallocated or reserved.

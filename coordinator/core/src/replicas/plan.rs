@@ -52,9 +52,25 @@ pub(crate) fn plan(
     }
     commands.extend(clones);
     commands.extend(drops);
-    commands.extend(deletions::room::plan(ctx, room, &lacking_room)?);
-    cache.waiting_clones = waits;
+    let planned = deletions::room::plan(ctx, room, &lacking_room)?;
+    commands.extend(planned.commands);
+    cache.waiting_clones = if planned.serves_all { with_room_coming(&waits, &lacking_room) } else { waits };
     Ok(commands)
+}
+
+/// Nobody has to add room for these clones.
+fn with_room_coming(waits: &Waits, served: &[LackOfRoom]) -> Waits {
+    let mut changed = Waits::default();
+    for ((work, obstacle), count) in waits.iter() {
+        let obstacle = match obstacle {
+            Obstacle::At(node, NodeObstacle::NoRoom) if served.iter().any(|clone| clone.nodes.contains(node)) => {
+                Obstacle::At(node.clone(), NodeObstacle::Freeing)
+            }
+            other => other.clone(),
+        };
+        changed.add((work.clone(), obstacle), count);
+    }
+    changed
 }
 
 fn cloned_material(command: &Command) -> Option<&MaterialId> {

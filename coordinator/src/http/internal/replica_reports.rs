@@ -4,17 +4,18 @@ use super::truncate_reason;
 use crate::{
     core::{
         command::Command,
-        placement::room::is_overbooked,
+        materials::records::Materials,
         retention::{commands::RetentionCommand, idle_expiry},
+        state::reader::TableReader as _,
     },
     http::{App, Shared, validate},
 };
 use axum::{extract::State, http::StatusCode};
 use futures_util::future::join_all;
 use microtome_proto::{
-    MaterialId, NodeId, Problem, Timestamp,
+    Code, Generation, MaterialId, NodeId, Problem, Timestamp,
     internal::{CombinedCalls, ReplicaReport},
-    material::CheckResult,
+    material::{CheckResult, ReplicaState},
 };
 use microtome_server::extract::{Json, Path};
 
@@ -44,8 +45,17 @@ async fn record(app: &App, node: NodeId, material: MaterialId, report: ReplicaRe
     let command = match report {
         ReplicaReport::Verified { generation, size, blake3 } => {
             let blake3 = validate::blake3(&blake3)?;
-            let verified = Command::ReplicaVerified { material: material.clone(), node, generation, size, blake3 };
-            app.group.propose(verified).await?.into_result()?;
+            let verified =
+                Command::ReplicaVerified { material: material.clone(), node: node.clone(), generation, size, blake3 };
+            if let Err(refusal) = app.group.propose(verified).await?.into_result() {
+                // After other refusals, a node reports its whole inventory, and takes no uploads meanwhile.
+                if matches!(refusal.code, Code::Gone | Code::StaleGeneration)
+                    && is_to_be_deleted(app, &material, &node, generation)?
+                {
+                    return Err(Problem::new(Code::PreconditionFailed, refusal.detail));
+                }
+                return Err(refusal);
+            }
             if let Err(problem) = app.control.return_bytes_of_repeat(&material).await {
                 tracing::warn!(%material, %problem, "cannot give the bytes of a repeat to its original; will retry");
             }
@@ -59,11 +69,11 @@ async fn record(app: &App, node: NodeId, material: MaterialId, report: ReplicaRe
             }
             Command::ReplicaGone { material, node, generation }
         }
-        ReplicaReport::Failed { generation, reason } => {
+        ReplicaReport::Failed { generation, reason, lacks_room } => {
             let reason = truncate_reason(reason);
             tracing::warn!(%material, %node, reason, "a node cannot store a replica");
-            // If other work has only taken its room, the node may try again as soon as there is some.
-            if !app.read_local(|snapshot| is_overbooked(&snapshot, &node))? {
+            // A node that lacks room may try again as soon as it reports some.
+            if !lacks_room {
                 let now_ms = app.control.now_ms();
                 app.control.observe(|observed| observed.replica_failed(&material, &node, now_ms));
             }
@@ -83,4 +93,12 @@ async fn record(app: &App, node: NodeId, material: MaterialId, report: ReplicaRe
         }
     };
     app.group.propose(command).await?.into_result().map(drop)
+}
+
+/// Whether the node will get the order to delete this replica of a complete file.
+fn is_to_be_deleted(app: &App, material: &MaterialId, node: &NodeId, generation: Generation) -> Result<bool, Problem> {
+    let Some(file) = app.read_state(|view| view.get_record::<Materials>(material))? else { return Ok(false) };
+    let is_ordered =
+        file.replica(node).is_some_and(|it| it.generation == generation && it.state == ReplicaState::Dropping);
+    Ok(file.blake3.is_some() && is_ordered)
 }

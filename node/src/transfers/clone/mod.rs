@@ -18,7 +18,7 @@ use crate::{
     spawn_helpers::blocking,
     storage::{
         blobs::{Blob, ReceivedRanges, ReplicaSpec},
-        disk::SpaceReservation,
+        disk::{NoSpace, SpaceReservation},
         incoming::{IncomingReplica, TransferSpec},
         new_transfer::NoPlace,
     },
@@ -402,5 +402,6 @@ async fn adopt_existing(transfers: &Arc<Transfers>, blob: &Arc<Blob>, spec: &Tra
 
 fn report_failure(guard: FailureGuard, generation: Generation, error: &CloneError) {
     tracing::warn!(material = %guard.material(), %error, "clone failed");
-    guard.report_failed(generation, error.to_string());
+    let lacks_room = matches!(error, CloneError::NoPlace(NoPlace::Full(NoSpace::Full { .. })));
+    guard.report(ReplicaReport::Failed { generation, reason: error.to_string(), lacks_room });
 }

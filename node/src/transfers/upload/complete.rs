@@ -107,7 +107,7 @@ impl Upload {
             // material.
             ReplicaReport::Verified { generation, size, blake3 }
         } else {
-            ReplicaReport::Failed { generation, reason: reason.clone() }
+            ReplicaReport::Failed { generation, reason: reason.clone(), lacks_room: false }
         });
         Problem::new(Code::HashMismatch, reason)
     }
