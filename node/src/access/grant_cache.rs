@@ -1,5 +1,6 @@
 //! Asks a coordinator what tokens and links allow, and remembers it briefly, so that a viewer's tiles share one query.
 
+use super::removed_files::Terminated;
 use futures_util::FutureExt as _;
 use microtome_client::Client;
 use microtome_proto::{
@@ -35,6 +36,7 @@ pub(crate) struct GrantCache {
     /// By the signature of the caller's token.
     redirect_tokens: Cache<(String, MaterialId), String>,
     last_outage: Mutex<Option<Instant>>,
+    pub(crate) terminated: Terminated,
 }
 
 impl GrantCache {
@@ -46,6 +48,7 @@ impl GrantCache {
             links: cache(),
             redirect_tokens: cache(),
             last_outage: Mutex::default(),
+            terminated: Terminated::default(),
         }
     }
 

@@ -4,3 +4,4 @@ pub(crate) mod access_log;
 pub(crate) mod confirmation;
 pub(crate) mod grant_cache;
 pub(crate) mod misdirected;
+pub(crate) mod removed_files;

@@ -3,7 +3,7 @@
 //! A redirect carries a token for the material, because clients drop their own credentials when they follow it.
 
 use super::detour;
-use crate::node::Node;
+use crate::{access::removed_files, node::Node};
 use axum::{
     extract::{Request, State},
     http::{HeaderValue, StatusCode, Uri, header},
@@ -84,6 +84,9 @@ pub(super) async fn authorise_with_coordinator<F: Future<Output = Response>>(
     match &read {
         Some(id) => {
             if let Err(problem) = node.grants.require_read(&caller, id).await {
+                return problem.into_response();
+            }
+            if let Err(problem) = removed_files::refuse(node, id).await {
                 return problem.into_response();
             }
         }

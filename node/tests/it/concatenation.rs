@@ -271,8 +271,14 @@ async fn only_administrators_can_delete_an_unassigned_concatenation() {
     config.tls.between_servers = Some(BetweenServers::Off);
     let node = TestNode::start_with(config, folder, coordinator).await;
     let whole = material(1);
-    let unassigned =
-        Located { archived: false, holders: Vec::new(), receiving: None, joining: true, public: Default::default() };
+    let unassigned = Located {
+        archived: false,
+        is_removed: false,
+        holders: Vec::new(),
+        receiving: None,
+        joining: true,
+        public: Default::default(),
+    };
     node.coordinator.seen().located.insert(whole.clone(), unassigned);
     let delete = async |role: Role| {
         let mut claims = Claims::new("eve", role, now_s(), 60);

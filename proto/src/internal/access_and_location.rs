@@ -69,6 +69,9 @@ pub struct Located {
     /// Whether its bytes must be restored from an archive first.
     #[serde(default, skip_serializing_if = "Not::not")]
     pub archived: bool,
+    /// Whether it is in the trash, so that only other nodes may read it.
+    #[serde(default, skip_serializing_if = "Not::not")]
+    pub is_removed: bool,
     /// Public URLs of these servers, keyed by internal URL.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub public: BTreeMap<String, String>,

@@ -210,6 +210,7 @@ impl ClusterSnapshot<'_> {
             receiving: receiving.map(|status| status.record.url.clone()),
             joining: record.pending_parts().is_some(),
             archived: record.is_only_in_archive(),
+            is_removed: record.removal().is_some() && self.material(id)?.is_none(),
             public: Default::default(),
         }))
     }

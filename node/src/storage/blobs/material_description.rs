@@ -41,6 +41,11 @@ impl Blob {
         described.as_ref().map_or(self.manifest.created_at, |described| described.description.created_at)
     }
 
+    /// Whether the material was in the trash when the node last heard of it.
+    pub(crate) fn seems_removed(&self) -> bool {
+        self.described.read().as_ref().is_some_and(|described| described.description.trashed_until.is_some())
+    }
+
     /// The material's last known storage options.
     pub(crate) fn storage_options(&self) -> StorageOptions {
         let mut terms =

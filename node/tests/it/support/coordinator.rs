@@ -122,7 +122,14 @@ impl FakeCoordinator {
         let holders = holders.iter().map(|url| (*url).to_owned()).collect();
         self.seen().located.insert(
             id.clone(),
-            Located { archived: false, holders, receiving: None, joining: false, public: Default::default() },
+            Located {
+                archived: false,
+                is_removed: false,
+                holders,
+                receiving: None,
+                joining: false,
+                public: Default::default(),
+            },
         );
     }
 
