@@ -1,9 +1,12 @@
-//! Sets and releases the hold of a single file.
+//! Sets and releases the hold of a single file, also in the trash.
 
 use crate::{
     accounts::cases::check_case_exists,
     apply_error::{ApplyResult, reject},
-    materials::write_record::{require_complete, store_material},
+    materials::{
+        records::Materials,
+        write_record::{require_complete, store_material},
+    },
     old_data::since,
     outcome::Outcome,
     retention::idle_expiry::used_by_runs,
@@ -13,7 +16,10 @@ use crate::{
 use microtome_proto::{Code, MaterialId, Timestamp, hold::PatchHold};
 
 pub(crate) fn set(txn: &mut StateTransaction<'_>, at: Timestamp, id: &MaterialId, patch: &PatchHold) -> ApplyResult {
-    let before = require_complete(txn, id)?;
+    let before = match txn.get_record::<Materials>(id)? {
+        Some(file) if file.removal().is_some() && since::has_one_trash(txn)? => file,
+        _ => require_complete(txn, id)?,
+    };
     check_case_exists(txn, before.spec.terms.case.as_ref())?;
     // A split run cannot end without deleting the outputs of its shards.
     let run = before.origin.as_ref().map_or(Ok(None), |origin| txn.get_record::<Runs>(&origin.run))?;

@@ -235,7 +235,7 @@ fn update_idle_timer(at: Timestamp, before: Option<&MaterialRecord>, after: &mut
     let counts = |record: &MaterialRecord| record.spec.terms.idle_s.filter(|_| record.blake3.is_some());
     match counts(after) {
         // The idle period of its place may still ask for its last read.
-        None if after.in_place_since.is_some() => {}
+        None if after.in_place_since.is_some() && before.and_then(counts).is_none() => {}
         None => after.used_at = None,
         idle_s if before.and_then(counts) != idle_s => after.used_at = after.used_at.max(Some(at)),
         Some(_) => {}

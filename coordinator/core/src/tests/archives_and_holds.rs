@@ -14,7 +14,7 @@ use crate::{
     state::reader::TableReader as _,
 };
 use microtome_proto::{
-    Code, MaterialId,
+    MaterialId,
     hold::PatchHold,
     internal::{AccessKind, DetailedAccess, MaterialAccess, Order},
     material::{MaterialState, ReplicaState},
@@ -121,21 +121,21 @@ fn only_unused_materials_of_the_configured_spaces_are_archived() {
 }
 
 #[test]
-fn a_hold_postpones_expiry_and_the_deletion_is_reported() {
+fn a_hold_keeps_a_file_in_the_trash_and_its_end_is_reported() {
     let (mut world, n, m) = TestCluster::replicated(2);
     let nodes = [&n[0], &n[1]];
+    world.turn_trash_on();
     world.accept(Command::TrashMaterial { material: m.clone() });
-    let keep_until = Some(Some(world.at().plus_millis(2 * 86_400_000)));
+    let keep_until = Some(Some(world.at().plus_millis(20 * 86_400_000)));
     world.accept(Command::SetHold { material: m.clone(), patch: PatchHold { keep_until, legal_hold: None } });
     world.accept(legal_hold(&m, Some("claim 17")));
-    assert_eq!(world.rejected(delete(&m)), Code::OnHold);
-    world.now_ms += 3 * 86_400_000;
+    world.now_ms += 30 * 86_400_000;
     assert_eq!(world.run_for(60, &nodes), []);
     world.accept(legal_hold(&m, None));
     world.run_for(60, &nodes);
-    assert!(world.material(&m).is_deleted());
+    assert!(world.material(&m).is_deleted_for_good());
     let (_, entry) = world.view.scan_records::<Audit>(&[], None).next().unwrap().unwrap();
-    assert_eq!((entry.act.as_str(), entry.object.as_str()), ("expire_material", m.as_str()));
+    assert_eq!((entry.act.as_str(), entry.object.as_str()), ("delete_material", m.as_str()));
 }
 
 proptest! {

@@ -6,7 +6,7 @@ use super::{
     arrival_checker::{self, SlideTruth},
     batch_inputs_and_outputs::{in_space, on_arrival},
     invariants,
-    support::{create, delete, histories, lab, owned, remove, replica_gone, token_of, under},
+    support::{create, histories, lab, owned, remove, replica_gone, token_of, under},
     test_cluster::TestCluster,
 };
 use crate::{
@@ -17,6 +17,7 @@ use crate::{
     },
     arrivals::{commands::ArrivalCommand, records::UnsettledUploads, settle::Comparison},
     command::Command,
+    deletions::commands::{DeletionCommand, Way},
     intake::{commands::IntakeCommand, plan::next_step, records::PendingIntake},
     materials::{
         lineage::Via,
@@ -222,7 +223,8 @@ impl Laboratory {
     fn delete_everything(&mut self) {
         for id in self.keys::<Materials>() {
             let replicas = self.world.material(&id).replicas;
-            self.world.accept(delete(&id));
+            self.world
+                .accept(Command::Deletion(DeletionCommand::DeleteFile { material: id.clone(), way: Way::ForGood }));
             for replica in replicas {
                 self.world.accept(replica_gone(&id, &replica.node, replica.generation));
             }

@@ -11,7 +11,6 @@ use crate::{
 use microtome_proto::{
     Code, MaterialId, NodeId, Timestamp,
     internal::{Heartbeat, Order, Read, ReadsReport},
-    limits::TRASH_KEPT_S,
 };
 
 fn set(material: &MaterialId, expires_at: Option<Option<Timestamp>>, idle_s: Option<Option<u64>>) -> Command {
@@ -283,7 +282,7 @@ fn due_materials_beyond_the_round_limit_are_checked_in_rotation() {
 }
 
 #[test]
-fn an_upload_in_progress_expires_by_date_but_not_as_idle() {
+fn an_upload_in_progress_does_not_expire() {
     let mut world = TestCluster::new();
     let n = world.nodes(1);
     let (m, generation) = world.upload(5, 1, &n[0]);
@@ -300,11 +299,7 @@ fn an_upload_in_progress_expires_by_date_but_not_as_idle() {
     let expires_at = world.at();
     world.accept(set(&other, Some(Some(expires_at)), None));
     world.beat_receiving(&n[0], &other, generation, 1);
-    assert_eq!(world.plan_and_apply(), [expire(&other, expires_at)]);
-    assert_eq!(
-        world.orders(&n[0]),
-        [Order::Drop { material: other, generation, half: false, blake3: None, keeps_upload: false }]
-    );
+    assert_eq!(world.plan(), []);
 }
 
 #[test]
@@ -352,39 +347,4 @@ fn an_upload_rejected_by_the_check_is_deleted_with_its_parts() {
     world.accept(refuse(&joined, generation));
     assert!(!world.exists(&joined));
     assert!(parts.iter().all(|part| !is_live(&world, part)));
-}
-
-#[test]
-fn the_trash_is_emptied_after_a_day_except_for_what_was_restored() {
-    let (mut world, n, trashed) = TestCluster::replicated(2);
-    let restored = world.stored(5, 2, &[&n[0], &n[1]]);
-    for material in [&trashed, &restored] {
-        world.accept(Command::TrashMaterial { material: material.clone() });
-    }
-    world.now_ms += (TRASH_KEPT_S - 10) * 1_000;
-    world.run_for(5, &[&n[0], &n[1]]);
-    assert!(is_live(&world, &trashed));
-    world.accept(Command::RestoreMaterial { material: restored.clone() });
-    world.run_for(10, &[&n[0], &n[1]]);
-    assert!(!is_live(&world, &trashed) && is_live(&world, &restored));
-}
-
-#[test]
-fn restoring_from_the_trash_never_replaces_a_newer_file() {
-    let (mut world, n, _) = TestCluster::replicated(2);
-    let store = |world: &mut TestCluster| {
-        let created = world.accept(with_key("same file", under("lab", "a.svs", None, create(5, 1, &n[0]))));
-        let Outcome::Material { material, generation, .. } = created else { panic!("{created:?}") };
-        world.verify(&material, &n[0], generation);
-        material
-    };
-    let under_key = |world: &TestCluster| world.snapshot().under_key("lab", "a.svs").unwrap().map(|(id, _)| id);
-    let old = store(&mut world);
-    world.accept(Command::TrashMaterial { material: old.clone() });
-    assert_eq!(under_key(&world), None);
-    let new = store(&mut world);
-    assert_eq!(world.rejected(Command::RestoreMaterial { material: old.clone() }), Code::Conflict);
-    world.accept(delete(&new));
-    world.accept(Command::RestoreMaterial { material: old.clone() });
-    assert_eq!(under_key(&world), Some(old));
 }

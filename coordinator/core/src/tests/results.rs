@@ -151,6 +151,7 @@ fn figures_go_once_the_input_and_the_published_result_are_deleted_in_either_orde
 #[test]
 fn a_result_leaves_the_trash_with_the_last_of_its_inputs_and_expires_with_the_first() {
     let mut lab = Lab::new();
+    lab.world.turn_trash_on();
     let (first, second) = (lab.upload("study", "a"), lab.upload("study", "b"));
     let (joined, unwanted) = (lab.result(&[&first, &second], beside()), lab.result(&[&first], beside()));
     for id in [&unwanted, &first, &second] {

@@ -71,9 +71,8 @@ fn a_key_switches_with_the_first_replica_and_the_old_file_stays_for_a_minute() {
     assert_eq!(world.material_at("a"), Some(old.clone()), "the old file is served during the upload");
     world.verify(&new, &n[1], generation);
     assert_eq!(world.material_at("a"), Some(new.clone()));
-    let record = world.material(&old);
-    let ends = record.spec.terms.expires_at.unwrap();
-    assert!(!record.is_deleted() && ends.millis_since(record.created_at) >= 60_000, "{record:?}");
+    let is_read_after = |ms| !world.material(&old).for_readers(world.at().plus_millis(ms)).is_deleted();
+    assert_eq!([59_000, 60_000].map(is_read_after), [true, false]);
     // Neither a second replica nor deleting the old file changes the key.
     world.add_replica(&new, &n[0]);
     world.accept(delete(&old));
@@ -102,7 +101,7 @@ fn an_upload_completed_by_an_inventory_gets_its_key() {
     let (newest, generation_newest) = world.start_upload(under(SPACE, "a", None, create(5, 1, &n[0])));
     report_replica(&mut world, &newest, generation_newest);
     assert_eq!(world.material_at("a"), Some(newest));
-    assert!(world.material(&new).spec.terms.expires_at.is_some());
+    assert!(world.material(&new).removal().is_some());
 }
 
 #[test]

@@ -7,6 +7,7 @@ use crate::{
     apply::apply,
     cluster::records::{Meta, MetaRecord},
     command::{Command, Proposal},
+    deletions::commands::DeletionCommand,
     listing::records::ScopesBuilt,
     materials::{
         commands::{NewConcatenation, NewUpload},
@@ -35,6 +36,7 @@ use microtome_proto::{
     ClusterId, Code, Generation, MaterialId, NodeId, RunId, Timestamp, UserId,
     cluster::Healing,
     internal::{Heartbeat, Incoming, Inventory, InventoryResponse, Order, ReadsReport, RunBeat},
+    limits::TRASH_KEPT_S,
     material::ReplicaState,
     node::{Availability, NodeReport},
     placement::PlacementStatus,
@@ -95,6 +97,11 @@ impl TestCluster {
         let meta = world.view.get_record::<Meta>(&()).unwrap().unwrap();
         world.put::<Meta>(&(), &MetaRecord { keep_deleted_s: Some(0), ..meta });
         world
+    }
+
+    pub(super) fn turn_trash_on(&mut self) {
+        self.limits.keep_deleted_s = TRASH_KEPT_S;
+        self.accept(Command::Deletion(DeletionCommand::SetPeriod { keep_s: Some(TRASH_KEPT_S) }));
     }
 
     /// Builds the listing index in steps of `records`.

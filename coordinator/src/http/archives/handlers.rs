@@ -95,8 +95,8 @@ pub(super) async fn hold(
     }
     app.propose_edit(by, Edited::Material(id.clone()), seen, vec![Command::SetHold { material: id.clone(), patch }])
         .await?;
+    let material = app.material_even_in_trash(&id)?;
     // An empty change has no entry of its own.
-    let material = app.local_material(&id)?;
     reader.got_file(&material);
     Ok(json_for(&client, material))
 }

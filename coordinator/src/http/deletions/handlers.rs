@@ -37,6 +37,7 @@ use microtome_server::{
     auth::Caller,
     extract::{Json, Path, Query},
 };
+use std::slice;
 
 /// Number of kept files that one command takes out of a space.
 const LEAVING_MAX: usize = 1_000;
@@ -178,6 +179,13 @@ pub(super) async fn purge(
 }
 
 impl App {
+    /// For a caller who may see the file in the trash.
+    pub(in crate::http) fn material_even_in_trash(&self, id: &MaterialId) -> Result<Material, Problem> {
+        let mut found =
+            self.read_local(|snapshot| snapshot.present_removed(&Subject::anonymous(), slice::from_ref(id)))?;
+        found.pop().ok_or_else(|| Problem::new(Code::NotFound, format!("there is no material {id}")))
+    }
+
     /// Refuses what the state machine cannot know to refuse.
     pub(super) fn require_deletable(
         &self,

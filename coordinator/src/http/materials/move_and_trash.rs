@@ -26,7 +26,6 @@ use microtome_server::{
     ClientAddresses,
     extract::{Json, Path},
 };
-use std::slice;
 
 pub(super) async fn move_to_case(
     State(app): Shared,
@@ -56,13 +55,12 @@ pub(super) async fn trash(
     Path(id): Path<MaterialId>,
     RequestActor(by): RequestActor,
 ) -> Result<axum::Json<Material>, Problem> {
+    app.group.linearize().await?;
     app.require_known_holds(&id)?;
-    let present = || app.read_local(|snapshot| snapshot.present_removed(&Subject::anonymous(), slice::from_ref(&id)));
-    let before = present()?.pop();
+    let before = app.material_even_in_trash(&id)?;
     app.group.propose_by(by, Command::TrashMaterial { material: id.clone() }).await?.into_result()?;
     // If that was final, a file without replicas has no record any more.
-    let gone = before.map(|before| Material { state: MaterialState::Deleting, ..before });
-    let material = present()?.pop().or(gone).ok_or_else(|| Problem::new(Code::Gone, format!("{id} was deleted")))?;
+    let material = app.material_even_in_trash(&id).unwrap_or(Material { state: MaterialState::Deleting, ..before });
     Ok(json_for(&client, material))
 }
 

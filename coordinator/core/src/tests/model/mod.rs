@@ -245,15 +245,14 @@ impl Model {
             }
             let is_deleted = after.as_ref().is_none_or(MaterialRecord::is_deleted_for_good);
             let verified = after.iter().flat_map(|after| after.verified()).count();
+            // A file in the trash holds up no drain, so one replica of it is enough.
+            let needed = if before.was_removed() { 1 } else { before.spec.population as usize };
             if before.verified().count() > verified && matches!(command, Command::DropReplica { .. }) {
                 let on_members = after.iter().flat_map(|after| after.verified()).filter(|it| self.is_member(&it.node));
-                assert!(
-                    on_members.count() >= before.spec.population as usize,
-                    "{command:?} took {before:?} to {after:?}"
-                );
+                assert!(on_members.count() >= needed, "{command:?} took {before:?} to {after:?}");
             }
             if before.verified().count() > verified && !is_disk_report && !is_deleted {
-                assert!(verified >= before.spec.population as usize, "{command:?} took {before:?} to {after:?}");
+                assert!(verified >= needed, "{command:?} took {before:?} to {after:?}");
                 assert!(verified >= 1);
             }
             if before.readable().next().is_some() && !is_loss && !is_deleted {
