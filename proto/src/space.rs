@@ -328,6 +328,23 @@ impl Condition {
     }
 }
 
+/// When the periods of a case or a space were last changed. Neither counts from an earlier time.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+pub struct PeriodsSetAt {
+    /// The period after a file's arrival.
+    pub period: Option<Timestamp>,
+    /// The period after its last read.
+    pub idle: Option<Timestamp>,
+}
+
+impl PeriodsSetAt {
+    /// Whether neither was changed.
+    pub const fn is_never(&self) -> bool {
+        self.period.is_none() && self.idle.is_none()
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

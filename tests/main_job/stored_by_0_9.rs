@@ -58,8 +58,8 @@ async fn expiries_end_when_they_were_meant_to() {
 
     assert_eq!(read(&site, &format!("{}linked.txt", site.made("link/path"))).await.0, 200);
     assert_eq!(read_with_token(&site, "linked", "guest_link/token").await.0, 403);
-    // After its 24 hours, a file of the short trash is deleted as by `rm`.
-    for name in ["trashed", "removed"] {
+    // The trash has taken what has expired, and the files of the short trash.
+    for name in ["trashed", "removed", "expiring", "idle", "of_expiring_space", "held_legally"] {
         site.run(&format!("materials untrash {}", site.made(name)));
         assert_text(&site, name).await;
     }
@@ -157,7 +157,7 @@ async fn check_results_and_columns(site: &Site) {
 }
 
 async fn check_short_trash(site: &Site) {
-    assert!(material(site, "trashed").await["trashed_until"].is_string());
+    assert!(site.run("find --trashed").contains(site.made("trashed")));
     site.run(&format!("materials untrash {}", site.made("trashed")));
     assert_text(site, "trashed").await;
 }

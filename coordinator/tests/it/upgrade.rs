@@ -58,6 +58,25 @@ async fn the_protocol_rises_only_when_all_coordinators_are_upgraded() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_period_is_copied_and_a_new_command_waits_while_a_coordinator_is_old() {
+    let root = tempfile::tempdir().unwrap();
+    let config = Config { raft: with_protocol(OLDEST_SUPPORTED), ..configs(root.path(), 1, |_| ()).remove(0) };
+    let mut server = Server::start(config).await.unwrap();
+    server.ready().await;
+    let _node = FakeNode::join(&server, "node a").await;
+    let url = |path: &str| format!("{}{path}", server.url);
+    let space = http().put(url("/v1/spaces/short")).json(&json!({ "expires_in_s": 3_600 }));
+    space.send().await.unwrap().error_for_status().unwrap();
+    let upload = http().post(url("/v1/materials")).json(&json!({ "name": "a", "size": 5, "space": "short" }));
+    let material: Material = upload.send().await.unwrap().json().await.unwrap();
+    assert!(material.terms.expires_at.is_some() && !material.follows_place, "{material:?}");
+    let patch = http().patch(url(&format!("/v1/materials/{}", material.id))).json(&json!({ "follows_place": true }));
+    let refusal: Value = patch.send().await.unwrap().json().await.unwrap();
+    assert_eq!(refusal["code"], "upgrading", "{refusal}");
+    server.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_coordinator_serves_nothing_beside_one_that_is_too_old_and_says_what_to_do() {
     let root = tempfile::tempdir().unwrap();
     let mut configs = configs(root.path(), 2, |_| ());

@@ -223,7 +223,7 @@ impl BatchSelection {
         let record = view.get_record::<Materials>(id)?.filter(|record| !record.is_deleted());
         let list = match record {
             Some(record) if !is_analysed && record.spec.lineage.completed_by.is_none() => {
-                if record.trashed_until.is_some() {
+                if record.is_trashed() {
                     return Ok(false);
                 }
                 // A run on a folder reads only what lies in it.

@@ -11,6 +11,7 @@ use super::{
 use crate::{
     accounts::case_numbers::case_with_number,
     cluster::records::Meta,
+    deletions::cases::kept_files,
     intake::{patients::Patient, views::files_of},
     materials::records::{MaterialRecord, Materials},
     old_data::since,
@@ -28,6 +29,7 @@ use microtome_proto::{
     case_number::number_key,
     intake::{IntakeSource, NEEDS_A_CASE, NumberReading, SLIDES_MAX},
     material::Content,
+    protocol::ONE_TRASH,
 };
 use std::{
     cell::OnceCell,
@@ -128,7 +130,7 @@ impl<'a> CaseCheck<'a> {
         let mut patient = announcement.patient_id.as_deref().map(Patient::announced).unwrap_or_default();
         let is_collection = self.reader.numbers.is_empty() && announcement.accession.is_empty();
         let mut slides = match &self.case {
-            Some(case) if !is_collection => files_of(self.view, case, |file| file.dicom.is_some())?,
+            Some(case) if !is_collection => self.dicom_slides(case)?,
             _ => Vec::new(),
         };
         slides.sort_by_key(|(_, slide)| {
@@ -143,6 +145,18 @@ impl<'a> CaseCheck<'a> {
             }
         }
         Ok(patient)
+    }
+
+    /// If it has none, those in the trash: one that is brought back must not meet another patient's.
+    fn dicom_slides(&self, case: &CaseId) -> Result<Vec<Found>, StateError> {
+        let mut slides = files_of(self.view, case, |file| file.dicom.is_some())?;
+        if slides.is_empty() && self.view.get_record::<Meta>(&())?.unwrap_or_default().protocol() >= ONE_TRASH {
+            for id in kept_files(self.view, case)? {
+                let slide = self.view.get_record::<Materials>(&id)?.filter(|file| file.dicom.is_some());
+                slides.extend(slide.map(|slide| (id, slide)));
+            }
+        }
+        Ok(slides)
     }
 
     fn slides(&self) -> Result<Vec<Found>, StateError> {
