@@ -188,7 +188,7 @@ fn room_that_is_coming_serves_one_upload_and_is_not_freed_twice() {
 fn the_trash_gives_way_on_the_node_that_the_sender_demands() {
     let mut disks = Disks::new(2);
     let file = disks.deleted(100, &[1]);
-    let request = CreateMaterial { node: Some("node-2".to_owned()), ..CreateMaterial::default() };
+    let request = CreateMaterial { node: Some("node-2!".to_owned()), ..CreateMaterial::default() };
     assert!(disks.ask(10, &NodePreference::default(), &[]) && disks.is_in_trash(&file));
     assert!(disks.ask(10, &NodePreference::from_request(&request).unwrap(), &[]) && !disks.is_in_trash(&file));
 }
