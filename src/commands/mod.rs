@@ -126,7 +126,7 @@ enum Command {
     Ls(daily_verbs::LsArgs),
     /// Search materials by name, barcode, case or uploader
     Find(find::FindArgs),
-    /// Delete materials. 'microtome materials undo' brings them back from the trash
+    /// Delete materials, into the trash
     Rm(remove::RmArgs),
     /// Upload and analyse the new files of a folder
     Watch(watch::WatchArgs),

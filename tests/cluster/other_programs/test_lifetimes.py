@@ -22,13 +22,15 @@ def test_an_overwritten_file_returns_beside_the_newer_one(room):
 
 
 def test_a_second_deletion_changes_nothing_and_undo_names_what_it_cannot_bring_back(room):
-    files = [room.scan(f"twice-{number}.svs") for number in range(3)]
+    for name in "abc":
+        room.write(f"twice-{name}", name.encode())
+    files = [room.put(f"twice-{name}") for name in "abc"]
     room.run("materials", "trash", *files)
     room.says("rm", files[0])
     room.run("rm", files[2], "--for-good")
     status, printed = room.says("materials", "untrash", *files)
     assert (status, "restored 2 files" in printed, files[2] in printed) == (4, True, True), printed
-    assert room.content(files[0]) == slide("twice-0.svs")
+    assert room.content(files[0]) == b"a"
 
 
 def test_undo_names_an_empty_case(room):
