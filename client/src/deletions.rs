@@ -8,6 +8,7 @@ use microtome_proto::{
         Trash,
     },
     erasure::{Erase, Erasure},
+    material::Material,
     page::{Page, PageQuery},
 };
 
@@ -62,6 +63,11 @@ impl Client {
     /// Like [`Self::deletions`], for the deleted cases of one patient.
     pub async fn deletions_of_patient(&self, patient: &str, query: &PageQuery) -> Result<Page<Deletion>, ClientError> {
         self.page(generated_requests::list_deletions().query("patient", Some(patient)), query).await
+    }
+
+    /// Fetches a page of `GET /v1/deletions/{id}/materials`.
+    pub async fn deletion_materials(&self, id: &DeletionId, query: &PageQuery) -> Result<Page<Material>, ClientError> {
+        self.page(generated_requests::list_deletion_materials(id), query).await
     }
 
     /// One step of `POST /v1/deletions/{id}/undo`.

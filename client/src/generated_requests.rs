@@ -164,6 +164,9 @@ pub(crate) fn delete_materials(body: &impl Serialize) -> Result<Call, ClientErro
 /// Brings back many materials.
 pub(crate) fn restore_materials(body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::POST, "/v1/deletions/undo").json(body) }
 
+/// Lists the files of a deletion.
+pub(crate) fn list_deletion_materials(id: impl Display) -> Call { Call::new(Method::GET, format!("/v1/deletions/{id}/materials", id = segment(id))) }
+
 /// Makes a deletion final.
 pub(crate) fn purge_deletion(id: impl Display) -> Call { Call::new(Method::POST, format!("/v1/deletions/{id}/purge", id = segment(id))) }
 

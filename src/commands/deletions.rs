@@ -2,6 +2,8 @@
 
 use super::{
     Context,
+    arguments::selection::{ChangeArgs, ChosenFiles},
+    materials::remove,
     undo::{self, UndoArgs},
 };
 use crate::{
@@ -29,10 +31,13 @@ pub(crate) enum DeletionsCommand {
     /// Bring back from the trash what one command has removed, single materials, or a selection
     #[command(visible_alias = "untrash")]
     Undo(UndoArgs),
-    /// Delete for good what the trash keeps of a deletion
+    /// Delete for good what the trash keeps of a deletion, or of a selection
     Purge {
         /// Deletion ID (see 'microtome materials deletions')
-        deletion: DeletionId,
+        #[arg(required_unless_present_any = ["filter", "space"], conflicts_with_all = ["filter", "space"])]
+        deletion: Option<DeletionId>,
+        #[command(flatten)]
+        change: ChangeArgs,
     },
 }
 
@@ -40,7 +45,11 @@ pub(crate) async fn run(context: &Context, command: DeletionsCommand) -> anyhow:
     match command {
         DeletionsCommand::Deletions => list(context).await,
         DeletionsCommand::Undo(args) => undo::run(context, args).await,
-        DeletionsCommand::Purge { deletion } => purge(context, &deletion).await,
+        DeletionsCommand::Purge { deletion: Some(deletion), .. } => purge(context, &deletion).await,
+        DeletionsCommand::Purge { deletion: None, change } => {
+            let ids = ChosenFiles::selected(change.selection, change.everywhere).to_purge(context).await?;
+            remove::delete_all(context, &ids, true).await
+        }
     }
 }
 
@@ -188,7 +197,7 @@ pub(crate) async fn note_overwritten(context: &Context, start: Timestamp) {
     for deletion in newest.items {
         if deletion.is_own && deletion.kind == DeletionKind::Overwritten && deletion.at >= start {
             note(&format!(
-                "the trash has {}, such as {}: 'microtome materials undo {}' brings the earlier files back beside the new ones",
+                "the trash has {}, such as {}: 'microtome materials undo {}' brings the earlier files back beside the new ones, and with --replace in their place",
                 describe(&deletion),
                 deletion.names.join(", "),
                 deletion.id

@@ -2,15 +2,26 @@
 
 use super::{
     Context,
-    arguments::selection::{ChangeArgs, ChosenFiles},
+    arguments::selection::{ChangeArgs, ChosenFiles, why_final},
     deletions::{add_step, describe_done, find, in_steps, note_reach, report},
+    materials::remove,
 };
 use crate::{
     progress::Progress,
     terminal::{note, pluralise},
 };
+use anyhow::Context as _;
 use clap::Args;
-use microtome_proto::{DeletionId, MaterialId, deletion::DeletionStep, limits::PAGE_ITEMS_MAX};
+use microtome_client::{
+    fetch_all_pages,
+    transfer::failure::{Refused, WrongUsage},
+};
+use microtome_proto::{
+    DeletionId, MaterialId,
+    deletion::{Deletion, DeletionStep},
+    limits::PAGE_ITEMS_MAX,
+};
+use std::collections::BTreeSet;
 
 #[derive(Debug, Args)]
 pub(crate) struct UndoArgs {
@@ -20,6 +31,9 @@ pub(crate) struct UndoArgs {
     ids: Vec<Removed>,
     #[command(flatten)]
     change: ChangeArgs,
+    /// Give the files their paths back. Those that have these paths now go to the trash
+    #[arg(long, conflicts_with_all = ["filter", "space"])]
+    replace: bool,
 }
 
 #[derive(Debug, Clone)]
@@ -53,7 +67,10 @@ async fn undo(context: &Context, args: UndoArgs) -> anyhow::Result<()> {
     }
     let ChangeArgs { selection, everywhere } = args.change;
     if selection.is_given() {
-        files = ChosenFiles::selected(selection, everywhere).ids_in_trash(context).await?;
+        files = ChosenFiles::selected(selection, everywhere).to_restore(context).await?;
+    }
+    if args.replace {
+        free_paths(context, &deletions, &files).await?;
     }
     // A case must be back before the files that were deleted from it earlier.
     deletions.sort_by_key(|deletion| std::cmp::Reverse(deletion.at));
@@ -69,7 +86,40 @@ async fn undo(context: &Context, args: UndoArgs) -> anyhow::Result<()> {
         restored.push(pluralise(step.done, "file", "files"));
         add_step(&mut total, step);
     }
-    report(context, &total, &format!("restored {}", restored.join(", ")))
+    report(context, &total, &format!("restored {}", restored.join(", ")))?;
+    let lost: u64 = deletions.iter().map(|deletion| deletion.gave_way).sum();
+    if lost > 0 {
+        let audit = "'microtome cluster audit --action delete_material' names them";
+        return Err(Refused(format!("files that gave way for lack of room, and are gone: {lost}. {audit}")).into());
+    }
+    Ok(())
+}
+
+/// Moves the files to the trash that have taken the paths of these deletions' files.
+async fn free_paths(context: &Context, deletions: &[Deletion], files: &[MaterialId]) -> anyhow::Result<()> {
+    if !files.is_empty() {
+        return Err(
+            WrongUsage("--replace takes only deletions: delete the file that has the path first".to_owned()).into()
+        );
+    }
+    let mut paths = BTreeSet::new();
+    for deletion in deletions {
+        let removed = fetch_all_pages(async |query| context.client.deletion_materials(&deletion.id, &query).await);
+        paths.extend(removed.await?.into_iter().filter_map(|file| file.terms.space.zip(file.terms.key)));
+    }
+    if let Some(reason) = why_final(context, paths.iter().map(|(space, _)| space.as_str())).await? {
+        return Err(
+            Refused(format!("the newer files would be gone for good, because {reason}: leave out --replace")).into()
+        );
+    }
+    let mut newer = Vec::new();
+    for (space, key) in &paths {
+        newer.extend(context.client.file_under(space, key).await?.map(|file| file.material));
+    }
+    if newer.is_empty() {
+        return Ok(());
+    }
+    remove::delete_all(context, &newer, false).await.context("nothing was restored")
 }
 
 async fn restore_files(context: &Context, files: &[MaterialId]) -> anyhow::Result<DeletionStep> {

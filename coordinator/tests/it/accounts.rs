@@ -344,7 +344,7 @@ async fn teams_and_cases_role_by_role() {
         call_error(&server, &team_admin, &format!("DELETE /v1/teams/{}", team.id), Value::Null).await,
         problem(409, "conflict")
     );
-    assert_eq!(call(&server, &team_admin, &format!("DELETE {path}"), Value::Null).await.status(), 202);
+    assert_eq!(call(&server, &team_admin, &format!("DELETE {path}?for_good=true"), Value::Null).await.status(), 202);
     assert_eq!(call_error(&server, &team_admin, &format!("GET {path}"), Value::Null).await, problem(404, "not_found"));
     assert_eq!(call(&server, &team_admin, &format!("DELETE /v1/teams/{}", team.id), Value::Null).await.status(), 204);
     server.stop().await;
@@ -395,7 +395,8 @@ async fn materials_and_runs_of_a_case_belong_to_its_team() {
     assert!(runs.items.is_empty());
     assert_eq!(call(&server, &member, &format!("POST {run}/cancel"), Value::Null).await.status(), 200);
     // Deleting the case deletes its materials.
-    assert_eq!(call(&server, &team_admin, &format!("DELETE /v1/cases/{}", case.id), Value::Null).await.status(), 202);
+    let line = format!("DELETE /v1/cases/{}?for_good=true", case.id);
+    assert_eq!(call(&server, &team_admin, &line, Value::Null).await.status(), 202);
     assert_eq!(call_error(&server, &member, "POST /v1/materials", value).await, problem(404, "not_found"));
     let administrator = sign_token("operator", Role::Administrator, None);
     eventually("the material is deleted", || async {

@@ -35,7 +35,7 @@ async fn clone_and_delete_orders_are_repeated_until_done() {
     assert_eq!((material.state, material.population_live), (MaterialState::Ready, 2));
 
     let url = format!("{}/v1/materials/{}", server.url, material.id);
-    assert_eq!(http().delete(&url).send().await.unwrap().status(), StatusCode::ACCEPTED);
+    assert_eq!(http().delete(format!("{url}?for_good=true")).send().await.unwrap().status(), StatusCode::ACCEPTED);
     for node in [&first, &second] {
         assert_eq!(node.handle_delete_order(&server, &[]).await, material.id);
         assert!(node.beat(&server).await.orders.is_empty());
@@ -59,7 +59,8 @@ async fn a_node_is_notified_of_an_order_immediately() {
     let running = first.wait_for_notification(0).await;
     let orders = first.beat(&server).await.orders;
     assert!(matches!(&orders[..], [Order::Run { .. }]), "{orders:?}");
-    let deleted = http().delete(format!("{}/v1/materials/{}", server.url, material.id)).send().await.unwrap();
+    let deleted =
+        http().delete(format!("{}/v1/materials/{}?for_good=true", server.url, material.id)).send().await.unwrap();
     assert_eq!(deleted.status(), StatusCode::ACCEPTED);
     for (node, before) in [(&first, running), (&second, copying)] {
         node.wait_for_notification(before).await;

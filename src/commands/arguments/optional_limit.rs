@@ -5,5 +5,9 @@
 pub(crate) struct OptionalLimit<T>(pub(crate) Option<T>);
 
 pub(crate) fn or_none<T: std::str::FromStr>(text: &str) -> Result<OptionalLimit<T>, T::Err> {
-    if text == "none" { Ok(OptionalLimit(None)) } else { text.parse().map(|value| OptionalLimit(Some(value))) }
+    if ["none", "never"].iter().any(|word| text.eq_ignore_ascii_case(word)) {
+        Ok(OptionalLimit(None))
+    } else {
+        text.parse().map(|value| OptionalLimit(Some(value)))
+    }
 }

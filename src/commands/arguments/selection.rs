@@ -98,7 +98,7 @@ impl ChangeArgs {
     /// Refuses what a variable without a value leaves behind.
     pub(crate) fn to_request(&self) -> anyhow::Result<Selection> {
         if self.selection.prefix.as_ref().is_some_and(String::is_empty) {
-            let message = "--prefix is empty, so nothing was changed. If the whole space is meant, leave it out";
+            let message = "--prefix is empty, so nothing was changed. Name a folder or a file, or check the variable";
             return Err(WrongUsage(message.to_owned()).into());
         }
         let mut selection = self.selection.to_request();
@@ -214,11 +214,34 @@ impl ChosenFiles {
         Ok(files)
     }
 
-    pub(crate) async fn ids_in_trash(self, context: &Context) -> anyhow::Result<Vec<MaterialId>> {
-        if !self.is_selection() {
-            return Ok(self.ids);
+    /// Returns the selected files in the trash. Of several with one path, it takes the one that was there last.
+    pub(crate) async fn to_restore(self, context: &Context) -> anyhow::Result<Vec<MaterialId>> {
+        let mut files = in_trash(context, &self.change.to_request()?, |file| file).await?;
+        let found = files.len();
+        files.sort_by_key(|file| std::cmp::Reverse((file.trashed_until, file.created_at)));
+        let mut paths = BTreeSet::new();
+        files.retain(|file| {
+            file.terms.key.is_none() || paths.insert((file.terms.space.clone(), file.terms.key.clone()))
+        });
+        if files.len() < found {
+            let earlier = found - files.len();
+            note(&format!(
+                "earlier versions that stay in the trash: {earlier}. 'microtome find --trashed' has their ids"
+            ));
         }
-        confirmed(context, "restore", in_trash(context, &self.change.to_request()?, Chosen::of).await?).await
+        confirmed(context, "restore", files.into_iter().map(Chosen::of).collect()).await
+    }
+
+    /// Returns the selected files in the trash, once their end is confirmed.
+    pub(crate) async fn to_purge(self, context: &Context) -> anyhow::Result<Vec<MaterialId>> {
+        let files = in_trash(context, &self.change.to_request()?, Chosen::of).await?;
+        note_count(&files);
+        if !files.is_empty() {
+            context
+                .terminal
+                .confirm_final(&format!("to delete from the trash for good: {}", places_of(context, &files).await))?;
+        }
+        Ok(ids_of(files))
     }
 
     /// Counts the files in the trash that a selection would have, as far as that can be told.

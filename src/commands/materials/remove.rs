@@ -46,20 +46,37 @@ pub(crate) async fn run(context: &Context, args: RmArgs) -> anyhow::Result<()> {
     } else {
         args.files.ids_to_delete(context, args.for_good).await?
     };
+    // Only a single request learns the path, by which earlier versions in the trash are found.
+    let way =
+        Way { is_preview: args.dry_run, for_good: args.for_good, names_earlier_versions: are_named && args.for_good };
+    delete_each(context, &ids, way).await
+}
+
+/// Deletes files as one deletion, and says what has become of each.
+pub(crate) async fn delete_all(context: &Context, ids: &[MaterialId], for_good: bool) -> anyhow::Result<()> {
+    delete_each(context, ids, Way { is_preview: false, for_good, names_earlier_versions: false }).await
+}
+
+struct Way {
+    is_preview: bool,
+    for_good: bool,
+    names_earlier_versions: bool,
+}
+
+async fn delete_each(context: &Context, ids: &[MaterialId], way: Way) -> anyhow::Result<()> {
+    let Way { is_preview, for_good, names_earlier_versions } = way;
     let mut options = DeleteOptions::default();
-    options.for_good = args.for_good.then_some(true);
+    options.for_good = for_good.then_some(true);
     options.apart = Some(true);
     let mut tally = context.transfers().outcome_counter();
     let mut outcome = Ok(());
-    let mut one_by_one = ids.as_slice();
-    // Only a single request learns the path, by which earlier versions in the trash are found.
-    let names_earlier_versions = are_named && args.for_good;
-    if !args.dry_run && !names_earlier_versions && ids.len() > 1 {
-        one_by_one = delete_many(context, &ids, &mut options, &mut tally).await?;
+    let mut one_by_one = ids;
+    if !is_preview && !names_earlier_versions && ids.len() > 1 {
+        one_by_one = delete_many(context, ids, &mut options, &mut tally).await?;
     }
     for id in one_by_one {
-        outcome = if args.dry_run {
-            preview(context, id, args.for_good).await
+        outcome = if is_preview {
+            preview(context, id, for_good).await
         } else {
             delete(context, id, &mut options, names_earlier_versions).await
         };
@@ -76,7 +93,7 @@ pub(crate) async fn run(context: &Context, args: RmArgs) -> anyhow::Result<()> {
     if outcome.is_err() || ids.len() == 1 {
         return outcome;
     }
-    tally.finish(ids.len(), if args.dry_run { "checked" } else { "deleted" })
+    tally.finish(ids.len(), if is_preview { "checked" } else { "deleted" })
 }
 
 /// Returns the files that are left, if a request has failed as a whole. Trying those one by one names the cause.

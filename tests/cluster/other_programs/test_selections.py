@@ -127,3 +127,28 @@ def test_without_a_terminal_only_what_is_final_needs_yes(site: Site) -> None:
 def test_a_period_in_m_is_refused(site: Site) -> None:
     for command in ["spaces set scans --expires-in 6m", "cluster token --expires-in 6m", "find --unused-since 6m"]:
         assert "write 6min for minutes, or 6mo for months" in refusal(site, *command.split()), command
+
+
+def test_versions_of_one_path_return_as_they_were(site: Site, tmp_path: Path) -> None:
+    def put(text: str) -> None:
+        (tmp_path / "a.txt").write_text(text)
+        site.run("put", tmp_path / "a.txt", "--space", "v", "--path", "q/a.txt")
+
+    def read() -> str:
+        return site.run("get", "--space", "v", "q/a.txt", "-o", "-")
+
+    folder = ["--space", "v", "--prefix", "q"]
+    put("draft")
+    put("final")
+    overwrite = site.json("materials", "deletions")[0]["id"]
+    site.run("rm", *folder)
+    assert "earlier versions that stay in the trash: 1" in site.says("materials", "undo", *folder)[1]
+    assert (keys(site, "v"), read()) == (["q/a.txt"], "final")
+
+    site.run("materials", "undo", overwrite, "--replace")
+    assert (keys(site, "v"), read()) == (["q/a.txt"], "draft")
+    assert "--yes" in refusal(site, "materials", "purge", *folder)
+    assert "deleted m-" in site.run("materials", "purge", *folder, "--yes")
+    assert "no file matches" in site.says("materials", "undo", *folder)[1]
+    assert read() == "draft"
+    assert "has dates" in refusal(site, "rm", "--space", "v", "--filter", "created > 30d")

@@ -73,6 +73,9 @@ pub enum Stored {
     Folder(TransferReport),
 }
 
+/// From this size on, a file is compared with the one under its key before it is sent.
+const COMPARED_SIZE_MIN: u64 = 1 << 20;
+
 /// Uploads a file, the slide that it belongs to, or a folder.
 pub async fn store(context: &Context, options: &PutOptions, path: &Path) -> anyhow::Result<Stored> {
     let context = &context.clone().with_separate_files(context.separates_files || options.media_type.is_some());
@@ -177,6 +180,13 @@ pub(crate) async fn send_file(
         if past.continues.is_none() && !is_one_file {
             past.continues = earlier.smaller(key, source.size()).map(|stored| stored.id.clone());
         }
+    }
+    // A large repeat would take room for nothing, and the trash might have to give it.
+    if source.size() >= COMPARED_SIZE_MIN
+        && let Some((space, key)) = options.space.as_ref().zip(key.as_ref())
+        && let Ok(Some(stored)) = context.client.file_under(space, key).await
+    {
+        once |= stored.size == source.size() && options.store.metadata.is_empty() && !asks_for_expiry;
     }
     let derived = past.path.clone();
     let progress = TotalProgress::new(context, &name).start_file(source.size());

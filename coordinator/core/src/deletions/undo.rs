@@ -198,7 +198,7 @@ fn bring_back_alone(
         && after.spec.terms.key.as_ref() != Some(key)
     {
         let new = after.spec.terms.key.as_deref().unwrap_or(id.as_str());
-        remark = Some(format!("a newer file has the key {key}, so the earlier one is back as {new}"));
+        remark = Some(format!("another file has the path {key}, so {id} is back as {new}"));
     }
     show_work_again(txn, id)?;
     store_material_alone(txn, at, id, Some(before), after)?;

@@ -28,7 +28,7 @@ use microtome_proto::{
     page::{Page, PageQuery},
     wording::period,
 };
-use std::collections::BTreeMap;
+use std::{cmp::Reverse, collections::BTreeMap};
 
 /// Number of places and of files that a deletion names.
 const NAMED_MAX: usize = 3;
@@ -265,7 +265,7 @@ fn nothing_of(view: &dyn StateReader, at: Timestamp, id: &DeletionId) -> Result<
 /// Some files that a caller wants back.
 #[derive(Debug, Default)]
 pub struct Chosen {
-    /// The oldest first, so that inputs come before their results.
+    /// Inputs come before their results. Of several versions, the one that had the key last comes first, and gets it.
     pub removed: Vec<MaterialId>,
     /// Those that [have no deletion yet](crate::old_data::hidden), in the same order.
     pub hidden: Vec<MaterialId>,
@@ -279,7 +279,9 @@ pub fn choose(view: &dyn StateReader, caller: &Subject, ids: Vec<MaterialId>) ->
     for id in ids {
         match view.get_record::<Materials>(&id)? {
             Some(file) if !file.is_deleted_for_good() && may_undo(view, caller, &id, &file)? => {
-                allowed.insert((file.created_at, file.sequence), (id, file.state));
+                let is_result = file.origin.is_some() && !file.is_published();
+                let left_key_at = if is_result { None } else { file.left_key_at };
+                allowed.insert((is_result, Reverse(left_key_at), file.created_at, file.sequence), (id, file.state));
             }
             _ => chosen.refused.push(format!("{id}: the trash has no such file that you may restore")),
         }

@@ -82,6 +82,12 @@ impl Filter {
                 ));
             }
             let comparison = Comparison::new(test, column.field)?;
+            let has_dates = matches!(column.field, Some(Field::Created | Field::Modified))
+                || known.described.get(&column.form).is_some_and(|it| it.value_type == ValueType::Date);
+            // As text, `created > 30d` would select everything. Only stored schedules allow unknown columns, and stay.
+            if has_dates && !allows_unknown && matches!(comparison, Comparison::Texts(_)) {
+                return Err(format!("'{name}' has dates: write the ends of its range like 2026-01-31"));
+            }
             if matches!(comparison, Comparison::Texts(_)) {
                 bound
                     .notes

@@ -207,3 +207,14 @@ fn an_undo_says_what_gave_way() {
     lab.world.accept(Command::Deletion(DeletionCommand::GiveWay { materials: files.to_vec() }));
     assert!(format!("{:?}", portion(&lab).unwrap_err()).contains("For lack of room, it has given up files"));
 }
+
+#[test]
+fn of_several_chosen_versions_the_last_gets_the_path() {
+    let mut lab = Lab::new();
+    let versions = [(); 3].map(|()| lab.upload(in_space("study", "1")));
+    lab.wait(0);
+    lab.world.accept(delete(&versions[2]));
+    let chosen = views::choose(&lab.world.view, &Subject::administrator(), versions.to_vec()).unwrap();
+    lab.world.accept(Command::Deletion(DeletionCommand::Undo { case: None, materials: chosen.removed }));
+    assert_eq!(lab.under_key("1").as_ref(), versions.last());
+}
