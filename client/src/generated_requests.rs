@@ -161,7 +161,7 @@ pub(crate) fn list_deletions() -> Call { Call::new(Method::GET, "/v1/deletions")
 /// Deletes many materials.
 pub(crate) fn delete_materials(body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::POST, "/v1/deletions").json(body) }
 
-/// Brings back many materials.
+/// Takes many materials out of the trash.
 pub(crate) fn restore_materials(body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::POST, "/v1/deletions/undo").json(body) }
 
 /// Lists the files of a deletion.
@@ -563,7 +563,7 @@ pub(crate) fn set_member(id: impl Display, user: impl Display, body: &impl Seria
 /// Revokes a token.
 pub(crate) fn revoke_token(body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::POST, "/v1/tokens/revoke").json(body) }
 
-/// Describes the trash.
+/// Says how far back the trash reaches.
 pub(crate) fn get_trash() -> Call { Call::new(Method::GET, "/v1/trash") }
 
 /// Moves an upload away from a node that stays away.
