@@ -284,7 +284,10 @@ async fn unused_accounts_are_listed_and_removed_with_their_files() {
     let member = format!("PUT /v1/teams/{}/members/bob", team["id"].as_str().unwrap());
     call_api(&cluster, &ada, &member, json!({ "role": "administrator" })).await;
     run(&["users", "rm", "ada", "--with-materials"]).unwrap();
-    cluster.wait_until_gone(&own).await;
+    eventually("her file is in the trash", || async {
+        saw(run(&["find", "--trashed"])).unwrap().contains(own.as_str()).then_some(())
+    })
+    .await;
     eventually("the account is gone", || async {
         (!saw(run(&["users", "ls"])).unwrap().contains("ada")).then_some(())
     })
