@@ -79,8 +79,9 @@ impl Client {
     ///
     /// # Errors
     /// Fails if the request is refused as a whole.
-    pub async fn restore_materials(&self, ids: &[MaterialId]) -> Result<DeletionStep, ClientError> {
-        self.send_json(&generated_requests::restore_materials(&RestoreMaterials { materials: ids.to_vec() })?).await
+    pub async fn restore_materials(&self, ids: &[MaterialId], replace: bool) -> Result<DeletionStep, ClientError> {
+        self.send_json(&generated_requests::restore_materials(&RestoreMaterials { materials: ids.to_vec(), replace })?)
+            .await
     }
 
     /// `GET /v1/trash`.

@@ -24,6 +24,9 @@ use microtome_proto::{
     page::PageQuery,
 };
 
+/// Where files skip the trash, an overwritten one stays this long for its last readers.
+const LAST_READERS_MS: u64 = 60_000;
+
 #[derive(Debug, Subcommand)]
 pub(crate) enum DeletionsCommand {
     /// List the deletions that you may undo, the newest first
@@ -202,7 +205,23 @@ pub(crate) async fn note_overwritten(context: &Context, start: Timestamp) {
                 deletion.names.join(", "),
                 deletion.id
             ));
+            note_earlier_overwrites(context, &deletion, start).await;
         }
+    }
+}
+
+/// Uploads without a minute's pause are one deletion, so undoing it may take back more than this command has done.
+async fn note_earlier_overwrites(context: &Context, deletion: &Deletion, start: Timestamp) {
+    let Ok(trash) = context.client.trash().await else { return };
+    let Ok(page) = context.client.deletion_materials(&deletion.id, &PageQuery::default()).await else { return };
+    let earliest_own = start.plus_millis(trash.keep_s.saturating_mul(1_000));
+    if deletion.until > Timestamp::now().plus_millis(LAST_READERS_MS)
+        && page.items.iter().any(|file| file.trashed_until < Some(earliest_own))
+    {
+        note(&format!(
+            "{} also has what earlier uploads overwrote: to undo only this one, give --space and --prefix instead",
+            deletion.id
+        ));
     }
 }
 

@@ -2,26 +2,16 @@
 
 use super::{
     Context,
-    arguments::selection::{ChangeArgs, ChosenFiles, why_final},
+    arguments::selection::{ChangeArgs, ChosenFiles},
     deletions::{add_step, describe_done, find, in_steps, note_reach, report},
-    materials::remove,
 };
 use crate::{
     progress::Progress,
     terminal::{note, pluralise},
 };
-use anyhow::Context as _;
 use clap::Args;
-use microtome_client::{
-    fetch_all_pages,
-    transfer::failure::{Refused, WrongUsage},
-};
-use microtome_proto::{
-    DeletionId, MaterialId,
-    deletion::{Deletion, DeletionStep},
-    limits::PAGE_ITEMS_MAX,
-};
-use std::collections::BTreeSet;
+use microtome_client::{fetch_all_pages, transfer::failure::Refused};
+use microtome_proto::{DeletionId, MaterialId, deletion::DeletionStep, limits::PAGE_ITEMS_MAX};
 
 #[derive(Debug, Args)]
 pub(crate) struct UndoArgs {
@@ -31,8 +21,8 @@ pub(crate) struct UndoArgs {
     ids: Vec<Removed>,
     #[command(flatten)]
     change: ChangeArgs,
-    /// Give the files their paths back. Those that have these paths now go to the trash
-    #[arg(long, conflicts_with_all = ["filter", "space"])]
+    /// Give the files their paths, also if they are back already. Those that have these paths go to the trash
+    #[arg(long)]
     replace: bool,
 }
 
@@ -65,12 +55,17 @@ async fn undo(context: &Context, args: UndoArgs) -> anyhow::Result<()> {
             Removed::File(id) => files.push(id),
         }
     }
+    let lost: u64 = deletions.iter().map(|deletion| deletion.gave_way).sum();
     let ChangeArgs { selection, everywhere } = args.change;
     if selection.is_given() {
-        files = ChosenFiles::selected(selection, everywhere).to_restore(context).await?;
+        files = ChosenFiles::selected(selection, everywhere).to_restore(context, args.replace).await?;
     }
     if args.replace {
-        free_paths(context, &deletions, &files).await?;
+        // The oldest come first, so each path gets the file that it had before the deletion.
+        for deletion in deletions.extract_if(.., |deletion| deletion.case.is_none()).collect::<Vec<_>>() {
+            let removed = fetch_all_pages(async |query| context.client.deletion_materials(&deletion.id, &query).await);
+            files.extend(removed.await?.into_iter().map(|file| file.id));
+        }
     }
     // A case must be back before the files that were deleted from it earlier.
     deletions.sort_by_key(|deletion| std::cmp::Reverse(deletion.at));
@@ -82,12 +77,11 @@ async fn undo(context: &Context, args: UndoArgs) -> anyhow::Result<()> {
         add_step(&mut total, step);
     }
     if deletions.is_empty() || !files.is_empty() {
-        let step = restore_files(context, &files).await?;
+        let step = restore_files(context, &files, args.replace).await?;
         restored.push(pluralise(step.done, "file", "files"));
         add_step(&mut total, step);
     }
     report(context, &total, &format!("restored {}", restored.join(", ")))?;
-    let lost: u64 = deletions.iter().map(|deletion| deletion.gave_way).sum();
     if lost > 0 {
         let audit = "'microtome cluster audit --action delete_material' names them";
         return Err(Refused(format!("files that gave way for lack of room, and are gone: {lost}. {audit}")).into());
@@ -95,38 +89,11 @@ async fn undo(context: &Context, args: UndoArgs) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Moves the files to the trash that have taken the paths of these deletions' files.
-async fn free_paths(context: &Context, deletions: &[Deletion], files: &[MaterialId]) -> anyhow::Result<()> {
-    if !files.is_empty() {
-        return Err(
-            WrongUsage("--replace takes only deletions: delete the file that has the path first".to_owned()).into()
-        );
-    }
-    let mut paths = BTreeSet::new();
-    for deletion in deletions {
-        let removed = fetch_all_pages(async |query| context.client.deletion_materials(&deletion.id, &query).await);
-        paths.extend(removed.await?.into_iter().filter_map(|file| file.terms.space.zip(file.terms.key)));
-    }
-    if let Some(reason) = why_final(context, paths.iter().map(|(space, _)| space.as_str())).await? {
-        return Err(
-            Refused(format!("the newer files would be gone for good, because {reason}: leave out --replace")).into()
-        );
-    }
-    let mut newer = Vec::new();
-    for (space, key) in &paths {
-        newer.extend(context.client.file_under(space, key).await?.map(|file| file.material));
-    }
-    if newer.is_empty() {
-        return Ok(());
-    }
-    remove::delete_all(context, &newer, false).await.context("nothing was restored")
-}
-
-async fn restore_files(context: &Context, files: &[MaterialId]) -> anyhow::Result<DeletionStep> {
+async fn restore_files(context: &Context, files: &[MaterialId], replace: bool) -> anyhow::Result<DeletionStep> {
     let progress = Progress::of_fraction("restoring");
     let mut total = DeletionStep::default();
     for some in files.chunks(PAGE_ITEMS_MAX as usize) {
-        add_step(&mut total, context.client.restore_materials(some).await?);
+        add_step(&mut total, context.client.restore_materials(some, replace).await?);
         progress.set_fraction(total.done as f64 / files.len() as f64, &format!("{} files", total.done));
     }
     drop(progress);

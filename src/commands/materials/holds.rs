@@ -156,7 +156,7 @@ pub(super) async fn with_other_reasons(
     if added.is_none() && ended.is_none() {
         return Ok(patch.clone());
     }
-    let material = context.client.material(id).await?;
+    let material = live_material(context, id).await?;
     let mut reasons = reasons_of(&material);
     reasons.retain(|reason| Some(*reason) != ended);
     reasons.extend(added.filter(|added| !has_reason(&material, added)));
@@ -219,7 +219,7 @@ async fn hold_when_copied(context: &Context, id: &MaterialId, patch: &PatchHold)
 
 async fn without_shortening(context: &Context, id: &MaterialId, patch: &PatchHold) -> anyhow::Result<PatchHold> {
     let Some(wanted @ Some(_)) = patch.keep_until else { return Ok(patch.clone()) };
-    let material = context.client.material(id).await?;
+    let material = live_material(context, id).await?;
     let present = own_hold(&material).keep_until;
     if present > wanted {
         note(&format!(
@@ -228,4 +228,14 @@ async fn without_shortening(context: &Context, id: &MaterialId, patch: &PatchHol
         ));
     }
     Ok(PatchHold { keep_until: Some(present.max(wanted)), ..patch.clone() })
+}
+
+async fn live_material(context: &Context, id: &MaterialId) -> anyhow::Result<Material> {
+    match context.client.material(id).await {
+        Err(error) if error.code() == Some(Code::NotFound) => {
+            let advice = "If it is in the trash, undo that first, or hold its case or space";
+            Err(NotFound(format!("there is no material {id}. {advice}")).into())
+        }
+        found => Ok(found?),
+    }
 }

@@ -108,7 +108,8 @@ impl World {
             {
                 allowed.insert(Marker(Attribute, file));
             }
-            if self.reads_annotations(credential, file) != Refuse {
+            let is_in_backup = sees_in_trash && person == Some(ADMINISTRATOR);
+            if is_in_backup || self.reads_annotations(credential, file) != Refuse {
                 allowed.insert(Marker(Annotation, file));
             }
         }

@@ -144,6 +144,8 @@ impl Probe<'_> {
                 ("user", ACCOUNTS.map(|user| plain(&driver.users[user], sees(user))).collect())
             }
             "cluster" => ("file", driver.files.iter().map(|file| plain(file, Either.and(is_administrator))).collect()),
+            // The markers in an answer tell whether it has a file that the caller may not bring back.
+            "deletions" => ("deletion", (1..=4).map(|number| plain(&format!("deletion-{number}"), Either)).collect()),
             "nodes" => ("node", vec![plain(&driver.node, Either)]),
             "pipelines" => ("pipeline", vec![plain("copy", Either)]),
             _ => panic!("{route} takes a new kind of id: say here who may read it"),
