@@ -36,6 +36,10 @@ pub struct RestoreMaterials {
     /// Files in the trash, in any order.
     #[schemars(length(max = PAGE_ITEMS_MAX))]
     pub materials: Vec<MaterialId>,
+    /// Gives them their keys, also if they are back already. Files that have these keys are overwritten. Of several
+    /// with one key, the first gets it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub replace: bool,
 }
 
 /// `GET /v1/trash`.

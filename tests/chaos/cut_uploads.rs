@@ -66,6 +66,6 @@ async fn terminating_a_complete_upload_leaves_its_only_replica_in_the_trash() {
     let cluster = Cluster::start(1, 1).await;
     let id = cluster.put("a", b"slide", 1).await.id;
     cluster.client.terminate_upload(&format!("{}/v1/uploads/{id}", cluster.nodes[0].url)).await.unwrap();
-    assert_eq!(cluster.client.restore_materials(std::slice::from_ref(&id)).await.unwrap().done, 1);
+    assert_eq!(cluster.client.restore_materials(std::slice::from_ref(&id), false).await.unwrap().done, 1);
     assert_eq!(cluster.get(&format!("{}/v1/materials/{id}/file", cluster.nodes[0].url)).await, b"slide");
 }

@@ -78,7 +78,7 @@ async fn a_reboot_and_the_uploads_meanwhile_cost_no_deleted_file() {
     cluster.nodes[2].start();
     cluster.wait_for_nodes(3).await;
 
-    assert_eq!(cluster.client.restore_materials(deleted).await.unwrap().done, 4);
+    assert_eq!(cluster.client.restore_materials(deleted, false).await.unwrap().done, 4);
     for id in &files {
         cluster.wait_until_replicated(id).await;
     }

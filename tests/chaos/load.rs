@@ -184,7 +184,8 @@ async fn delete(client: Client, history: Arc<History>, seed: u64) {
             }
         };
         mark(|file| file.deleting = true);
-        let options = DeleteOptions { for_good: Some(rng.random()), ..DeleteOptions::default() };
+        let mut options = DeleteOptions::default();
+        options.for_good = Some(rng.random());
         if client.delete_material_with(&id, &options).await.is_ok() {
             mark(|file| file.deleted = true);
         }

@@ -113,7 +113,7 @@ async fn short_lived_files_flow_through_and_spare_what_a_person_has_deleted() {
     let placement = cluster.client.placement().await.unwrap();
     assert!(placement.removed_back_to.is_some(), "the trash was never full");
     assert_eq!(placement.trash.unwrap().reaches_back_to, None);
-    assert_eq!(cluster.client.restore_materials(std::slice::from_ref(&removed)).await.unwrap().done, 1);
+    assert_eq!(cluster.client.restore_materials(std::slice::from_ref(&removed), false).await.unwrap().done, 1);
     let url = format!("{}/v1/materials/{removed}/file", cluster.nodes[1].url);
     assert!(cluster.get(&url).await == bytes);
     eventually("status finds no problem", || async { cluster.command(&["status"]).status.success().then_some(()) })

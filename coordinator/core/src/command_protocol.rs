@@ -17,7 +17,11 @@ impl Command {
             Self::Together { commands } => commands.iter().map(Self::protocol).fold(OLDEST_SUPPORTED, u32::max),
             Self::Pipeline(PipelineCommand::Schedule { definition, .. }) if definition.batch.whole_names => ONE_TRASH,
             Self::Retention(RetentionCommand::FollowPlace { .. } | RetentionCommand::IndexPeriods { .. }) => ONE_TRASH,
-            Self::Deletion(DeletionCommand::DropStandIns { .. } | DeletionCommand::EndCutUpload { .. }) => ONE_TRASH,
+            Self::Deletion(
+                DeletionCommand::TakeKeysBack { .. }
+                | DeletionCommand::DropStandIns { .. }
+                | DeletionCommand::EndCutUpload { .. },
+            ) => ONE_TRASH,
             Self::CreateMaterial(upload) if upload.is_single_request => ONE_TRASH,
             Self::FoundCluster { .. }
             | Self::RaiseProtocol { .. }

@@ -11,6 +11,7 @@ use clap::Args;
 use microtome_client::{fetch_all_pages, transfer::failure::WrongUsage};
 use microtome_proto::{
     CaseId, Code, MaterialId,
+    deletion::DeletionKind,
     limits::PAGE_ITEMS_MAX,
     material::Material,
     page::{Page, PageQuery},
@@ -214,10 +215,17 @@ impl ChosenFiles {
         Ok(files)
     }
 
-    /// Returns the selected files in the trash. Of several with one path, it takes the one that was there last.
-    pub(crate) async fn to_restore(self, context: &Context) -> anyhow::Result<Vec<MaterialId>> {
+    /// Returns the selected files in the trash. Of several with one path, it takes the one that was there last. It takes
+    /// an overwritten one only if that is to `replace` the newer file.
+    pub(crate) async fn to_restore(self, context: &Context, replace: bool) -> anyhow::Result<Vec<MaterialId>> {
         let mut files = in_trash(context, &self.change.to_request()?, |file| file).await?;
         let found = files.len();
+        if !replace {
+            let deletions = fetch_all_pages(async |query| context.client.deletions(&query).await).await?;
+            let overwrites = deletions.into_iter().filter(|deletion| deletion.kind == DeletionKind::Overwritten);
+            let overwrites: BTreeSet<_> = overwrites.map(|deletion| deletion.id).collect();
+            files.retain(|file| file.deletion.as_ref().is_none_or(|deletion| !overwrites.contains(deletion)));
+        }
         files.sort_by_key(|file| std::cmp::Reverse((file.trashed_until, file.created_at)));
         let mut paths = BTreeSet::new();
         files.retain(|file| {
@@ -226,7 +234,7 @@ impl ChosenFiles {
         if files.len() < found {
             let earlier = found - files.len();
             note(&format!(
-                "earlier versions that stay in the trash: {earlier}. 'microtome find --trashed' has their ids"
+                "earlier versions that stay in the trash: {earlier}. Give their ids, which 'microtome find --trashed' lists, or add --replace"
             ));
         }
         confirmed(context, "restore", files.into_iter().map(Chosen::of).collect()).await

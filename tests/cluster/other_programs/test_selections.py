@@ -129,7 +129,7 @@ def test_a_period_in_m_is_refused(site: Site) -> None:
         assert "write 6min for minutes, or 6mo for months" in refusal(site, *command.split()), command
 
 
-def test_versions_of_one_path_return_as_they_were(site: Site, tmp_path: Path) -> None:
+def test_versions_of_one_path_return_as_they_were(site: Site, client: Any, tmp_path: Path) -> None:
     def put(text: str) -> None:
         (tmp_path / "a.txt").write_text(text)
         site.run("put", tmp_path / "a.txt", "--space", "v", "--path", "q/a.txt")
@@ -151,4 +151,7 @@ def test_versions_of_one_path_return_as_they_were(site: Site, tmp_path: Path) ->
     assert "deleted m-" in site.run("materials", "purge", *folder, "--yes")
     assert "no file matches" in site.says("materials", "undo", *folder)[1]
     assert read() == "draft"
-    assert "has dates" in refusal(site, "rm", "--space", "v", "--filter", "created > 30d")
+    for slip in ["created > 30d", "not created > 2026", "created != today", "created < 2027-02-30"]:
+        assert "has dates" in refusal(site, "rm", "--space", "v", "--filter", slip)
+    with pytest.raises(Exception, match="prefix is empty"):
+        client.select(space="v", prefix="").set_attributes({"a": "1"})

@@ -50,6 +50,8 @@ class Selection:
         return self._transport.get(with_query("/v1/selection", {**self._query, "limit": limit, "cursor": cursor}))
 
     def _to_change(self, everywhere: bool) -> Json:
+        if self._fields.get("prefix") == "":
+            raise MicrotomeError("The prefix is empty, so nothing was changed. Leave it out for the whole space.")
         return {**self._query, "to_change": "true", "everywhere": "true" if everywhere else None}
 
     def set_attributes(self, values: Mapping[str, object], *, everywhere: bool = False) -> int:

@@ -24,6 +24,7 @@ pub(super) fn of_deletion(command: &DeletionCommand, outcome: &Outcome) -> Cover
             Entry(AuditEvent::new("delete_material", material).with("with its case"))
         }
         DeletionCommand::Undo { .. }
+        | DeletionCommand::TakeKeysBack { .. }
         | DeletionCommand::Purge { .. }
         | DeletionCommand::Erase { .. }
         | DeletionCommand::GiveWay { .. } => OwnEntries,

@@ -6,6 +6,7 @@ use super::{
     giving_way::give_way,
     records::{KeptCases, KeptInPlace},
     removing::{Deleter, is_in_deleted_case, remove},
+    swapping::take_keys_back,
     undo,
 };
 use crate::{
@@ -68,6 +69,9 @@ pub(crate) fn apply(
         }
         DeletionCommand::Undo { case, materials } => {
             return Ok(Outcome::Step(undo::undo(txn, at, &actor, case.as_ref(), materials)?));
+        }
+        DeletionCommand::TakeKeysBack { materials } => {
+            return Ok(Outcome::Step(take_keys_back(txn, at, &actor, materials)?));
         }
         DeletionCommand::Purge { case, materials } => {
             let mut materials = materials.clone();

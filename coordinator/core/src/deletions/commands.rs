@@ -27,6 +27,10 @@ pub enum DeletionCommand {
         case: Option<CaseId>,
         materials: Vec<MaterialId>,
     },
+    /// Gives live files the keys back that others have taken.
+    TakeKeysBack {
+        materials: Vec<MaterialId>,
+    },
     /// Deletes a kept case for good, and those of the files that are still kept and not held.
     Purge {
         case: Option<CaseId>,

@@ -14,5 +14,6 @@ pub mod records;
 pub mod removing;
 pub mod room;
 pub(crate) mod stand_ins;
+mod swapping;
 pub(crate) mod undo;
 pub mod views;

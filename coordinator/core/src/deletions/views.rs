@@ -269,6 +269,10 @@ pub struct Chosen {
     pub removed: Vec<MaterialId>,
     /// Those that [have no deletion yet](crate::old_data::hidden), in the same order.
     pub hidden: Vec<MaterialId>,
+    /// In the order of the request, those whose keys the caller may take from other files.
+    pub overwriting: Vec<MaterialId>,
+    /// Those that were overwritten, and that a hold keeps out of the trash.
+    pub keyless: Vec<MaterialId>,
     /// For each of the others, the reason. A file that is back already needs none.
     pub refused: Vec<String>,
 }
@@ -279,6 +283,14 @@ pub fn choose(view: &dyn StateReader, caller: &Subject, ids: Vec<MaterialId>) ->
     for id in ids {
         match view.get_record::<Materials>(&id)? {
             Some(file) if !file.is_deleted_for_good() && may_undo(view, caller, &id, &file)? => {
+                if let Some(space) = &file.spec.terms.space
+                    && caller.may(view, Action::Overwrite, Resource::Space(space))?
+                {
+                    chosen.overwriting.push(id.clone());
+                }
+                if file.has_lost_its_key() {
+                    chosen.keyless.push(id.clone());
+                }
                 let is_result = file.origin.is_some() && !file.is_published();
                 let left_key_at = if is_result { None } else { file.left_key_at };
                 allowed.insert((is_result, Reverse(left_key_at), file.created_at, file.sequence), (id, file.state));

@@ -4,7 +4,7 @@ use super::{
     columns::{ATTRIBUTE_PREFIX, Column, FIELD_PREFIX, Field, KnownColumns},
     comparison::{Comparison, Test},
     rows::SelectedFile,
-    slips::impossible_value,
+    slips::{impossible_value, require_dates},
     words::Words,
 };
 use microtome_proto::{attributes::ATTACHED_MARK, columns::ValueType, search::MaterialKind};
@@ -82,11 +82,14 @@ impl Filter {
                 ));
             }
             let comparison = Comparison::new(test, column.field)?;
-            let has_dates = matches!(column.field, Some(Field::Created | Field::Modified))
-                || known.described.get(&column.form).is_some_and(|it| it.value_type == ValueType::Date);
-            // As text, `created > 30d` would select everything. Only stored schedules allow unknown columns, and stay.
-            if has_dates && !allows_unknown && matches!(comparison, Comparison::Texts(_)) {
-                return Err(format!("'{name}' has dates: write the ends of its range like 2026-01-31"));
+            // Only stored schedules allow unknown columns, and they keep their meaning.
+            if !allows_unknown {
+                let is_own_date = matches!(column.field, Some(Field::Created | Field::Modified));
+                let is_date = known.described.get(&column.form).is_some_and(|it| it.value_type == ValueType::Date);
+                // A sheet's column may also have marks for missing values, which `=` finds.
+                if is_own_date || (is_date && matches!(test, Test::Range(..))) {
+                    require_dates(name, test)?;
+                }
             }
             if matches!(comparison, Comparison::Texts(_)) {
                 bound

@@ -11,6 +11,7 @@ use microtome_proto::{
     columns::{ColumnDescription, ValueType},
 };
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Bound;
 
 impl Filter {
     /// Says so if a value seems to mean another column, as in `er != pr`. In `stain = ER` it does not, if a file has that stain.
@@ -76,4 +77,26 @@ pub(super) fn impossible_value(name: &str, test: &Test, column: &ColumnDescripti
     let Test::OneOf(values) = test else { return None };
     let value = values.iter().find(|it| !column.is_missing(&it.text) && !column.value_type.fits(&it.text))?;
     Some(format!("'{:.40}' is no {}, although the values of '{name}' are", value.text, column.value_type.noun()))
+}
+
+/// Refuses a comparison of dates with something else. `created > 30d` and `created != today` would select every file.
+pub(super) fn require_dates(name: &str, test: &Test) -> Result<(), String> {
+    let mut values = Vec::new();
+    match test {
+        Test::OneOf(literals) => values.extend(literals.iter().map(|literal| literal.text.as_str())),
+        Test::Range(from, to) => {
+            for end in [from, to] {
+                if let Bound::Included(text) | Bound::Excluded(text) = end {
+                    values.push(text.as_str());
+                }
+            }
+        }
+        Test::Contains(_) | Test::Starts(_) | Test::Ends(_) | Test::Exactly(_) => {}
+    }
+    let is_date =
+        |text: &str| text.get(.."2026-01-31".len()).is_some_and(|day| day.parse::<jiff::civil::Date>().is_ok());
+    match values.into_iter().find(|text| !text.is_empty() && !is_date(text)) {
+        Some(wrong) => Err(format!("'{name}' has dates, and '{wrong:.40}' is none: write it like 2026-01-31")),
+        None => Ok(()),
+    }
 }

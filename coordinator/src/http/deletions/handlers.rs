@@ -120,13 +120,14 @@ pub(super) async fn restore(
     State(app): Shared,
     Extension(subject): Extension<Subject>,
     RequestActor(by): RequestActor,
-    Json(RestoreMaterials { materials }): Json<RestoreMaterials>,
+    Json(RestoreMaterials { materials, replace }): Json<RestoreMaterials>,
 ) -> Result<axum::Json<DeletionStep>, Problem> {
     if materials.len() > PAGE_ITEMS_MAX as usize {
         return Err(bad_request(format!("{} files: at most {PAGE_ITEMS_MAX} at once", materials.len())));
     }
     app.group.linearize().await?;
-    let Chosen { removed, hidden, mut refused } = app.read_state(|view| views::choose(view, &subject, materials))?;
+    let Chosen { removed, hidden, overwriting, keyless, mut refused } =
+        app.read_state(|view| views::choose(view, &subject, materials))?;
     let wanted = removed.len();
     let mut step =
         app.step_through_deletion(by.clone(), DeletionCommand::Undo { case: None, materials: removed }).await?;
@@ -138,6 +139,21 @@ pub(super) async fn restore(
             Ok(_) => step.done += 1,
             Err(problem) => refused.push(format!("{material}: {problem}")),
         }
+    }
+    if replace {
+        let mut swaps = app.step_through_deletion(by, DeletionCommand::TakeKeysBack { materials: overwriting }).await?;
+        // What the undo has said about keys is outdated.
+        if swaps.done > 0 {
+            step.remarks = swaps.remarks;
+        }
+        step.done = step.done.max(swaps.done);
+        refused.append(&mut swaps.refused);
+    } else {
+        refused.extend(keyless.iter().map(|id| {
+            format!(
+                "{id} was overwritten, and is held outside the trash: 'materials undo {id} --replace' gives it its path"
+            )
+        }));
     }
     step.refused.append(&mut refused);
     Ok(axum::Json(step))

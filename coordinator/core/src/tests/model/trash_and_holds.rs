@@ -31,6 +31,7 @@ impl Model {
             2 => DeletionCommand::SetPeriod { keep_s: [None, Some(0), Some(1), Some(1)][usize::from(c % 4)] },
             3 | 4 => return set_periods(place, c),
             12 => return Command::TrashMaterial { material },
+            13 if c.is_multiple_of(2) => DeletionCommand::TakeKeysBack { materials: self.materials.clone() },
             13 => return Command::RestoreMaterial { material },
             14 if c.is_multiple_of(2) => return Command::Retention(RetentionCommand::FollowPlace { material }),
             14 => return Command::Retention(RetentionCommand::IndexPeriods { records: 1 + usize::from(c % 8) }),

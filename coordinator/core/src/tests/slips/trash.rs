@@ -218,3 +218,23 @@ fn of_several_chosen_versions_the_last_gets_the_path() {
     lab.world.accept(Command::Deletion(DeletionCommand::Undo { case: None, materials: chosen.removed }));
     assert_eq!(lab.under_key("1").as_ref(), versions.last());
 }
+
+#[test]
+fn a_file_gets_its_path_back_from_beside_it_and_under_a_hold() {
+    let mut lab = Lab::new();
+    let take_back = |id: &MaterialId| Command::Deletion(DeletionCommand::TakeKeysBack { materials: vec![id.clone()] });
+    let [good, bad] = [(); 2].map(|()| lab.upload(in_space("study", "a.svs")));
+    lab.undo(&lab.newest_deletion());
+    lab.world.accept(take_back(&good));
+    assert_eq!(lab.under_key("a.svs").as_ref(), Some(&good));
+    assert!(lab.is_kept(&bad));
+
+    let place = CaseOrSpace::Space("study".to_owned());
+    lab.world.accept(change_hold(&place, json!({ "legal_hold": "Claim" })));
+    let worse = lab.upload(in_space("study", "a.svs"));
+    lab.world.accept(take_back(&good));
+    lab.world.accept(change_hold(&place, json!({ "release": "Claim" })));
+    lab.wait(DAY_MS);
+    assert_eq!(lab.under_key("a.svs"), Some(good));
+    assert!(lab.is_kept(&worse));
+}
