@@ -50,7 +50,7 @@ pub(crate) async fn run(context: &Context, command: DeletionsCommand) -> anyhow:
         DeletionsCommand::Undo(args) => undo::run(context, args).await,
         DeletionsCommand::Purge { deletion: Some(deletion), .. } => purge(context, &deletion).await,
         DeletionsCommand::Purge { deletion: None, change } => {
-            let ids = ChosenFiles::selected(change.selection, change.everywhere).to_purge(context).await?;
+            let ids = ChosenFiles::selected(change.selection, change.everywhere).ids_to_purge(context).await?;
             remove::delete_all(context, &ids, true).await
         }
     }

@@ -58,7 +58,7 @@ async fn undo(context: &Context, args: UndoArgs) -> anyhow::Result<()> {
     let lost: u64 = deletions.iter().map(|deletion| deletion.gave_way).sum();
     let ChangeArgs { selection, everywhere } = args.change;
     if selection.is_given() {
-        files = ChosenFiles::selected(selection, everywhere).to_restore(context, args.replace).await?;
+        files = ChosenFiles::selected(selection, everywhere).ids_to_restore(context, args.replace).await?;
     }
     if args.replace {
         // The oldest come first, so each path gets the file that it had before the deletion.

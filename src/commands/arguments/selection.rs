@@ -217,7 +217,7 @@ impl ChosenFiles {
 
     /// Returns the selected files in the trash. Of several with one path, it takes the one that was there last. It takes
     /// an overwritten one only if that is to `replace` the newer file.
-    pub(crate) async fn to_restore(self, context: &Context, replace: bool) -> anyhow::Result<Vec<MaterialId>> {
+    pub(crate) async fn ids_to_restore(self, context: &Context, replace: bool) -> anyhow::Result<Vec<MaterialId>> {
         let mut files = in_trash(context, &self.change.to_request()?, |file| file).await?;
         let found = files.len();
         if !replace {
@@ -241,7 +241,7 @@ impl ChosenFiles {
     }
 
     /// Returns the selected files in the trash, once their end is confirmed.
-    pub(crate) async fn to_purge(self, context: &Context) -> anyhow::Result<Vec<MaterialId>> {
+    pub(crate) async fn ids_to_purge(self, context: &Context) -> anyhow::Result<Vec<MaterialId>> {
         let files = in_trash(context, &self.change.to_request()?, Chosen::of).await?;
         note_count(&files);
         if !files.is_empty() {

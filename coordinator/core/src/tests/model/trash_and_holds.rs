@@ -54,7 +54,7 @@ impl Model {
 
 fn set_periods(place: CaseOrSpace, c: u8) -> Command {
     let period_s = u64::from(c % 3);
-    let idle_s = u64::from(c % 5 == 0);
+    let idle_s = u64::from(c.is_multiple_of(5));
     match place {
         CaseOrSpace::Case(case) => Command::Account(AccountCommand::UpdateCase(CaseChanges {
             case,
