@@ -196,14 +196,21 @@ impl Agent {
 
     /// Fails also if the coordinators are too old or too new for this node.
     async fn try_to_register(&mut self, registration: Register) -> Result<Registered, ClientError> {
-        let registered = self.admission.register(registration).await?;
-        let mut theirs = registered.protocol;
-        if theirs == protocol::STATED_BY_0_9 {
-            theirs = self.node.store.client.with_deadline(CALL_TIMEOUT).cluster().await?.protocol;
-        }
+        let answer = self.admission.register(registration).await;
+        let client = self.node.store.client.with_deadline(CALL_TIMEOUT);
+        let theirs = match &answer {
+            Ok(registered) if registered.protocol != protocol::STATED_BY_0_9 => registered.protocol,
+            Ok(_) => client.cluster().await?.protocol,
+            // Coordinators that are too old give the advice of their own time.
+            Err(error) if error.code() == Some(Code::VersionGap) => match client.cluster().await {
+                Ok(cluster) => cluster.protocol,
+                Err(_) => return answer,
+            },
+            Err(_) => return answer,
+        };
         match protocol::refusal("the cluster", theirs, PROTOCOL) {
             Some(detail) => Err(ClientError::Problem(Problem::new(Code::VersionGap, detail))),
-            None => Ok(registered),
+            None => answer,
         }
     }
 

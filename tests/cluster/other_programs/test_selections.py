@@ -1,4 +1,4 @@
-"""A selection takes what it seems to take, on the command line and in Python. The rules' cases are tested in the core."""
+"""A selection takes what it seems to take, on the command line and in Python. The core tests the rules' cases."""
 
 import importlib
 from collections.abc import Iterator
