@@ -1,6 +1,6 @@
 //! Asks a coordinator what tokens and links allow, and remembers it briefly, so that a viewer's tiles share one query.
 
-use super::removed_files::Terminated;
+use super::removed_files::RemovedFiles;
 use futures_util::FutureExt as _;
 use microtome_client::Client;
 use microtome_proto::{
@@ -36,7 +36,7 @@ pub(crate) struct GrantCache {
     /// By the signature of the caller's token.
     redirect_tokens: Cache<(String, MaterialId), String>,
     last_outage: Mutex<Option<Instant>>,
-    pub(crate) terminated: Terminated,
+    pub(crate) removed: RemovedFiles,
 }
 
 impl GrantCache {
@@ -48,7 +48,7 @@ impl GrantCache {
             links: cache(),
             redirect_tokens: cache(),
             last_outage: Mutex::default(),
-            terminated: Terminated::default(),
+            removed: RemovedFiles::default(),
         }
     }
 

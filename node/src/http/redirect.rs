@@ -3,7 +3,7 @@
 //! A redirect carries a token for the material, because clients drop their own credentials when they follow it.
 
 use super::detour;
-use crate::{access::removed_files, node::Node};
+use crate::node::Node;
 use axum::{
     extract::{Request, State},
     http::{HeaderValue, StatusCode, Uri, header},
@@ -86,7 +86,7 @@ pub(super) async fn authorise_with_coordinator<F: Future<Output = Response>>(
             if let Err(problem) = node.grants.require_read(&caller, id).await {
                 return problem.into_response();
             }
-            if let Err(problem) = removed_files::refuse(node, id).await {
+            if let Err(problem) = node.grants.removed.refuse(&node.store, id).await {
                 return problem.into_response();
             }
         }

@@ -6,7 +6,6 @@
 
 use super::{detour, file, redirect::redirect_upload};
 use crate::{
-    access::removed_files,
     node::Node,
     spawn_helpers::in_task,
     storage::disk,
@@ -157,7 +156,7 @@ fn options() -> Response {
 }
 
 async fn head(node: &Arc<Node>, id: &MaterialId, uri: &Uri) -> Result<Response, Problem> {
-    removed_files::refuse(node, id).await?;
+    node.grants.removed.refuse(&node.store, id).await?;
     let in_progress = match node.transfers.uploads.get(id) {
         // A repeated order may report the replica before its upload has left the list.
         Some(upload) if upload.is_final() && node.store.blobs.get(id).is_some() => None,
@@ -256,7 +255,7 @@ async fn get(
     match node.store.blobs.get(id).filter(|blob| !blob.manifest().replica.is_partial()) {
         Some(blob) => {
             node.grants.require_read(caller, id).await?;
-            removed_files::refuse(node, id).await?;
+            node.grants.removed.refuse(&node.store, id).await?;
             blob.record_read();
             Ok(file::serve(node, id, &blob, &Method::GET, uri, headers).await)
         }
@@ -365,7 +364,7 @@ async fn delete(node: &Arc<Node>, id: &MaterialId, caller: &Caller, uri: &Uri) -
     if unknown.is_none() && node.store.blobs.get(id).is_some() {
         let is_gone = node.store.client.locate(id).await.is_err_and(|error| error.code() == Some(Code::NotFound));
         if !is_gone {
-            node.grants.terminated.add(id).await;
+            node.grants.removed.note_terminated(id).await;
             return Ok(StatusCode::NO_CONTENT.into_response());
         }
     }

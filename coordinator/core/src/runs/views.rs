@@ -187,7 +187,8 @@ impl ClusterSnapshot<'_> {
             return Ok(());
         }
         let (statuses, mut needs_cache) = (self.statuses()?, NeedsCache::default());
-        let (ctx, room) = (PlanContext::of(self, &statuses)?, Room::load_with_trash(self.view, &statuses)?);
+        let ctx = PlanContext::of(self, &statuses)?;
+        let room = Room::load_with_trash(self.view, &statuses)?;
         let slots = RunSlots::count(&ctx, &mut needs_cache)?;
         for run in waiting {
             let Some(record) = self.view.get_record::<Runs>(&run.id)? else { continue };

@@ -142,10 +142,7 @@ pub(super) async fn restore(
     }
     if replace {
         let mut swaps = app.step_through_deletion(by, DeletionCommand::TakeKeysBack { materials: overwriting }).await?;
-        // What the undo has said about keys is outdated.
-        if swaps.done > 0 {
-            step.remarks = swaps.remarks;
-        }
+        step.remarks.append(&mut swaps.remarks);
         step.done = step.done.max(swaps.done);
         refused.append(&mut swaps.refused);
     } else {
