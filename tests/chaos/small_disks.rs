@@ -9,6 +9,8 @@ use std::fs;
 pub const MIB: u64 = 1 << 20;
 /// What the nodes of a test keep free.
 pub const RESERVE: u64 = 16 * MIB;
+/// A coordinator has a disk of its own, so that `status` does not depend on how full that of the machine is.
+const COORDINATOR_DISK: u64 = 2_048 * MIB;
 
 /// The servers end before their disks do.
 pub struct SmallDisks {
@@ -23,10 +25,10 @@ impl SmallDisks {
         let folder = tempfile::tempdir().unwrap();
         let mut specs = loopback(coordinators + nodes);
         let mut disks = Vec::new();
-        for (nth, spec) in specs[coordinators..].iter_mut().enumerate() {
+        for (nth, spec) in specs.iter_mut().enumerate() {
             let path = folder.path().join(nth.to_string());
             fs::create_dir(&path).unwrap();
-            disks.push(SmallDisk::mount(&path, RESERVE + room)?);
+            disks.push(SmallDisk::mount(&path, if nth < coordinators { COORDINATOR_DISK } else { RESERVE + room })?);
             spec.data_dir = Some(path);
         }
         let cluster = Cluster::start_at(&specs[..coordinators], &specs[coordinators..], None).await;

@@ -124,13 +124,39 @@ impl Site {
             saw(self.get("/v1/nodes/candidates").await)["items"].as_array()?.first().map(drop)
         })
         .await;
-        for (path, before) in self.made[site].as_object().unwrap() {
+        let answers = self.made[site].as_object().unwrap();
+        // The upgrade moves the files of the 24-hour trash over, into a deletion that is nobody's.
+        let mut moved_over = Vec::new();
+        if site == "served" && answers.values().any(|before| before["trashed_until"].is_string()) {
+            let files = eventually("the trash has moved over", || async {
+                let deletions = saw(self.get("/v1/deletions").await);
+                let own = deletions["items"].as_array()?.iter().find(|deletion| deletion["by"] == "")?;
+                Some(self.get(&format!("/v1/deletions/{}/materials", own["id"].as_str()?)).await)
+            });
+            moved_over.clone_from(files.await["items"].as_array().unwrap());
+        }
+        for (path, before) in answers {
             let mut before = before.clone();
+            let mut now = self.get(path).await;
+            if let Some(file) = moved_over.iter().find(|file| file["id"] == before["id"]) {
+                assert!(file["trashed_until"].as_str() > before["trashed_until"].as_str(), "{file}");
+                before["trashed_until"] = file["trashed_until"].clone();
+                now = file.clone();
+            }
+            for file in
+                moved_over.iter().filter(|file| *path == format!("/v1/spaces/{}", file["space"].as_str().unwrap()))
+            {
+                before["materials"] = (before["materials"].as_u64().unwrap() - 1).into();
+                before["bytes"] = (before["bytes"].as_u64().unwrap() - file["size"].as_u64().unwrap()).into();
+            }
+            if path == "/v1/deletions" {
+                now["items"].as_array_mut().unwrap().retain(|deletion| deletion["by"] != "");
+            }
             // A test's own download is a use.
             if let Some(fields) = before.as_object_mut() {
                 fields.remove("used_at");
             }
-            assert_kept(&before, &self.get(path).await, path);
+            assert_kept(&before, &now, path);
         }
     }
 

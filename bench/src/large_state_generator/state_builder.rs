@@ -88,7 +88,7 @@ impl StateBuilder {
         let record = MaterialRecord {
             source: None,
             population_at_source: None,
-            in_place_since: None,
+            in_place_since: Some(Timestamp::from_millis(0)),
             sequence,
             spec,
             size,

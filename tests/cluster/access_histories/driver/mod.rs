@@ -109,7 +109,9 @@ impl Driver {
     }
 
     async fn delete_as_one_of_many(&mut self, secret: &Secret, file: usize) -> Outcome {
-        let answer = self.call(secret, Method::POST, "/v1/deletions", json!({"materials": [self.files[file]]})).await?;
+        let answer = self
+            .call(secret, Method::POST, "/v1/deletions?for_good=true", json!({"materials": [self.files[file]]}))
+            .await?;
         let status = answer.json()[0]["problem"]["status"].as_u64().unwrap_or(200);
         accepted(Answer { status: status as u16, ..answer })?;
         self.rights_changed_at = Instant::now();

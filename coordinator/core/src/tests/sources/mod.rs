@@ -8,6 +8,7 @@ use super::{accounts::create_user, support::*};
 use crate::{
     command::Command,
     results::outdated::{Judge, Outdated},
+    retention::commands::RetentionCommand,
     runs::records::Runs,
     sources::commands::SourceCommand,
     state::reader::TableReader as _,
@@ -373,4 +374,13 @@ fn results_that_a_rescan_takes_over_are_outdated() {
     lab.settle();
     assert_eq!(answer_only_question(&mut lab, "one", Same), None);
     assert!(is_of_earlier_scan(&lab, &run));
+}
+
+#[test]
+fn a_served_file_is_exempt_from_the_periods_of_its_space() {
+    let (mut lab, slide) = annotated(Known::Hash);
+    let patch = serde_json::from_str(r#"{"expires_in_s": 1, "idle_expires_in_s": 1}"#).unwrap();
+    lab.configure("one", patch);
+    lab.world.accept(Command::Retention(RetentionCommand::FollowPlace { material: slide.clone() }));
+    assert_eq!(lab.world.material(&slide).expiry_in(&lab.world.view).unwrap(), None);
 }
