@@ -17,7 +17,7 @@ def test_an_overwritten_file_returns_beside_the_newer_one(room):
     first = room.put("first.txt", "--space", "notes", "--path", "a.txt")
     assert room.request(f"/v1/materials/{first}/restore", "POST").ok
     second = room.put("second.txt", "--space", "notes", "--path", "a.txt")
-    assert "a newer file has" in room.says("materials", "undo", first)[1]
+    assert "another file has the path" in room.says("materials", "undo", first)[1]
     assert (room.content(first), room.keys("notes")["a.txt"]) == (b"first", second)
 
 

@@ -1290,6 +1290,7 @@ export interface ResultCounts {
 }
 export interface RestoreMaterials {
   materials: MaterialId[];
+  replace?: boolean;
 }
 export interface Deletion {
   at: Timestamp;
