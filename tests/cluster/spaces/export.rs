@@ -1,7 +1,7 @@
 //! Exporting a space to a folder. Tests that change file owners need root and are otherwise skipped with a message.
 
 use super::address;
-use crate::support::harness::{Cluster, eventually, noise, signal};
+use crate::support::harness::{Cluster, eventually, for_good, noise, signal};
 use serde_json::{Value, json};
 use std::{
     fs,
@@ -255,7 +255,7 @@ async fn an_export_uses_hard_links_and_is_incremental() {
     // Exported files outlive the space.
     let all = cluster.client.files("lab", &microtome_proto::space::FilesQuery::default()).await.unwrap().items;
     for file in &all {
-        cluster.client.delete_material(&file.material).await.unwrap();
+        cluster.client.delete_material_with(&file.material, &for_good()).await.unwrap();
     }
     eventually("deleted on the node", || async {
         all.iter().all(|file| !Cluster::holds(&cluster.nodes[0], &file.material)).then_some(())
