@@ -303,6 +303,10 @@ fn present(
         })
         .collect();
     let population_live = u32::try_from(live).unwrap_or(u32::MAX);
+    // Without an idle time of its own, the last recorded read may be from a period that its place no longer has.
+    let has_own_idle = record.spec.terms.idle_s.is_some();
+    let used_at =
+        if has_own_idle { record.used_at.or(record.accessed_at) } else { record.used_at.max(record.accessed_at) };
     let hold = record.whole_hold();
     let lineage = &record.spec.lineage;
     Material {
@@ -335,7 +339,7 @@ fn present(
         created_at: record.created_at,
         terms: record.spec.terms,
         owner,
-        used_at: record.used_at.max(record.accessed_at),
+        used_at,
         hold,
         check: record.check,
         content: record.content,
