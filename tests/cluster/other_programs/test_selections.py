@@ -155,3 +155,18 @@ def test_versions_of_one_path_return_as_they_were(site: Site, client: Any, tmp_p
         assert "has dates" in refusal(site, "rm", "--space", "v", "--filter", slip)
     with pytest.raises(Exception, match="prefix is empty"):
         client.select(space="v", prefix="").set_attributes({"a": "1"})
+
+
+def test_a_wrong_overwrite_is_undone_without_the_right_one_before_it(site: Site, tmp_path: Path) -> None:
+    def put(folder: str, text: str) -> str:
+        (tmp_path / folder).mkdir(exist_ok=True)
+        (tmp_path / folder / "a.txt").write_text(text)
+        return site.says("put", tmp_path / folder, "--space", "w")[1]
+
+    put("report", "draft")
+    put("slides", "good")
+    assert "earlier uploads" not in put("report", "final")
+    assert "also has what earlier uploads overwrote" in put("slides", "bad")
+    site.run("materials", "undo", "--space", "w", "--prefix", "slides", "--replace")
+    texts = [site.run("get", "--space", "w", path, "-o", "-") for path in keys(site, "w")]
+    assert texts == ["final", "good"]
