@@ -1,6 +1,10 @@
 //! A PUT frees its room and its quota when it is cut, whichever server dies.
 
-use crate::support::harness::{Cluster, eventually};
+use crate::support::{
+    aws_signature::signed,
+    harness::{Cluster, eventually},
+};
+use reqwest::Request;
 use std::{fs, io::Write as _, net::TcpStream};
 use test_servers::Seen as _;
 
@@ -11,11 +15,14 @@ fn unfinished_on_node(cluster: &Cluster) -> usize {
 }
 
 /// Sends half of a file.
-async fn begin_put(cluster: &Cluster) -> TcpStream {
-    let address = cluster.coordinators[0].url.trim_start_matches("http://");
+async fn begin(cluster: &Cluster, put: &Request) -> TcpStream {
+    let address = put.url().authority();
     let mut connection = TcpStream::connect(address).unwrap();
-    write!(connection, "PUT /v1/spaces/lab/files/a HTTP/1.1\r\nHost: {address}\r\nContent-Length: {LEN}\r\n\r\n")
-        .unwrap();
+    write!(connection, "PUT {} HTTP/1.1\r\nHost: {address}\r\n", put.url().path()).unwrap();
+    for (name, value) in put.headers() {
+        write!(connection, "{name}: {}\r\n", value.to_str().unwrap()).unwrap();
+    }
+    write!(connection, "Content-Length: {LEN}\r\n\r\n").unwrap();
     connection.write_all(&vec![7; LEN / 2]).unwrap();
     eventually("the node has the upload", || async { (unfinished_on_node(cluster) == 1).then_some(()) }).await;
     connection
@@ -35,21 +42,23 @@ async fn wait_until_the_disk_is_free(cluster: &Cluster) {
 async fn a_cut_put_leaves_nothing() {
     let mut cluster = Cluster::start(1, 1).await;
     cluster.command_json(&["spaces", "set", "lab", "--quota", "12MiB"]);
+    let url = format!("{}/v1/spaces/lab/files/a", cluster.coordinators[0].url);
+    let put = cluster.http.put(&url).build().unwrap();
 
-    let _connection = begin_put(&cluster).await;
+    let _connection = begin(&cluster, &put).await;
     cluster.nodes[0].kill();
     cluster.nodes[0].start();
     wait_until_the_quota_is_free(&cluster).await;
     wait_until_the_disk_is_free(&cluster).await;
 
-    let _connection = begin_put(&cluster).await;
+    let _connection = begin(&cluster, &put).await;
     cluster.coordinators[0].kill();
     cluster.coordinators[0].start();
     wait_until_the_quota_is_free(&cluster).await;
     wait_until_the_disk_is_free(&cluster).await;
 
     // The node stays away, and no server is left that has seen the request.
-    let _connection = begin_put(&cluster).await;
+    let _connection = begin(&cluster, &put).await;
     cluster.nodes[0].kill();
     cluster.coordinators[0].kill();
     cluster.coordinators[0].start();
@@ -57,8 +66,22 @@ async fn a_cut_put_leaves_nothing() {
     cluster.nodes[0].start();
     wait_until_the_disk_is_free(&cluster).await;
 
-    let url = format!("{}/v1/spaces/lab/files/a", cluster.coordinators[0].url);
     assert_eq!(cluster.send(&Cluster::fresh_http().put(url).body(vec![7; LEN])).await.status(), 201);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_cut_put_by_s3_leaves_nothing() {
+    let mut cluster = Cluster::start(1, 1).await;
+    cluster.command_json(&["spaces", "set", "lab"]);
+    let key = cluster.command_json(&["shares", "add-key", "lab", "--write"]);
+    let put = cluster.http.put(format!("{}/lab/a", cluster.coordinators[0].url)).build().unwrap();
+    let put = signed(put, key["id"].as_str().unwrap(), key["secret_key"].as_str().unwrap());
+
+    let _connection = begin(&cluster, &put).await;
+    cluster.nodes[0].kill();
+    cluster.nodes[0].start();
+    wait_until_the_quota_is_free(&cluster).await;
+    wait_until_the_disk_is_free(&cluster).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

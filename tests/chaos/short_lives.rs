@@ -6,14 +6,11 @@ use crate::support::harness::{Bytes, Cluster, eventually, leader, noise};
 use microtome_client::{Client, ClientError};
 use microtome_proto::material::CreateMaterial;
 use std::{
-    sync::{
-        Arc,
-        atomic::{AtomicU64, Ordering},
-    },
+    sync::Arc,
     time::{Duration, Instant},
 };
 use test_requirements::quick_or_long;
-use tokio::time::sleep;
+use tokio::{sync::watch, time::sleep};
 
 const NODES: u64 = 4;
 const SENDERS: u64 = 3;
@@ -27,7 +24,7 @@ struct Flow {
     life_s: u64,
     /// The senders pause while so many bytes are live.
     live_max: u64,
-    begun: AtomicU64,
+    begun: watch::Sender<u64>,
 }
 
 impl Flow {
@@ -38,7 +35,9 @@ impl Flow {
             while self.client.cluster().await.map_or(true, |cluster| cluster.bytes >= self.live_max) {
                 sleep(Duration::from_millis(200)).await;
             }
-            let nth = self.begun.fetch_add(1, Ordering::Relaxed);
+            // All senders run in one task, so none comes between these two.
+            let nth = *self.begun.borrow();
+            self.begun.send_replace(nth + 1);
             if nth >= self.files {
                 return longest;
             }
@@ -60,9 +59,7 @@ impl Flow {
     }
 
     async fn reaches(&self, files: u64) {
-        while self.begun.load(Ordering::Relaxed) < files {
-            sleep(Duration::from_millis(20)).await;
-        }
+        self.begun.subscribe().wait_for(|begun| *begun >= files).await.unwrap();
     }
 
     async fn kill_servers(&self, cluster: &mut Cluster) {
@@ -96,7 +93,7 @@ async fn short_lived_files_flow_through_and_spare_what_a_person_has_deleted() {
         life_s: quick_or_long(2, 60),
         // Both replicas fit with ease while a node is away.
         live_max: (NODES - 1) * room / 2 * 7 / 10 - SENDERS * file_len,
-        begun: AtomicU64::new(0),
+        begun: watch::Sender::new(0),
     };
     let began = Instant::now();
     let senders = futures_util::future::join_all((0..SENDERS).map(|_| flow.send()));

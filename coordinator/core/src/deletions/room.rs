@@ -303,7 +303,7 @@ impl<'a> Search<'a> {
             left.retain(|stand_in| !dropped.contains(&stand_in.generation));
         }
         for stand_in in price.stand_ins {
-            self.expect(&stand_in.node, stand_in.size)?;
+            self.count_as_coming(&stand_in.node, stand_in.size)?;
             self.to_drop.push(stand_in);
         }
         for id in price.files {
@@ -311,14 +311,14 @@ impl<'a> Search<'a> {
                 && self.to_give_way.insert(id)
             {
                 for replica in file.verified() {
-                    self.expect(&replica.node, file.size)?;
+                    self.count_as_coming(&replica.node, file.size)?;
                 }
             }
         }
         Ok(())
     }
 
-    fn expect(&mut self, node: &NodeId, bytes: u64) -> Result<(), StateError> {
+    fn count_as_coming(&mut self, node: &NodeId, bytes: u64) -> Result<(), StateError> {
         if let Some(node) = self.room.node(node).filter(|node| node.status.is_up()) {
             let coming = self.coming(node)?;
             self.coming.insert(node.site.disk, coming + bytes);

@@ -111,7 +111,9 @@ pub(super) fn check_site(view: &MemoryState, is_mirrored: bool) {
             materials += 1;
             bytes += material.size;
         }
-        if let Some(space) = material.spec.terms.space.as_ref().filter(|_| !material.was_removed()) {
+        if let Some(space) = &material.spec.terms.space
+            && !material.was_removed()
+        {
             expected.add::<MaterialsBySpace>(&(space.clone(), material.sequence), &id);
             if !deleted {
                 let owner = material.spec.owner.as_ref().map(|owner| (space.clone(), owner_text(owner)));
@@ -363,8 +365,10 @@ fn expected_expiry(material: &MaterialRecord, has_one_trash: bool) -> Option<Tim
     }
     let ends = ends.into_iter().flatten();
     let hold = material.whole_hold();
-    let end = ends.min().map(|end| hold.keep_until.map_or(end, |until| end.max(until)));
-    end.filter(|_| hold.legal_hold.is_none() && !material.is_deleted_for_good() && material.package_of.is_none())
+    if hold.legal_hold.is_some() || material.is_deleted_for_good() || material.package_of.is_some() {
+        return None;
+    }
+    ends.min().map(|end| hold.keep_until.map_or(end, |until| end.max(until)))
 }
 
 /// A pending concatenation has an exclusive claim on all its parts, which are complete. Every claim belongs to a
