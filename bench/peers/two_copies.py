@@ -1,7 +1,7 @@
 """Times uploads until two nodes have them durably, in Microtome, Garage and SeaweedFS.
 
-Needs garage, weed, aws, curl, chattr and boto3. The part `links` also needs root and iproute2. It fails if Microtome has
-answered a sender before it had two verified copies.
+Needs garage, weed, aws, curl, chattr and boto3. The part `links` also needs root and iproute2. It fails if Microtome
+has answered a sender before it had two verified copies.
 """
 
 import argparse
