@@ -217,7 +217,7 @@ async fn rebalancing_evens_out_real_disks() {
     );
     let rebalanced = rebalanced.unwrap();
     let (out, err) = (String::from_utf8_lossy(&rebalanced.stdout), String::from_utf8_lossy(&rebalanced.stderr));
-    assert!(rebalanced.status.success() && out.contains("nothing to move"), "{out}{err}");
+    assert!(rebalanced.status.success() && out.contains("moved about") && !out.contains("left to move"), "{out}{err}");
     assert!(nodes_replicas(&cluster, "node-3").await.abs_diff(replicas) <= 1, "{preview}");
     // Nodes free the room of deleted replicas in the background.
     eventually("the disks are evenly used", || async {

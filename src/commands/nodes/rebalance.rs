@@ -9,7 +9,10 @@ use crate::{
 };
 use clap::Args;
 use microtome_client::Client;
-use microtome_proto::{cluster::Rebalance as RebalanceProgress, node_operation::OperationOptions};
+use microtome_proto::{
+    cluster::Rebalance as RebalanceProgress,
+    node_operation::{Amount, OperationOptions, RebalanceResult},
+};
 use std::time::Duration;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
@@ -51,16 +54,40 @@ pub(crate) async fn run(context: &Context, options: RebalanceArgs) -> anyhow::Re
             }
         }
     }
-    // After waiting, show what is left to move. That is nothing unless the rebalance was cancelled.
-    let reply = if options.wait {
-        context.client.rebalance(OperationOptions { dry_run: true, force: false }).await?
-    } else {
-        reply
-    };
-    if context.terminal.json {
-        return context.terminal.document(&reply);
+    if !options.wait || !reply.goes_on || reply.to_move.copies == 0 {
+        return print(context, &reply, &operation_summary::describe_rebalance(&reply));
     }
-    context.terminal.lines(operation_summary::describe_rebalance(&reply).lines())
+    // Nothing is left unless the rebalance was cancelled.
+    let left = context.client.rebalance(OperationOptions { dry_run: true, force: false }).await?;
+    print(context, &left, &describe_finished(&reply, &left))
+}
+
+fn print(context: &Context, result: &RebalanceResult, text: &str) -> anyhow::Result<()> {
+    if context.terminal.json {
+        return context.terminal.document(result);
+    }
+    context.terminal.lines(text.lines())
+}
+
+/// The amount comes from the plans before and after, which uploads in between may have changed.
+fn describe_finished(planned: &RebalanceResult, left: &RebalanceResult) -> String {
+    let moved = Amount {
+        copies: planned.to_move.copies.saturating_sub(left.to_move.copies),
+        bytes: planned.to_move.bytes.saturating_sub(left.to_move.bytes),
+    };
+    let mut lines = vec![format!("moved about {}", operation_summary::amount(moved))];
+    for node in &left.nodes {
+        if let Some(before) = planned.nodes.iter().find(|before| before.node == node.node) {
+            let [was, is] = [before.used, node.used].map(|used| used * 100.0);
+            lines.push(format!("  {} ({}): was {was:.1} % full, now {is:.1} %", node.name, node.node));
+        }
+    }
+    if left.to_move.copies > 0 {
+        lines.push(format!("left to move: {}", operation_summary::amount(left.to_move)));
+    } else if !left.evens_out {
+        lines.push("disk usage stays uneven: the other replicas are too large or have no eligible target".to_owned());
+    }
+    lines.join("\n")
 }
 
 async fn wait_until_finished(client: &Client) -> anyhow::Result<()> {
@@ -87,4 +114,29 @@ pub(crate) fn format_progress(status: &RebalanceProgress) -> String {
         status.emptiest * 100.0,
         status.fullest * 100.0
     )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use microtome_proto::node_operation::NodeLevel;
+
+    /// After moving a third of the data, it printed only "nothing to move".
+    #[test]
+    fn a_finished_rebalance_says_what_it_has_moved() {
+        let plan = |copies, used| RebalanceResult {
+            to_move: Amount { copies, bytes: copies * 1_024 },
+            evens_out: true,
+            nodes: vec![NodeLevel { node: "n-1".parse().unwrap(), name: "attic".to_owned(), used, used_then: 0.4 }],
+            ..RebalanceResult::default()
+        };
+        let finished = describe_finished(&plan(12, 0.6), &plan(0, 0.4));
+        assert!(finished.starts_with("moved about 12 replicas"), "{finished}");
+        assert!(finished.ends_with("attic (n-1): was 60.0 % full, now 40.0 %"), "{finished}");
+        let cancelled = describe_finished(&plan(12, 0.6), &plan(9, 0.55));
+        assert!(
+            cancelled.contains("about 3 replicas") && cancelled.contains("left to move: 9 replicas"),
+            "{cancelled}"
+        );
+    }
 }
