@@ -57,17 +57,23 @@ impl Listeners {
             };
             return Ok(Self { coordinators: bind_again(ports.coordinators)?, nodes: bind_again(ports.nodes)? });
         }
-        let coordinators = match wanted {
-            Some(port) => bind([port, 0, 0]).map_err(|(_, error)| {
-                anyhow!("cannot listen on port {port} ({error}): choose another, or leave out --port to get a free one")
-            })?,
-            None => bind_free(COORDINATORS)?,
+        let listeners = match wanted {
+            Some(port) => Self::bind_beside(port)?,
+            None => Self { coordinators: bind_free(COORDINATORS)?, nodes: bind_free(NODES)? },
         };
-        let listeners = Self { coordinators, nodes: bind_free(NODES)? };
         let ports =
             Ports { version: 1, coordinators: ports(&listeners.coordinators)?, nodes: ports(&listeners.nodes)? };
         fs::write(&file, serde_json::to_vec(&ports)?).with_context(|| format!("cannot write {}", file.display()))?;
         Ok(listeners)
+    }
+
+    /// Leaves the default ports to other programs: the other servers get the next five, or free ones.
+    fn bind_beside(port: u16) -> anyhow::Result<Self> {
+        let first = TcpListener::bind((Ipv4Addr::LOCALHOST, port)).map_err(|error| {
+            anyhow!("cannot listen on port {port} ({error}): choose another, or leave out --port to get a free one")
+        })?;
+        let next = |distance| bind_or_any(if port == 0 { 0 } else { port.checked_add(distance).unwrap_or(0) });
+        Ok(Self { coordinators: [first, next(1)?, next(2)?], nodes: [next(3)?, next(4)?, next(5)?] })
     }
 }
 
@@ -84,16 +90,30 @@ fn bind(ports: [u16; 3]) -> Result<[TcpListener; 3], (u16, io::Error)> {
 
 /// The default ports, with a free one in place of each that is taken.
 fn bind_free(default: [u16; 3]) -> anyhow::Result<[TcpListener; 3]> {
-    let bind = |port| match TcpListener::bind((Ipv4Addr::LOCALHOST, port)) {
+    Ok([bind_or_any(default[0])?, bind_or_any(default[1])?, bind_or_any(default[2])?])
+}
+
+fn bind_or_any(port: u16) -> anyhow::Result<TcpListener> {
+    match TcpListener::bind((Ipv4Addr::LOCALHOST, port)) {
         Ok(listener) => Ok(listener),
         Err(_) => TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).context("no port is free on this machine"),
-    };
-    Ok([bind(default[0])?, bind(default[1])?, bind(default[2])?])
+    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    /// With `--port`, the nodes still took 7500 to 7502, which `serve` needs.
+    #[test]
+    fn a_given_port_has_the_others_beside_it() {
+        let is_beside = |port: u16| {
+            Listeners::bind_beside(port)
+                .is_ok_and(|bound| ports(&bound.nodes).unwrap() == [port + 3, port + 4, port + 5])
+        };
+        // Other programs may have some of these.
+        assert!((9_610..9_700).step_by(10).any(is_beside));
+    }
 
     #[test]
     fn free_ports_replace_taken_ones_and_a_folder_keeps_its_ports() {
