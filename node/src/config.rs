@@ -13,7 +13,7 @@ use microtome_proto::{
     node::{FILE_SYSTEM_LABEL, MACHINE_LABEL},
     proxy, tls, token,
 };
-use microtome_server::{Auth, Tls, mount_check::RequireMount, traces::TraceSettings};
+use microtome_server::{Auth, Tls, health::machine_id, mount_check::RequireMount, traces::TraceSettings};
 use std::{
     collections::BTreeMap,
     fmt,
@@ -211,12 +211,6 @@ impl Config {
         let host = || rustix::system::uname().nodename().to_string_lossy().into_owned();
         self.name.clone().unwrap_or_else(host)
     }
-}
-
-/// Returns the kernel's boot id. All nodes on a machine share it, even in containers. It changes on reboot.
-fn machine_id() -> Option<String> {
-    let id = std::fs::read_to_string("/proc/sys/kernel/random/boot_id").ok()?;
-    Some(id.trim().to_owned()).filter(|id| !id.is_empty())
 }
 
 #[cfg(test)]

@@ -31,6 +31,8 @@ pub struct HealthReport {
     pub disk: Option<Aged<DiskHealth>>,
     /// On a coordinator, how many of the leader's log entries it has not applied.
     pub entries_behind: Option<u64>,
+    /// On a coordinator, the id of its kernel, by which the nodes on its machine are found.
+    pub machine: Option<String>,
     /// On a node, its replicas.
     pub replicas: Option<ReplicaHealth>,
     /// Absent if the cluster has no secret.

@@ -12,6 +12,12 @@ use std::sync::Arc;
 pub use data_folder::{FolderCheck, write_probe};
 pub use probe::Probe;
 
+/// Returns the kernel's boot id. All servers on a machine share it, even in containers. It changes on reboot.
+pub fn machine_id() -> Option<String> {
+    let id = std::fs::read_to_string("/proc/sys/kernel/random/boot_id").ok()?;
+    Some(id.trim().to_owned()).filter(|id| !id.is_empty())
+}
+
 /// Checks the data folder afresh, and reports on it and on the server's keys.
 pub async fn report(auth: &Auth, tls: &Tls, folder: &Arc<FolderCheck>) -> HealthReport {
     HealthReport {

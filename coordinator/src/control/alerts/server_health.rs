@@ -31,7 +31,12 @@ impl AlertMonitor {
         });
         let (report, _) = tokio::join!(health::report(auth, tls, &self.folder), catch_up);
         let entries_behind = Some(wanted.saturating_sub(*applied.borrow()));
-        HealthReport { entries_behind, disk: self.latency.add_finding(report.disk), ..report }
+        HealthReport {
+            entries_behind,
+            machine: health::machine_id(),
+            disk: self.latency.add_finding(report.disk),
+            ..report
+        }
     }
 
     pub(super) async fn time_own_disk(&self) {
@@ -113,7 +118,7 @@ impl AlertMonitor {
     }
 }
 
-fn node_of(server: &str) -> Option<NodeId> {
+pub(super) fn node_of(server: &str) -> Option<NodeId> {
     server.strip_prefix("node ")?.parse().ok()
 }
 
