@@ -13,6 +13,8 @@ use serde::{Deserialize, Serialize};
 pub enum AlertKind {
     /// A coordinator cannot reach a majority of the coordinators.
     NoLeader,
+    /// No running node has a replica of some materials.
+    UnreadableFiles,
     /// A coordinator does not respond.
     CoordinatorDown,
     /// A coordinator applies the leader's changes late.

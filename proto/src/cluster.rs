@@ -52,6 +52,12 @@ pub struct Healing {
     /// Materials that are down to one verified replica and should have more.
     #[serde(default)]
     pub single_copy: u64,
+    /// Materials that have no replica on a running node, and are in no source or archive.
+    #[serde(default)]
+    pub unreadable: u64,
+    /// Materials that have all their replicas, but one on a node that is being drained. The other figures leave them out.
+    #[serde(default)]
+    pub to_drain: u64,
     /// Materials whose repair is delayed in case a node that is down returns.
     #[serde(default)]
     pub waiting: u64,

@@ -51,7 +51,7 @@ impl fmt::Display for Operation {
 pub struct OperationOptions {
     /// Reports the effect without changing anything.
     pub dry_run: bool,
-    /// Removes a node even if data is lost.
+    /// Removes a node even if data is lost, or starts a maintenance that is not safe.
     pub force: bool,
 }
 
@@ -77,10 +77,16 @@ pub struct MaintenanceResult {
     /// When the maintenance expires. Absent if it has ended.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub until: Option<Timestamp>,
-    /// Replicas that no other reachable node has. They are cloned while the node is still readable.
+    /// Materials that cannot be read without the node's machine. Those that only the node has are cloned while it runs.
     pub only_here: Amount,
     /// Uploads in progress on the node.
     pub uploads: u64,
+    /// Why the node's machine must not stop now. Only a dry run or a forced maintenance can have it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub danger: Option<String>,
+    /// Whether that follows from how the cluster is set up, so that waiting does not help.
+    #[serde(default)]
+    pub is_danger_lasting: bool,
 }
 
 /// A number of replicas and their size.

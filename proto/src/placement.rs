@@ -8,10 +8,16 @@ use std::collections::BTreeMap;
 /// `GET /v1/cluster/placement`.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct PlacementStatus {
-    /// The losses that all materials survive now, in words.
+    /// The losses that the cluster and all its materials survive now, in words.
     pub summary: String,
     /// The same in figures, from the largest loss to the smallest.
     pub losses: Vec<LossImpact>,
+    /// Materials that no running node can read.
+    #[serde(default)]
+    pub unreadable: u64,
+    /// Whether the other nodes have room for the replicas of a lost one, in words.
+    #[serde(default)]
+    pub repair_room: String,
     /// Materials whose replicas are in fewer zones or on fewer machines than the nodes allow.
     pub misplaced: u64,
     /// Materials whose population is lower than that of new ones.
@@ -64,14 +70,20 @@ impl FailureDomain {
 }
 
 /// The effect of losing one zone, machine or node.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct LossImpact {
     /// The kind of loss.
     pub of: FailureDomain,
-    /// Whether all materials are known to survive it, whichever one is lost.
+    /// Whether the cluster is known to go on with all its materials, whichever one is lost.
     pub is_survived: bool,
-    /// Materials that have no replica in a second one.
+    /// Materials that have no replica in a second one. Machines in maintenance do not count.
     pub at_risk: u64,
+    /// Those whose loss leaves the coordinators without a majority, such as `zone cellar`.
+    #[serde(default)]
+    pub stops_cluster: Vec<String>,
+    /// Bytes of the repair that would find no room, after the worst of these losses. It is an estimate.
+    #[serde(default)]
+    pub repair_lacks: u64,
 }
 
 /// Why replicas are cloned.

@@ -70,6 +70,7 @@ pub mod sources;
 pub mod spaces;
 pub mod standby;
 pub mod state;
+pub mod survival;
 pub mod tables;
 mod time_in_words;
 pub mod versions;

@@ -345,6 +345,12 @@ impl Control {
         self.last_planner_status().ok_or_else(not_ready)
     }
 
+    /// Returns after the next planning round.
+    pub(crate) async fn next_round(&self) {
+        // The sender lives as long as `self`.
+        let _ = self.planner_status.subscribe().changed().await;
+    }
+
     /// Returns the last status of this term, if any, without waiting.
     pub(crate) fn last_planner_status(&self) -> Option<PlannerStatus> {
         let planner_status = self.planner_status.borrow();

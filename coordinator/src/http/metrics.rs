@@ -72,10 +72,10 @@ fn add_cluster(gauges: &mut Gauges<'_>, app: &App) -> Result<(), Problem> {
     ]);
     if let Some(planned) = app.control.last_planner_status() {
         add_repair(gauges, &planned.healing);
-        add_placement(
-            gauges,
-            &app.read_local(|snapshot| snapshot.placement_status(&planned.placement, app.config.population))?,
-        );
+        let attendance = app.alerts.attendance();
+        let placement = app
+            .read_local(|snapshot| snapshot.placement_status(&planned.placement, &attendance, app.config.population))?;
+        add_placement(gauges, &placement);
     }
     Ok(())
 }
@@ -123,11 +123,19 @@ fn add_placement(gauges: &mut Gauges<'_>, placement: &PlacementStatus) {
     gauges.add_labelled(
         "survives_loss",
         ["of"],
-        "1 if all materials survive the loss of any one zone, machine or node",
+        "1 if the cluster goes on with all materials after the loss of any one zone, machine or node",
         survived,
     );
     let at_risk = placement.losses.iter().map(|loss| ([loss.of.as_str()], loss.at_risk));
     gauges.add_labelled("materials_at_risk", ["of"], "Materials without a second zone, machine or node", at_risk);
+    gauges.add("materials_unreadable", "Materials that no running node can read", placement.unreadable);
+    let lacking = placement.losses.iter().map(|loss| ([loss.of.as_str()], loss.repair_lacks));
+    gauges.add_labelled(
+        "repair_lacks_bytes",
+        ["of"],
+        "Room that a repair would lack after the worst such loss",
+        lacking,
+    );
     gauges.add("materials_misplaced", "Materials whose replicas are closer than the nodes allow", placement.misplaced);
     gauges.add(
         "materials_below_default_population",

@@ -99,6 +99,8 @@ pub(crate) struct App {
     recent_accesses: tokio::sync::Mutex<RecentAccesses>,
     reads: audit::read_log::ReadLog,
     surveys: audit::surveys::Surveys,
+    /// Locked from the decision on a maintenance until it is applied.
+    maintenance_turn: tokio::sync::Mutex<()>,
 }
 
 /// Extractor for [`App`].
@@ -136,6 +138,7 @@ impl App {
             recent_accesses: tokio::sync::Mutex::default(),
             reads: Default::default(),
             surveys: Default::default(),
+            maintenance_turn: tokio::sync::Mutex::default(),
         })
     }
 

@@ -115,6 +115,11 @@ impl RaftGroup {
         })
     }
 
+    /// The sets of voters of which each needs a majority. There are two while the coordinators are being changed.
+    pub(crate) fn voter_sets(&self) -> Vec<std::collections::BTreeSet<CoordinatorId>> {
+        self.with_metrics(|metrics| metrics.membership_config.membership().get_joint_config().clone())
+    }
+
     /// Base URLs of all coordinators, the leader's first.
     pub(crate) fn urls(&self) -> Vec<String> {
         let mut all = self.coordinators();

@@ -63,8 +63,9 @@ impl BroadKind {
 }
 
 impl AlertKind {
-    const ALL: [Self; 34] = [
+    const ALL: [Self; 35] = [
         Self::NoLeader,
+        Self::UnreadableFiles,
         Self::CoordinatorDown,
         Self::LogBehind,
         Self::LookupsFailing,
@@ -103,6 +104,7 @@ impl AlertKind {
     const fn spelling(self) -> (&'static str, BroadKind) {
         match self {
             Self::NoLeader => ("leader", BroadKind::NoLeader),
+            Self::UnreadableFiles => ("unreadable", BroadKind::MissingReplicas),
             Self::CoordinatorDown => ("coordinator", BroadKind::CoordinatorDown),
             Self::LogBehind => ("log", BroadKind::CoordinatorDown),
             Self::LookupsFailing => ("lookups", BroadKind::CoordinatorDown),

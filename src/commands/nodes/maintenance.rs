@@ -1,15 +1,22 @@
-//! `maintenance`: planned downtime of a storage node.
+//! `maintenance`: planned downtime of a server.
 
 use super::{operation_summary::amount, operations::resolve_node};
 use crate::{
     commands::Context,
-    terminal::{self, pluralise},
+    terminal::{self, note, pluralise},
     user_input::values::parse_duration,
 };
+use anyhow::bail;
 use clap::Args;
-use microtome_client::fetch_all_pages;
-use microtome_proto::node_operation::{MaintenanceResult, OperationOptions};
+use microtome_client::{Client, fetch_all_pages};
+use microtome_proto::{
+    Code, NodeId,
+    node_operation::{MaintenanceResult, OperationOptions},
+};
 use std::time::Duration;
+
+/// Each question makes the leader call all servers.
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Starts or ends a node's maintenance window.
 #[derive(Debug, Args)]
@@ -22,24 +29,70 @@ pub(crate) struct MaintenanceArgs {
     /// End the maintenance now
     #[arg(long, conflicts_with = "lasts")]
     end: bool,
+    /// Wait until the node's machine may stop
+    #[arg(long, conflicts_with_all = ["end", "force"])]
+    wait: bool,
+    /// Start it even if stopping the machine stops the cluster or makes files unreadable
+    #[arg(long, conflicts_with = "end")]
+    force: bool,
     /// Show the effect without changing anything
     #[arg(long)]
     dry_run: bool,
 }
 
-/// Starts or ends a node's maintenance window.
+/// Starts or ends a node's maintenance window. Fails if the node's machine must not stop, also in a dry run.
 pub(crate) async fn maintain(context: &Context, options: MaintenanceArgs) -> anyhow::Result<()> {
-    let nodes = fetch_all_pages(async |query| context.client.nodes(&query).await).await?;
+    let client = &context.client;
+    let nodes = fetch_all_pages(async |query| client.nodes(&query).await).await?;
     let node = resolve_node(&nodes, &options.node)?;
-    let operation_options = OperationOptions { dry_run: options.dry_run, ..OperationOptions::default() };
+    let how = OperationOptions { dry_run: options.dry_run, force: options.force };
     let maintained = match options.lasts {
-        Some(lasts) => context.client.begin_maintenance(&node, lasts.as_secs(), operation_options).await?,
-        None => context.client.end_maintenance(&node, operation_options).await?,
+        Some(lasts) if options.wait => begin_when_safe(client, &node, lasts.as_secs(), how).await?,
+        Some(lasts) => client.begin_maintenance(&node, lasts.as_secs(), how).await?,
+        None => client.end_maintenance(&node, how).await?,
     };
     if context.terminal.json {
-        return context.terminal.document(&maintained);
+        context.terminal.document(&maintained)?;
+    }
+    if let Some(danger) = &maintained.danger
+        && !options.force
+    {
+        bail!("the maintenance would be refused: {danger}");
+    }
+    if context.terminal.json {
+        return Ok(());
     }
     context.terminal.lines(describe(&maintained).lines())
+}
+
+/// Says each reason for the wait once. Fails at once if no safe moment will come.
+async fn begin_when_safe(
+    client: &Client,
+    node: &NodeId,
+    seconds: u64,
+    how: OperationOptions,
+) -> anyhow::Result<MaintenanceResult> {
+    let mut last_reason = String::new();
+    loop {
+        let preview = client.begin_maintenance(node, seconds, OperationOptions { dry_run: true, ..how }).await?;
+        match preview.danger {
+            Some(danger) if preview.is_danger_lasting => {
+                bail!("{danger}. To accept that, use --force instead of --wait")
+            }
+            Some(danger) if danger != last_reason => {
+                note(&format!("waiting: {danger}"));
+                last_reason = danger;
+            }
+            Some(_) => {}
+            None if how.dry_run => return Ok(preview),
+            None => match client.begin_maintenance(node, seconds, how).await {
+                // Another server has been quicker.
+                Err(error) if error.code() == Some(Code::Conflict) => {}
+                begun => return Ok(begun?),
+            },
+        }
+        tokio::time::sleep(POLL_INTERVAL).await;
+    }
 }
 
 fn describe(maintained: &MaintenanceResult) -> String {
@@ -54,10 +107,12 @@ fn describe(maintained: &MaintenanceResult) -> String {
         "{prefix}{node} {is} in maintenance until {}: it receives no new data, and downtime does not trigger repair",
         terminal::time(until)
     )];
+    if let Some(danger) = &maintained.danger {
+        lines.push(format!("not safe: {danger}"));
+    }
     if maintained.only_here.copies > 0 {
         lines.push(format!(
-            "on no other reachable node: {}. These are cloned first: keep the node running until this command with \
-             --dry-run lists none",
+            "on no other running machine: {}. Those that only this node has are cloned now, if another can take them",
             amount(maintained.only_here)
         ));
     }
@@ -76,7 +131,7 @@ mod tests {
     use microtome_proto::{Timestamp, node_operation::Amount};
 
     #[test]
-    fn sole_replicas_are_reported_before_shutdown() {
+    fn a_forced_maintenance_says_what_it_risks() {
         let maintained = MaintenanceResult {
             node: "n-2".parse().unwrap(),
             name: "cellar".to_owned(),
@@ -84,9 +139,13 @@ mod tests {
             until: Some(Timestamp::from_millis(1_700_000_000_000)),
             only_here: Amount { copies: 3, bytes: 5 },
             uploads: 1,
+            danger: Some("it would stop the cluster".to_owned()),
+            is_danger_lasting: false,
         };
         let text = describe(&maintained);
-        assert!(text.contains("3 replicas") && text.contains("1 upload") && text.contains("--end"), "{text}");
+        for part in ["not safe: it would stop", "3 replicas", "1 upload", "--end"] {
+            assert!(text.contains(part), "{text}");
+        }
         let ended = describe(&MaintenanceResult { until: None, dry_run: true, ..maintained });
         assert!(ended.starts_with("dry run: cellar (n-2) would be out of maintenance"), "{ended}");
     }

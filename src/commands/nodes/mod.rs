@@ -25,7 +25,7 @@ pub(crate) enum NodesCommand {
     Cordon(operations::NodeOperationArgs),
     /// Return a node to service and cancel any drain
     Uncordon(operations::NodeOperationArgs),
-    /// Announce planned downtime of a node, so that its data is not re-replicated
+    /// Announce that a node's machine will stop, if that is safe, so that its data is not re-replicated
     Maintenance(maintenance::MaintenanceArgs),
     /// Move all data off a node
     Drain(operations::NodeOperationArgs),

@@ -11,7 +11,7 @@ use microtome_client::transfer::failure::{FailureKind, ItemsFailed};
 use microtome_proto::{
     Timestamp,
     alert::{Alert, AlertState, Alerts},
-    cluster::Cluster,
+    cluster::{Cluster, Healing},
     evidence::{Evidence, EvidenceState, is_all_well},
     placement::{PlacementStatus, WaitEnd},
     wording::period,
@@ -78,27 +78,44 @@ fn summary(cluster: &Cluster, placement: &PlacementStatus, alerts: &Alerts) -> V
         0 => "none: set them under [alerts] in cluster.toml".to_owned(),
         count => count.to_string(),
     };
-    let replicas = match cluster.healing.materials {
-        0 => "complete".to_owned(),
-        count => format!(
-            "missing for {}; {}",
-            pluralise(count, "material", "materials"),
-            format_repair_progress(&cluster.healing)
-        ),
-    };
-    vec![
+    let mut rows = Vec::new();
+    if placement.unreadable > 0 {
+        rows.push(("unreadable", format!("{} cannot be read", pluralise(placement.unreadable, "file", "files"))));
+    }
+    rows.extend([
         ("cluster", format!("{}, version {}", cluster.name, cluster.version)),
         ("coordinators", format!("{live} of {} up", cluster.coordinators.len())),
         ("nodes", format!("{} of {} up", cluster.nodes_up, cluster.nodes)),
         ("disks", format!("{} free of {}", size(placement.room), size(placement.disk_total))),
         ("materials", format!("{}, {}", cluster.materials, size(cluster.bytes))),
         ("trash", describe_trash(placement)),
-        ("replicas", replicas),
+        ("replicas", describe_replicas(&cluster.healing)),
         ("survives", placement.summary.clone()),
+        ("room to repair", describe_repair_room(placement)),
         ("misplaced", pluralise(placement.misplaced, "material", "materials")),
         ("last backup", alerts.backup_at.map_or_else(|| "none".to_owned(), time)),
         ("alert recipients", recipients),
-    ]
+    ]);
+    rows
+}
+
+fn describe_replicas(healing: &Healing) -> String {
+    let materials = |count| pluralise(count, "material", "materials");
+    let mut text = match healing.materials {
+        0 => "complete".to_owned(),
+        count => format!("missing for {}; {}", materials(count), format_repair_progress(healing)),
+    };
+    if healing.to_drain > 0 {
+        text += &format!("; a drain has {} left to move", materials(healing.to_drain));
+    }
+    text
+}
+
+fn describe_repair_room(placement: &PlacementStatus) -> String {
+    if placement.repair_room.is_empty() {
+        return "not known until the coordinators are upgraded".to_owned();
+    }
+    placement.repair_room.clone()
 }
 
 fn describe_trash(placement: &PlacementStatus) -> String {

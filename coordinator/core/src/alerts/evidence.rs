@@ -20,6 +20,7 @@ impl AlertInputs<'_> {
             self.of_unknown_files(&statuses),
             crate::deletions::evidence::evidence(self.snapshot.view, self.at)?,
         ];
+        evidence.splice(0..0, self.of_unreadable_files(&statuses));
         evidence.extend(self.of_dependencies()?);
         evidence.extend(self.of_outside_copies()?);
         evidence.extend(intake::evidence::evidence(self.snapshot.view, self.at)?);

@@ -2,11 +2,13 @@
 
 use super::{check::Check, conditions::AlertInputs, server_evidence::CheckedServer};
 use crate::{
+    calls::wording::list,
     nodes::status::{NodeStatus, NodeStatuses},
     placement::{
         obstacle::{NodeObstacle, Obstacle},
         views::describe_waits,
     },
+    survival::wording::count_files,
 };
 use microtome_proto::{
     cluster::Healing,
@@ -19,6 +21,24 @@ use microtome_proto::{
 const SCRUB_LEEWAY_S: u64 = 3_600;
 
 impl AlertInputs<'_> {
+    /// There is none while all can be read, because [`Self::of_replicas`] says more then.
+    pub(super) fn of_unreadable_files(&self, statuses: &NodeStatuses<'_>) -> Option<Evidence> {
+        let count = self.healing.unreadable;
+        if count == 0 {
+            return None;
+        }
+        let down = statuses.iter().filter(|(_, status)| status.is_member() && !status.counts());
+        let down: Vec<_> = down.map(|(id, _)| statuses.name_and_id(id)).collect();
+        let remedy = if down.is_empty() {
+            "No node has a replica of them. Bring back a disk that has one, or upload the files again.".to_owned()
+        } else {
+            let names = list(&down.iter().map(String::as_str).collect::<Vec<_>>());
+            format!("No running node has a replica of them. Bring back {names}, and remove no node before that.")
+        };
+        let summary = format!("{} cannot be read", count_files(count));
+        Some(Check::new("unreadable", "", self.at).failed(summary, &remedy))
+    }
+
     pub(super) fn of_replicas(&self, statuses: &NodeStatuses<'_>) -> Evidence {
         let (check, active) = (Check::new("replicas", "", self.at), self.active_alert("replicas", ""));
         // Replicas on an unreachable node still count, so the figures cannot show that the problem has ended.
@@ -38,6 +58,7 @@ impl AlertInputs<'_> {
                 None if self.placement.may_hide_losses => {
                     check.awaited("The leader is still looking for missing replicas")
                 }
+                None if self.healing.to_drain > 0 => self.of_drains(check, statuses),
                 None => check.good("Every material on the nodes has all its verified replicas"),
             };
         }
@@ -54,6 +75,21 @@ impl AlertInputs<'_> {
             check.unknown(summary, remedy)
         } else {
             check.awaited(format!("Materials whose replicas are not all verified yet: {materials}"))
+        }
+    }
+
+    /// A drain is no fault while it moves, or waits for something planned.
+    fn of_drains(&self, check: Check<'_>, statuses: &NodeStatuses<'_>) -> Evidence {
+        let summary = format!("Materials that have yet to leave a draining node: {}", self.healing.to_drain);
+        let is_drain = |work: &PlacementWork| matches!(work, PlacementWork::Drain(_));
+        let is_fault = |obstacle: &Obstacle| match obstacle {
+            Obstacle::At(_, NodeObstacle::Maintenance) | Obstacle::Run(_) | Obstacle::Concatenation(_) => false,
+            other => other.ends() != WaitEnd::Soon,
+        };
+        let stuck = self.placement.waits.sum(|(work, obstacle)| is_drain(work) && is_fault(obstacle));
+        match self.main_wait(statuses, is_drain) {
+            Some(remedy) if stuck > 0 => check.failed(summary, &remedy),
+            _ => check.awaited(summary),
         }
     }
 

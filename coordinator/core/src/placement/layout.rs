@@ -1,6 +1,7 @@
 //! Groups the nodes into zones, machines and disks.
 
 use crate::{
+    materials::records::MaterialRecord,
     nodes::records::NodeRecord,
     placement::rule::{Site, Spread},
 };
@@ -8,7 +9,10 @@ use microtome_proto::{
     NodeId,
     node::{FILE_SYSTEM_LABEL, Lifecycle, MACHINE_LABEL, Scheduling},
 };
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    borrow::Cow,
+    collections::{BTreeMap, BTreeSet},
+};
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Layout {
@@ -19,6 +23,8 @@ pub(crate) struct Layout {
     /// The spread of a material that lies on all of those.
     pub(crate) widest: Spread,
     pub(crate) has_shared_disks: bool,
+    /// A removed node at the member's address does not count: that is the same server with a new data folder.
+    pub(crate) has_always_had_one_node: bool,
 }
 
 impl Layout {
@@ -49,10 +55,22 @@ impl Layout {
         };
         let has_shared_disks = numbered.iter().enumerate().any(|(number, (.., disk))| *disk != number);
         let mut layout = Self { sites: numbered.into_iter().map(site).collect(), has_shared_disks, ..Self::default() };
+        let members = nodes.iter().filter(|(_, record)| record.lifecycle == Lifecycle::Member).count();
+        let have_one_address = nodes.windows(2).all(|pair| pair[0].1.url == pair[1].1.url);
+        layout.has_always_had_one_node = members == 1 && have_one_address;
         nodes.retain(|(_, record)| record.lifecycle == Lifecycle::Member && record.scheduling != Scheduling::Draining);
         layout.staying = nodes.into_iter().map(|(id, _)| id.clone()).collect();
         layout.widest = layout.spread_over(|node| layout.staying.contains(node));
         layout
+    }
+
+    /// Returns a material with the population that it needs to be complete now. That is 1 until a second node joins.
+    pub(crate) fn as_wanted_now<'r>(&self, record: &'r MaterialRecord) -> Cow<'r, MaterialRecord> {
+        let mut record = Cow::Borrowed(record);
+        if self.has_always_had_one_node && record.spec.population > 1 {
+            record.to_mut().spec.population = 1;
+        }
+        record
     }
 
     /// Counts the nodes that pass the filter, and their zones and machines.

@@ -1,16 +1,15 @@
-//! Words the planner's totals: the losses that materials survive, and the work that waits.
+//! Words the planner's totals: the work that waits, beside [what the cluster survives](crate::survival).
 
 use crate::{
     deletions::giving_way,
     materials::records::Materials,
     nodes::status::NodeStatuses,
     placement::{
-        obstacle::Obstacle,
+        obstacle::{NodeObstacle, Obstacle},
         room::{NodeRoom, Room},
-        rule::Spread,
     },
     replicas::{
-        records::{IncomingReplicaRecord, IncomingReplicas, ReplicasByNode},
+        records::{IncomingReplicaRecord, IncomingReplicas},
         totals::PlacementTotals,
     },
     runs::records::RunsOnNode,
@@ -18,11 +17,12 @@ use crate::{
         key_encoding,
         reader::{StateError, TableReader as _},
     },
+    survival::votes::Attendance,
     view_context::ClusterSnapshot,
 };
 use microtome_proto::{
     NodeId,
-    placement::{FailureDomain, LossImpact, PlacementStatus, PlacementWait, PlacementWork, WaitEnd},
+    placement::{PlacementStatus, PlacementWait, PlacementWork, WaitEnd},
     wording,
 };
 use std::cmp::Reverse;
@@ -38,39 +38,19 @@ impl ClusterSnapshot<'_> {
     pub fn placement_status(
         &self,
         totals: &PlacementTotals,
+        attendance: &Attendance,
         default_population: u32,
     ) -> Result<PlacementStatus, StateError> {
         let statuses = self.statuses()?;
         let room = Room::load_with_trash(self.view, &statuses)?;
-        let members = room.layout.spread_over(|node| statuses.is(node, |status| status.is_member()));
-        let running = room.layout.spread_over(|node| statuses.is(node, |status| status.counts()));
-        let has_zones = room.nodes().iter().any(|node| node.status.record.zone.is_some());
-        let domains = FailureDomain::ALL.into_iter().filter(|domain| has_zones || *domain != FailureDomain::Zone);
-        let just_left = self.unreachable_holder(&statuses)?;
-        let is_known = totals.is_complete && just_left.is_none();
-        let mut in_sources = Vec::new();
-        for (readers, count) in self.files_only_in_sources(&statuses)? {
-            in_sources.push((room.layout.spread_over(|node| readers.contains(node)), count));
-        }
-        let impact = |of| {
-            let with_one_reader = in_sources.iter().filter(|(readers, _)| readers.in_domain(of) < 2);
-            let at_risk = totals.by_spread.sum(|spread| spread.in_domain(of) < 2)
-                + with_one_reader.map(|(_, count)| count).sum::<u64>();
-            LossImpact { of, is_survived: is_known && at_risk == 0 && running.in_domain(of) > 1, at_risk }
-        };
-        let losses: Vec<_> = domains.map(impact).collect();
+        let survival = self.survival(totals, attendance)?;
         let below_default = totals.by_population.sum(|population| *population < default_population as usize);
         let mut waits = describe_waits(totals, &statuses);
         for node in room.nodes().iter().filter(|node| node.status.is_draining()) {
             waits.extend(self.work_on_draining_node(node.id, &statuses)?);
             waits.extend(unknown_files(node, &statuses));
         }
-        let mut hints = Vec::new();
-        if members.machines == 1 {
-            hints.push(
-                "The cluster stores everything on one machine. To survive its loss, add a node on another.".to_owned(),
-            );
-        }
+        let mut hints = survival.hints(room.layout.has_always_had_one_node);
         if below_default > 0 {
             hints.push(format!(
                 "Materials with fewer replicas than the default population of {default_population}: {below_default}. \
@@ -79,14 +59,10 @@ impl ClusterSnapshot<'_> {
         }
         let at = self.observations.wall_clock_at(self.now_ms).unwrap_or_default();
         Ok(PlacementStatus {
-            summary: if let Some(node) = just_left {
-                format!("not known while {} is unreachable", statuses.name_and_id(node))
-            } else if totals.is_complete {
-                summarise(&losses, members)
-            } else {
-                "not known until all materials are checked".to_owned()
-            },
-            losses,
+            summary: survival.summary(),
+            losses: survival.impacts(),
+            unreadable: survival.unreadable,
+            repair_room: survival.room_for_repair(),
             misplaced: totals.waits.sum(|(work, _)| *work == PlacementWork::Spread),
             below_default_population: below_default,
             is_complete: totals.is_complete,
@@ -98,19 +74,6 @@ impl ClusterSnapshot<'_> {
             waits,
             hints,
         })
-    }
-
-    /// Returns a node whose replicas still count for the planner, although nobody can read them.
-    fn unreachable_holder<'s>(&self, statuses: &'s NodeStatuses<'_>) -> Result<Option<&'s NodeId>, StateError> {
-        // A new leader has not yet heard from any node.
-        let is_settled = self.observations.leader_for_ms(self.now_ms) >= self.timing.unreachable_after_ms;
-        for (id, status) in statuses.iter() {
-            let is_missed = status.counts() && !status.is_up() && (is_settled || status.observation.is_some());
-            if is_missed && self.view.scan_keys::<ReplicasByNode>(&key_encoding::node(id), None).next().is_some() {
-                return Ok(Some(id));
-            }
-        }
-        Ok(None)
     }
 
     /// Returns the uploads and runs that a drain lets finish.
@@ -155,35 +118,32 @@ fn unknown_files(node: &NodeRoom<'_>, statuses: &NodeStatuses<'_>) -> Option<Pla
     (count > 0).then_some(PlacementWait { work, count, ends: WaitEnd::ByAdministrator, text })
 }
 
-/// Names the losses that are survived, and the smallest one that is not although the cluster is large enough.
-fn summarise(losses: &[LossImpact], members: Spread) -> String {
-    let mut survived: Vec<_> =
-        losses.iter().filter(|loss| loss.is_survived).map(|loss| format!("any one {}", loss.of.as_str())).collect();
-    // The loss of a zone or a machine includes that of a node.
-    if survived.len() > 1 {
-        survived.pop();
-    }
-    let survived = if survived.is_empty() {
-        "possibly not even the loss of one node".to_owned()
-    } else {
-        format!("the loss of {}", survived.join(" or "))
-    };
-    match losses.iter().rfind(|loss| loss.at_risk > 0 && members.in_domain(loss.of) > 1) {
-        Some(loss) => format!("{survived} ({} without a second {})", count_materials(loss.at_risk), loss.of.as_str()),
-        None => survived,
-    }
-}
-
 /// Returns the waits, those that need an administrator first.
 pub(crate) fn describe_waits(totals: &PlacementTotals, statuses: &NodeStatuses<'_>) -> Vec<PlacementWait> {
+    let drain = drain_that_leaves_too_few(totals, statuses);
     let describe = |((work, obstacle), count): (&(PlacementWork, Obstacle), u64)| {
         let (subject, cause) = (describe_work(work, statuses), obstacle.describe(statuses));
-        let text = format!("{subject} waits with {}: {cause}.", count_materials(count));
+        let mut text = format!("{subject} waits with {}: {cause}.", count_materials(count));
+        if let Some(node) = drain
+            && matches!(obstacle, Obstacle::NoNode | Obstacle::At(_, NodeObstacle::Silent | NodeObstacle::Down))
+        {
+            text += &format!(" To stop the drain instead, run 'microtome nodes uncordon {node}'.");
+        }
         PlacementWait { work: work.clone(), count, ends: obstacle.ends(), text }
     };
     let mut waits: Vec<_> = totals.waits.iter().map(describe).collect();
     waits.sort_by_key(|wait| Reverse((wait.ends, wait.count)));
     waits
+}
+
+/// Returns a running node that is being drained, if the other running nodes are too few for some population.
+fn drain_that_leaves_too_few<'s>(totals: &PlacementTotals, statuses: &'s NodeStatuses<'_>) -> Option<&'s NodeId> {
+    let running = || statuses.iter().filter(|(_, status)| status.is_up());
+    let staying = running().filter(|(_, status)| !status.is_draining()).count();
+    if totals.by_population.sum(|population| *population > staying) == 0 {
+        return None;
+    }
+    running().find(|(_, status)| status.is_draining()).map(|(id, _)| id)
 }
 
 fn describe_work(work: &PlacementWork, statuses: &NodeStatuses<'_>) -> String {

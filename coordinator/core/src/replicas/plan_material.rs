@@ -41,6 +41,8 @@ pub(crate) struct MaterialActions {
     pub(crate) stable_at_ms: Option<u64>,
     /// Contribution to the repair totals, if the material is under-replicated.
     pub(crate) progress: Option<RepairProgress>,
+    /// Whether it has its population, but only with the replicas on draining nodes.
+    pub(crate) is_to_drain: bool,
     /// The spread of the verified replicas on nodes that are not down.
     pub(crate) spread: Spread,
 }
@@ -51,6 +53,7 @@ pub(crate) fn examine(
     id: &MaterialId,
     record: &MaterialRecord,
 ) -> Result<MaterialActions, StateError> {
+    let record = &*room.layout.as_wanted_now(record);
     let summary = ReplicaSummary::of(record, ctx.statuses);
     let actions =
         MaterialActions { progress: RepairProgress::of(ctx, id, record, &summary), ..MaterialActions::default() };
@@ -82,6 +85,8 @@ impl MaterialExaminer<'_> {
         self.actions.spread = self.room.spread(usize::MAX, &self.holders(|status| status.counts()));
         if self.actions.spread.replicas < self.population {
             self.actions.work.push(PlacementWork::Repair);
+        } else if !self.record.is_deleted() {
+            self.actions.is_to_drain = self.summary.counted < self.population;
         }
         let draining = self.holders(|status| status.is_member() && status.is_draining());
         self.actions.work.extend(draining.into_iter().map(PlacementWork::Drain));

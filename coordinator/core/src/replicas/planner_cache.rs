@@ -10,7 +10,7 @@ use super::{
     backlog::{Backlog, Sweep},
     clone_queue::{CloneGroup, CloneQueue},
     plan_material::examine,
-    survey::{Survey, may_be_misplaced},
+    survey::{Class, Survey, may_be_misplaced},
 };
 use crate::{
     materials::records::{MaterialRecord, Materials},
@@ -19,18 +19,19 @@ use crate::{
         layout::Layout,
         obstacle::{NodeObstacle, Obstacle},
         room::Room,
-        rule::Spread,
     },
     plan_context::PlanContext,
     replicas::{
         plan_material::MaterialActions,
         survey::ChangedMaterials,
-        totals::{Counts, PlacementTotals, Waits},
+        totals::{Amounts, PlacementTotals, Waits},
     },
     state::reader::{StateError, TableReader as _},
+    survival::exposure::{Absences, Exposure},
 };
 use microtome_proto::{
-    MaterialId, NodeId, cluster::Healing, material::ReplicaState, node::Availability, placement::PlacementWork,
+    MaterialId, NodeId, cluster::Healing, material::ReplicaState, node::Availability, node_operation::Amount,
+    placement::PlacementWork,
 };
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -65,10 +66,12 @@ struct NodeFlags {
     is_in_repair_delay: bool,
     is_briefly_away: bool,
     is_in_maintenance: bool,
+    /// See [`Absences::is_stopping`].
+    is_stopping: bool,
 }
 
 impl NodeFlags {
-    fn of(status: &NodeStatus<'_>) -> Self {
+    fn of(id: &NodeId, status: &NodeStatus<'_>, absences: &Absences) -> Self {
         Self {
             is_member: status.is_member(),
             is_draining: status.is_draining(),
@@ -78,12 +81,13 @@ impl NodeFlags {
             is_in_repair_delay: status.is_in_repair_delay(),
             is_briefly_away: status.is_briefly_away,
             is_in_maintenance: status.is_in_maintenance(),
+            is_stopping: absences.is_stopping(id),
         }
     }
 
     /// Returns whether all of the node's replicas must be examined.
     fn needs_full_scan(&self) -> bool {
-        !self.is_member || self.is_draining || self.is_in_maintenance || self.availability == Availability::Down
+        !self.is_member || self.is_draining || self.is_stopping || self.availability == Availability::Down
     }
 }
 
@@ -97,8 +101,18 @@ struct PlannerEntry {
     queued: Option<(Arc<CloneGroup>, u64)>,
     /// Its unfinished work, if it is not queued.
     waits: Vec<(PlacementWork, Obstacle)>,
-    /// Its population and spread, if it belongs on nodes.
-    standing: Option<(usize, Spread)>,
+    /// If it belongs on nodes.
+    standing: Option<Standing>,
+    /// Whether it lacks nothing but to leave a draining node.
+    is_to_drain: bool,
+}
+
+/// What a material adds to the totals, in place of what its class would add.
+#[derive(Debug, Clone)]
+struct Standing {
+    class: Class,
+    amount: Amount,
+    exposure: Option<Exposure>,
 }
 
 /// Details of an under-replicated material.
@@ -115,6 +129,7 @@ pub struct PlannerCache {
     /// Whether all unhealthy materials are in the cache or the backlog.
     is_complete: bool,
     node_flags: BTreeMap<NodeId, NodeFlags>,
+    absences: Absences,
     awaits_review: bool,
     layout: Arc<Layout>,
     survey: Survey,
@@ -127,8 +142,9 @@ pub struct PlannerCache {
     pub(super) waiting_clones: Waits,
     /// The sum of the entries' waits.
     waits: Waits,
-    /// The sum of the entries' standings.
-    standings: Counts<(usize, Spread)>,
+    /// The sums of the entries' standings.
+    classes: Amounts<Class>,
+    exposures: Amounts<Exposure>,
     /// Repair totals over all entries, with clone progress from the last round.
     healing: Healing,
 }
@@ -145,21 +161,24 @@ impl PlannerCache {
     /// Updates the cache. Returns the number of clones in progress that have a source.
     pub(crate) fn refresh(&mut self, ctx: &PlanContext<'_>, room: &Room<'_>) -> Result<usize, StateError> {
         if self.is_complete && self.awaits_review == ctx.awaits_review {
+            self.absences = Absences::of(ctx.statuses);
             self.layout_changes(&room.layout);
             self.node_changes(ctx);
         } else {
             *self = Self {
                 is_complete: true,
+                absences: Absences::of(ctx.statuses),
                 awaits_review: ctx.awaits_review,
                 layout: Arc::clone(&room.layout),
                 ..Self::default()
             };
-            self.node_flags = ctx.statuses.iter().map(|(id, status)| (id.clone(), NodeFlags::of(status))).collect();
             self.backlog.add(Sweep::NotFullyReplicated);
-            for (id, status) in
-                ctx.statuses.iter().filter(|(_, status)| !status.is_member() || !status.keeps_replicas())
-            {
-                self.backlog.add(sweep_of(id, status));
+            for (id, status) in ctx.statuses.iter() {
+                let flags = NodeFlags::of(id, status, &self.absences);
+                if flags.needs_full_scan() {
+                    self.backlog.add(sweep_of(id, status));
+                }
+                self.node_flags.insert(id.clone(), flags);
             }
         }
         let mut to_examine = self.backlog.take(ctx.view, &self.entries, ctx.limits.examined_max)?;
@@ -196,7 +215,8 @@ impl PlannerCache {
         let Healing { bytes_left, bytes_per_s, .. } = self.healing;
         let seconds_left = (bytes_per_s > 0.0).then(|| bytes_left as f64 / bytes_per_s);
         let repair_starts_at = self.healing.repair_starts_at.filter(|_| self.healing.waiting > 0);
-        Healing { seconds_left, repair_starts_at, ..self.healing.clone() }
+        let unreadable = self.exposures.get(&Exposure::Unreadable).copies;
+        Healing { seconds_left, repair_starts_at, unreadable, ..self.healing.clone() }
     }
 
     /// Returns the materials queued for a reason, in id order.
@@ -206,22 +226,31 @@ impl PlannerCache {
 
     /// Returns the counts as of the last round.
     pub fn totals(&self) -> PlacementTotals {
-        let by_population = self.survey.by_population.clone();
-        let (mut by_spread, mut well_placed) = (Counts::default(), by_population.clone());
-        for ((population, spread), count) in self.standings.iter() {
-            by_spread.add(*spread, count);
-            well_placed.subtract(population, count);
-        }
-        well_placed.iter().for_each(|(population, count)| by_spread.add(self.layout.widest.up_to(*population), count));
-        let mut waits = self.waits.clone();
-        self.waiting_clones.iter().for_each(|(wait, count)| waits.add(wait.clone(), count));
-        PlacementTotals {
+        let mut totals = PlacementTotals {
             is_complete: self.has_surveyed_all(),
             may_hide_losses: self.backlog.may_hide_losses(),
-            by_population,
-            by_spread,
-            waits,
+            exposures: self.exposures.clone(),
+            absences: self.absences.clone(),
+            waits: self.waits.clone(),
+            ..PlacementTotals::default()
+        };
+        self.waiting_clones.iter().for_each(|(wait, count)| totals.waits.add(wait.clone(), count));
+        for (class, amount) in self.survey.by_class.iter() {
+            totals.by_population.add(class.population, amount.copies);
+            totals.bytes += amount.bytes;
         }
+        let mut well_placed = self.survey.by_class.clone();
+        self.classes.iter().for_each(|(class, amount)| well_placed.subtract(class, amount));
+        for (class, amount) in well_placed.iter() {
+            // With more than one replica, they share a zone or a machine only if all nodes that stay do.
+            let holder = class.holder.as_ref().or(self.layout.staying.first());
+            let spread = self.layout.widest.up_to(class.population);
+            if let Some(exposure) = holder.and_then(|holder| Exposure::confined(holder, spread, class.population == 1))
+            {
+                totals.exposures.add(exposure, amount);
+            }
+        }
+        totals
     }
 
     /// Whether every material that needs action is known.
@@ -259,7 +288,8 @@ impl PlannerCache {
     ) -> Result<usize, StateError> {
         self.remove(material);
         let Some(record) = record else { return Ok(0) };
-        if record.is_fully_replicated() && !self.has_replica_at_risk(&record) && !may_be_misplaced(&record, room) {
+        let is_complete = room.layout.as_wanted_now(&record).is_fully_replicated();
+        if is_complete && !self.has_replica_at_risk(&record) && !may_be_misplaced(&record, room) {
             return Ok(0);
         }
         let findings = examine(ctx, room, material, &record)?;
@@ -272,9 +302,14 @@ impl PlannerCache {
             is_single: progress.is_single,
             is_delayed: progress.is_delayed,
         });
-        let standing = record.belongs_on_nodes().then_some((record.spec.population as usize, findings.spread));
+        let standing = Class::of(&record).map(|(class, amount)| Standing {
+            class,
+            amount,
+            exposure: Exposure::of_file(&record, room, &self.absences),
+        });
         let reasons = revisit_reasons(&record, &findings);
-        let mut entry = PlannerEntry { reasons, shortfall, queued: None, waits: Vec::new(), standing };
+        let is_to_drain = findings.is_to_drain;
+        let mut entry = PlannerEntry { reasons, shortfall, queued: None, waits: Vec::new(), standing, is_to_drain };
         if let Some(request) = findings.request {
             let has_postponed_drops = !findings.postponed_drops.is_empty();
             let group = CloneGroup {
@@ -303,8 +338,12 @@ impl PlannerCache {
             self.layout.clone_from(layout);
             return;
         }
-        if self.survey.by_population.iter().any(|(population, _)| layout.may_improve_on(&self.layout, *population)) {
+        let populations: BTreeSet<_> = self.survey.by_class.iter().map(|(class, _)| class.population).collect();
+        if populations.into_iter().any(|population| layout.may_improve_on(&self.layout, population)) {
             self.survey = Survey::default();
+        }
+        if self.layout.has_always_had_one_node && !layout.has_always_had_one_node {
+            self.backlog.add(Sweep::NotFullyReplicated);
         }
         self.backlog.add(Sweep::Cached);
         self.layout.clone_from(layout);
@@ -317,7 +356,7 @@ impl PlannerCache {
         let mut known = InOrder::new(self.node_flags.iter());
         for (id, status) in ctx.statuses.iter() {
             let before = known.get(id);
-            let after = NodeFlags::of(status);
+            let after = NodeFlags::of(id, status, &self.absences);
             if before == Some(&after) {
                 continue;
             }
@@ -348,8 +387,12 @@ impl PlannerCache {
             self.healing.waiting += u64::from(shortfall.is_delayed);
         }
         entry.waits.iter().for_each(|wait| self.waits.add(wait.clone(), 1));
-        if let Some(standing) = entry.standing {
-            self.standings.add(standing, 1);
+        self.healing.to_drain += u64::from(entry.is_to_drain);
+        if let Some(Standing { class, amount, exposure }) = &entry.standing {
+            self.classes.add(class.clone(), *amount);
+            if let Some(exposure) = exposure {
+                self.exposures.add(exposure.clone(), *amount);
+            }
         }
         self.entries.insert(material, entry);
     }
@@ -371,8 +414,12 @@ impl PlannerCache {
             self.healing.waiting -= u64::from(shortfall.is_delayed);
         }
         entry.waits.iter().for_each(|wait| self.waits.subtract(wait, 1));
-        if let Some(standing) = &entry.standing {
-            self.standings.subtract(standing, 1);
+        self.healing.to_drain -= u64::from(entry.is_to_drain);
+        if let Some(Standing { class, amount, exposure }) = &entry.standing {
+            self.classes.subtract(class, *amount);
+            if let Some(exposure) = exposure {
+                self.exposures.subtract(exposure, *amount);
+            }
         }
         if let Some((group, size)) = &entry.queued {
             self.clones.remove(group, &(*size, material.clone()));

@@ -1,6 +1,6 @@
 //! Repair progress. It is summed during planning, so reporting it needs no extra scan.
 
-use super::classification::ReplicaSummary;
+use super::classification::{ReplicaSummary, verified_on};
 use crate::{materials::records::MaterialRecord, plan_context::PlanContext};
 use microtome_proto::MaterialId;
 
@@ -30,9 +30,12 @@ impl RepairProgress {
         if record.is_deleted() || record.is_archived() || record.blake3.is_none() {
             return None;
         }
-        let lacking = (record.spec.population as usize).checked_sub(summary.counted).filter(|lacking| *lacking > 0)?;
-        let bytes_left = summary.shortage(record) as u64 * record.size;
-        let (is_single, is_delayed) = (summary.counted == 1, summary.is_repair_delayed(record));
+        // A replica on a draining node is not missing.
+        let existing = verified_on(record, ctx.statuses, |status| status.counts()).count();
+        let lacking = (record.spec.population as usize).checked_sub(existing).filter(|lacking| *lacking > 0)?;
+        let bytes_left = summary.shortage(record).min(lacking) as u64 * record.size;
+        let is_single = existing == 1;
+        let is_delayed = summary.is_repair_delayed(record);
         let mut progress = Self { copies: 0, bytes_left, bytes_per_s: 0.0, is_single, is_delayed };
         for replica in summary.cloning.iter().take(lacking) {
             let arrival = ctx.observations.arrival(id, &replica.node, replica.generation);

@@ -6,10 +6,10 @@ use crate::{
     materials::records::{MaterialRecord, Materials},
     placement::room::Room,
     plan_context::PlanContext,
-    replicas::totals::Counts,
+    replicas::totals::Amounts,
     state::reader::{StateChange, StateError, StateReader, Table as _, TableReader as _, decode_record},
 };
-use microtome_proto::MaterialId;
+use microtome_proto::{MaterialId, NodeId, node_operation::Amount};
 use std::collections::BTreeMap;
 
 /// Maximum number of changed materials tracked individually. Beyond it, all are examined again. Limits memory use on
@@ -46,13 +46,33 @@ impl ChangedMaterials {
     }
 }
 
+/// All that tells apart the materials that are placed as well as the nodes allow.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Class {
+    pub(super) population: usize,
+    /// Only with a population of 1.
+    pub(super) holder: Option<NodeId>,
+}
+
+impl Class {
+    /// Returns the class of a material that belongs on nodes, and what it adds to it.
+    pub(super) fn of(record: &MaterialRecord) -> Option<(Self, Amount)> {
+        if !record.belongs_on_nodes() {
+            return None;
+        }
+        let population = record.spec.population as usize;
+        let holder = if population == 1 { record.verified().next().map(|replica| replica.node.clone()) } else { None };
+        Some((Self { population, holder }, Amount { copies: 1, bytes: record.size }))
+    }
+}
+
 #[derive(Debug, Clone, Default)]
 pub(super) struct Survey {
     /// The last material that was counted.
     cursor: Option<MaterialId>,
     pub(super) is_complete: bool,
     /// The materials that belong on nodes.
-    pub(super) by_population: Counts<usize>,
+    pub(super) by_class: Amounts<Class>,
 }
 
 impl Survey {
@@ -66,7 +86,9 @@ impl Survey {
         let mut materials = ctx.view.scan_records::<Materials>(&[], after.as_ref());
         for entry in materials.by_ref().take(ctx.limits.surveyed_max) {
             let (id, record) = entry?;
-            self.by_population.add(record.spec.population as usize, record.belongs_on_nodes().into());
+            if let Some((class, amount)) = Class::of(&record) {
+                self.by_class.add(class, amount);
+            }
             found.extend(may_be_misplaced(&record, room).then(|| id.clone()));
             self.cursor = Some(id);
         }
@@ -86,10 +108,12 @@ impl Survey {
         }
         if let Some(before) = before {
             let before = decode_record::<Materials>(id.as_str().as_bytes(), before)?;
-            self.by_population.subtract(&(before.spec.population as usize), before.belongs_on_nodes().into());
+            if let Some((class, amount)) = Class::of(&before) {
+                self.by_class.subtract(&class, amount);
+            }
         }
-        if let Some(after) = after {
-            self.by_population.add(after.spec.population as usize, after.belongs_on_nodes().into());
+        if let Some((class, amount)) = after.and_then(Class::of) {
+            self.by_class.add(class, amount);
         }
         Ok(())
     }

@@ -1,7 +1,10 @@
 //! The planner's counts of materials, from which the status is built without a scan.
 
-use crate::placement::{obstacle::Obstacle, rule::Spread};
-use microtome_proto::placement::PlacementWork;
+use crate::{
+    placement::obstacle::Obstacle,
+    survival::exposure::{Absences, Exposure},
+};
+use microtome_proto::{node_operation::Amount, placement::PlacementWork};
 use std::collections::BTreeMap;
 
 /// Counts by key. None of them is zero.
@@ -37,6 +40,46 @@ impl<K: Ord> Counts<K> {
     }
 }
 
+/// Numbers of materials and their sizes, by key. None of the numbers is zero.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Amounts<K>(BTreeMap<K, Amount>);
+
+impl<K> Default for Amounts<K> {
+    fn default() -> Self {
+        Self(BTreeMap::new())
+    }
+}
+
+impl<K: Ord> Amounts<K> {
+    pub(crate) fn add(&mut self, key: K, amount: Amount) {
+        let known = self.0.entry(key).or_default();
+        known.copies += amount.copies;
+        known.bytes += amount.bytes;
+    }
+
+    pub(crate) fn subtract(&mut self, key: &K, amount: Amount) {
+        match self.0.get_mut(key) {
+            Some(known) if known.copies > amount.copies => {
+                known.copies -= amount.copies;
+                known.bytes = known.bytes.saturating_sub(amount.bytes);
+            }
+            _ => drop(self.0.remove(key)),
+        }
+    }
+
+    pub(crate) fn get(&self, key: &K) -> Amount {
+        self.0.get(key).copied().unwrap_or_default()
+    }
+
+    pub(crate) fn remove(&mut self, key: &K) -> Amount {
+        self.0.remove(key).unwrap_or_default()
+    }
+
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (&K, Amount)> {
+        self.0.iter().map(|(key, amount)| (key, *amount))
+    }
+}
+
 /// Materials by their unfinished work and its obstacle.
 pub(crate) type Waits = Counts<(PlacementWork, Obstacle)>;
 
@@ -48,7 +91,11 @@ pub struct PlacementTotals {
     /// Whether more materials may lack replicas than the planner has found yet.
     pub(crate) may_hide_losses: bool,
     pub(crate) by_population: Counts<usize>,
-    /// By the spread of their replicas on nodes that are not down.
-    pub(crate) by_spread: Counts<Spread>,
+    /// Their size, each counted once.
+    pub(crate) bytes: u64,
+    /// Those that would not survive some loss.
+    pub(crate) exposures: Amounts<Exposure>,
+    /// The nodes that `exposures` does not rely on.
+    pub(crate) absences: Absences,
     pub(crate) waits: Waits,
 }

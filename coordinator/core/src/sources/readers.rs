@@ -142,12 +142,13 @@ impl ClusterSnapshot<'_> {
     pub(crate) fn files_only_in_sources(
         &self,
         statuses: &NodeStatuses<'_>,
-    ) -> Result<Vec<(Vec<NodeId>, u64)>, StateError> {
+    ) -> Result<Vec<(String, Vec<NodeId>, u64)>, StateError> {
         let mut all = Vec::new();
         for entry in self.view.scan_records::<TotalsOfSources>(&[], None) {
             let (space, totals) = entry?;
             let readers = self.observations.sources.get(&space).map(|reach| reach.readers(statuses));
-            all.push((readers.into_iter().flatten().cloned().collect(), totals.only_in_source));
+            let readers = readers.into_iter().flatten().cloned().collect();
+            all.push((space, readers, totals.only_in_source));
         }
         Ok(all)
     }

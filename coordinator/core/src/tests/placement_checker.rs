@@ -4,7 +4,10 @@ use super::{simulated_cluster::Simulation, virtual_node::VirtualNode};
 use crate::{
     access::Subject,
     command::Command,
-    materials::records::{MaterialRecord, Materials},
+    materials::{
+        records::{MaterialRecord, Materials},
+        state::FileState,
+    },
     replicas::records::IncomingReplicas,
     state::{key_encoding, reader::TableReader as _},
 };
@@ -99,11 +102,13 @@ pub(super) fn check_best_placement(cluster: &Simulation) {
 /// In a quiet cluster, the status is true, and every drain and run has ended or gives a true reason.
 pub(super) fn check_reasons(cluster: &Simulation) {
     let status = cluster.world.placement();
+    let in_maintenance = cluster.nodes.iter().filter(|node| cluster.node_record(&node.id).maintenance_until.is_some());
+    let stopping: BTreeSet<_> = in_maintenance.map(|node| node.hardware.machine).collect();
     let machines = |record| {
         cluster
             .holders_of(&record)
             .iter()
-            .filter(|it| it.is_alive)
+            .filter(|it| it.is_alive && !stopping.contains(&it.hardware.machine))
             .map(|it| it.hardware.machine)
             .collect::<BTreeSet<_>>()
     };
@@ -116,7 +121,8 @@ pub(super) fn check_reasons(cluster: &Simulation) {
             .filter(|it| it.blake3.is_some() && !it.is_deleted())
     };
     let at_risk = status.losses.iter().find(|loss| loss.of == FailureDomain::Machine).unwrap().at_risk;
-    assert_eq!(at_risk, all().map(machines).filter(|machines| machines.len() < 2).count() as u64);
+    let live = all().filter(|it| it.state == FileState::Live);
+    assert_eq!(at_risk, live.map(machines).filter(|machines| machines.len() < 2).count() as u64);
     for node in &cluster.nodes {
         let is_unfinished =
             cluster.world.snapshot().node(&node.id).unwrap().unwrap().drain.is_some_and(|it| !it.is_done());

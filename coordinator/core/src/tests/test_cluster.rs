@@ -30,6 +30,7 @@ use crate::{
     retention::idle_expiry::pending_reads,
     runs::records::{RunRecord, Runs},
     state::reader::{MemoryState, StateChange, StateReader, Table, TableReader, stored_key, stored_record},
+    survival::votes::Attendance,
     view_context::ClusterSnapshot,
 };
 use microtome_proto::{
@@ -423,8 +424,12 @@ impl TestCluster {
     }
 
     pub(super) fn placement(&self) -> PlacementStatus {
+        self.placement_with(&Attendance::default())
+    }
+
+    pub(super) fn placement_with(&self, attendance: &Attendance) -> PlacementStatus {
         self.plan();
-        self.snapshot().placement_status(&self.cache.borrow().0.totals(), 2).unwrap()
+        self.snapshot().placement_status(&self.cache.borrow().0.totals(), attendance, 2).unwrap()
     }
 
     pub(super) fn plan_with(&self, view: &dyn StateReader, cache: &mut PlannerCache) -> Vec<Command> {

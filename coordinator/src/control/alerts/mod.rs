@@ -1,5 +1,6 @@
 //! Watches the cluster, and begins and ends alerts.
 
+mod attendance;
 mod jobs;
 mod self_test;
 mod server_health;

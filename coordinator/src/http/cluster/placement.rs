@@ -13,7 +13,7 @@ use microtome_proto::{
     Code, MaterialId, Problem, Timestamp,
     limits::PAGE_ITEMS_MAX,
     node_operation::OperationOptions,
-    placement::{FailureDomain, PlacementExplanation, PlacementStatus, PopulationChange, SetPopulation},
+    placement::{PlacementExplanation, PlacementStatus, PopulationChange, SetPopulation},
 };
 use microtome_server::{
     auth::Caller,
@@ -23,15 +23,8 @@ use microtome_server::{
 pub(crate) async fn status(State(app): Shared) -> Result<axum::Json<PlacementStatus>, Problem> {
     app.group.linearize().await?;
     let totals = app.control.planner_status().await?.placement;
-    let mut status = app.read_local(|snapshot| snapshot.placement_status(&totals, app.config.population))?;
-    let coordinators = app.group.urls().len();
-    let files_survive = status.losses.iter().any(|loss| loss.of == FailureDomain::Machine && loss.is_survived);
-    if files_survive && coordinators < 3 {
-        status.hints.push(format!(
-            "The files survive the loss of a machine, but work stops if it has a coordinator. The cluster needs three \
-             coordinators for that, and has {coordinators}."
-        ));
-    }
+    let attendance = app.alerts.attendance();
+    let status = app.read_local(|snapshot| snapshot.placement_status(&totals, &attendance, app.config.population))?;
     Ok(axum::Json(status))
 }
 

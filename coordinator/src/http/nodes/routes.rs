@@ -18,7 +18,7 @@ use serde_json::json;
 
 pub(crate) fn api_tag() -> ApiTag {
     let size = json!({ "type": "integer", "minimum": 0, "maximum": MATERIAL_SIZE_MAX, "default": 0 });
-    let force = SchemaRef::Inline(json!({ "type": "boolean", "default": false }));
+    let force = || SchemaRef::Inline(json!({ "type": "boolean", "default": false }));
     ApiTag {
         name: "Nodes",
         text: "Storage nodes and their administration. All operations on a node are idempotent.",
@@ -50,12 +50,13 @@ pub(crate) fn api_tag() -> ApiTag {
                 .text(
                     "During maintenance, nothing new is placed on the node. Its absence triggers no repair, except \
                      for materials without a verified replica on another reachable node. Maintenance ends \
-                     automatically.",
+                     automatically. It is rejected if stopping the node's machine would stop the cluster or make a \
+                     material unreadable, unless `force` is set. Machines in maintenance count as stopped.",
                 )
-                .with([node(), dry_run()])
+                .with([node(), dry_run(), Parameter::query("force", "Starts it even if that is not safe.", force())])
                 .example(json!({ "for_s": 7200 }))
                 .returns(200, "The result, or a preview for a dry run.")
-                .errors(&[Code::NotFound, Code::Gone]),
+                .errors(&[Code::NotFound, Code::Gone, Code::Conflict]),
             Operation::delete("/v1/nodes/{id}/maintenance", "endMaintenance", "Ends a node's maintenance")
                 .handler(Requires::Cluster(Action::Administer), Gives::Nothing, maintenance::end)
                 .with([node(), dry_run()])
@@ -63,7 +64,7 @@ pub(crate) fn api_tag() -> ApiTag {
                 .errors(&[Code::NotFound, Code::Gone]),
             node_operation("/v1/nodes/{id}/remove", "removeNode", "Permanently removes a node from the cluster")
                 .text("Rejected if data would be lost, unless `force` is set.")
-                .with([Parameter::query("force", "Removes the node even if data is lost.", force)]),
+                .with([Parameter::query("force", "Removes the node even if data is lost.", force())]),
             super::admission_keys::list_route(),
             super::admission_keys::create_route(),
             super::admission_keys::end_route(),
