@@ -20,7 +20,7 @@ use std::{collections::BTreeMap, ops::Not};
 pub enum MaterialState {
     /// The upload is in progress.
     Receiving,
-    /// It has as many live, verified replicas as its population.
+    /// It has as many live, verified replicas as its population, or one in a cluster that has only ever had one node.
     Ready,
     /// It is readable, but has fewer live replicas than its population.
     Degraded,

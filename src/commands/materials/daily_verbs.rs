@@ -223,7 +223,7 @@ pub(crate) async fn show(context: &Context, options: ShowArgs) -> anyhow::Result
         ),
         ("media type", material.media_type.clone()),
         ("state", name_of(&material.state)),
-        ("copies", format!("{} of {} wanted", material.population_live, material.population)),
+        ("copies", format!("{} of {} wanted", material.population_live, wanted_now(material))),
         ("created", time(material.created_at)),
     ];
     if let Some(until) = material.trashed_until {
@@ -325,7 +325,15 @@ fn replica_count(material: &Material) -> String {
     if material.population == 0 {
         return "source".to_owned();
     }
-    format!("{}/{}", material.population_live, material.population)
+    format!("{}/{}", material.population_live, wanted_now(material))
+}
+
+/// A cluster that has only ever had one node wants one copy, whatever the population.
+fn wanted_now(material: &Material) -> u32 {
+    match material.state {
+        MaterialState::Ready => material.population.min(material.population_live),
+        _ => material.population,
+    }
 }
 
 /// Downloads a material.

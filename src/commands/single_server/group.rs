@@ -80,6 +80,7 @@ impl Settings {
 
     /// Gives the coordinator and the node addresses at which other servers reach them, and new files a second copy.
     pub(super) fn let_machines_in(&mut self) -> anyhow::Result<()> {
+        // 0.9.0 wrote this line.
         let population = self.document.get("cluster").and_then(|cluster| cluster.get("population"));
         if population.and_then(Item::as_integer) == Some(1) {
             self.set("cluster", "population", value(2));

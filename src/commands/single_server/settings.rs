@@ -16,7 +16,6 @@ const FIRST_TEXT: &str = "\
 # 'microtome serve' keeps the addresses, data folders and sources here. You may add any other setting.
 
 [cluster]
-population = 1
 heartbeat_ms = 250
 relay = true
 

@@ -279,9 +279,11 @@ pub(super) async fn raise_population(
     Ok(())
 }
 
-/// Whether a material has all the replicas that it should have. An archived one needs none.
+/// Whether a material has all the replicas that it should have. An archived one needs none, and one is enough in a
+/// cluster that has only ever had one node.
 pub fn is_replicated(material: &Material) -> bool {
-    material.population_live >= material.population || material.state == MaterialState::Archived
+    material.population_live >= material.population
+        || matches!(material.state, MaterialState::Ready | MaterialState::Archived)
 }
 
 /// Whether a material has a verified copy that can be reached.

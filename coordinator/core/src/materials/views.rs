@@ -94,6 +94,12 @@ impl ClusterSnapshot<'_> {
         let owner = owner_name(self.view, record.spec.owner.as_ref())?;
         let lifetime = Lifetime::of(self.view, &record)?;
         let mut material = present(id, record, owner, statuses, self.observations);
+        if material.state == MaterialState::Degraded
+            && material.population_live > 0
+            && self.view.nodes()?.layout().has_always_had_one_node
+        {
+            material.state = MaterialState::Ready;
+        }
         material.terms.expires_at = lifetime.expires_at;
         material.terms.idle_s = lifetime.idle_s;
         material.attached = attached;

@@ -55,10 +55,11 @@ pub fn next_page(
             }
             Ordering::Greater => {
                 increment(&mut change.raised);
+                let record = room.layout.as_wanted_now(&record);
                 let mut clones = ReplicaSummary::of(&record, &statuses).clone_request(&record, &statuses, &room);
                 if before == 0 {
                     // A file in a source needs the room also if it has yet to be hashed.
-                    clones.missing = request.population as usize;
+                    clones.missing = record.spec.population as usize;
                 }
                 place(&mut room, clones, record.size, &mut change);
                 changed.push(id);

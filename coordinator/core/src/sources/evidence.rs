@@ -12,7 +12,8 @@ use microtome_proto::{
 const CHECK_THE_MOUNT: &str = "Check its mount or server, and [sources] on the nodes. Nothing is deleted meanwhile. If its files are really gone, run 'microtome spaces scan SPACE --accept-missing'.";
 const ATTACH_AGAIN: &str =
     "Attach it again with 'microtome spaces attach'. Deleting their materials also deletes the work on them.";
-const MAKE_COPIES: &str = "Back the source up, or give them replicas with 'microtome spaces attach SPACE --population 2', or 1 with only one node.";
+const MAKE_COPIES: &str =
+    "Back the source up, or give them replicas with 'microtome spaces attach SPACE --population 2'.";
 /// Files that one line names.
 const NAMED_MAX: usize = 3;
 
