@@ -198,7 +198,7 @@ async fn all_is_well_only_when_vanished_files_are_back_and_every_node_is_seen() 
     fs::rename(&folder, cluster.dir.path().join("away")).unwrap();
     wait_for(&cluster, "another clone", |status| is_well(status) && holders().count() == 2).await;
 
-    cluster.command_json(&["nodes", "maintenance", "node-1", "--for", "1h"]);
+    cluster.command_json(&["nodes", "maintenance", "node-1", "--for", "1h", "--force"]);
     cluster.nodes[0].kill();
     let text = status(&cluster);
     assert!(text.contains("not everything is known") && !text.contains("All is well"), "{text}");

@@ -36,6 +36,7 @@ mod join;
 mod monitoring;
 mod openapi;
 mod outages_and_clock_skew;
+mod patching;
 mod placement;
 mod portable_client;
 mod proxies;

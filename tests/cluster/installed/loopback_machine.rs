@@ -7,8 +7,6 @@ use std::{
 };
 use test_servers::free_port;
 
-const ADDRESS: &str = "127.0.0.2";
-
 pub struct Machine {
     name: String,
     root: PathBuf,
@@ -30,7 +28,13 @@ impl Machine {
     }
 
     pub fn address(&self) -> String {
-        format!("{ADDRESS}:{}", self.ports[0])
+        format!("{}:{}", self.host(), self.ports[0])
+    }
+
+    /// Each has its own, because the cluster takes servers with one host for one machine. `slides-1` is 127.0.0.2.
+    fn host(&self) -> String {
+        let number: u8 = self.name.rsplit('-').next().unwrap().parse().unwrap();
+        format!("127.0.0.{}", number + 1)
     }
 
     pub fn shell(&self, script: &str) -> Command {
@@ -46,7 +50,7 @@ impl Machine {
         let mut shell = Command::new("sh");
         shell.args(["-ec", &script]).current_dir(&self.home).env_clear();
         shell.env("PATH", format!("{stand_ins}:{program}:{}", env::var("PATH").unwrap())).env("HOME", &self.home);
-        shell.env("ROOT", &self.root).env("NAME", &self.name).env("ADDRESS", ADDRESS);
+        shell.env("ROOT", &self.root).env("NAME", &self.name).env("ADDRESS", self.host());
         shell.env("PORT", &self.ports[0]).env("NODE_PORT", &self.ports[1]);
         shell.env("MICROTOME_CONFIG", self.root.join("etc/microtome/cluster.toml"));
         shell.env("MICROTOME_SERVER", self.address());

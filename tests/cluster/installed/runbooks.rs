@@ -204,6 +204,8 @@ fn servers_move_to_other_hardware() {
     page.run(3, old);
     new.assert_healthy(2, 2, &[&file]);
 
+    // With two servers, the page says to do so.
+    page.set("8h --wait", "8h --force");
     page.run(4, first);
     site.destroy(0);
     site.replace(0);

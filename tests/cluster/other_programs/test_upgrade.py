@@ -133,7 +133,8 @@ class Credentials:
 def upgrade(cluster, server):
     """Takes the steps of the manual."""
     node = f"node-{server}"
-    cluster.run("nodes", "maintenance", node, "--for", "30min")
+    # All servers share one machine.
+    cluster.output(os.environ["MICROTOME"], "nodes", "maintenance", node, "--for", "30min", "--force")
     cluster.restart(os.environ["MICROTOME"], f"coordinator-{server}", node)
     cluster.output(os.environ["MICROTOME"], "nodes", "maintenance", node, "--end")
 

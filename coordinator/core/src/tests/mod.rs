@@ -55,6 +55,8 @@ mod sources;
 mod spaces;
 mod stored_format;
 mod surplus_replicas;
+mod survival;
+mod survival_histories;
 mod trash_and_room;
 mod twin_cases;
 
