@@ -12,14 +12,14 @@ eventually() {
   return 1
 }
 
-# Starts a further node with this name and these flags. Its process id is in NAME.pid.
+# Starts a further node with this name and these flags. Its process id is in NAME.pid. It listens on NODE_HOST, if set.
 start_node() {
-  local port
-  port=$(free_port)
+  local address
+  address=${NODE_HOST:-127.0.0.1}:$(free_port)
   microtome nodes keys add >"$1.key"
   env -u MICROTOME_AUTH_SECRET -u MICROTOME_TOKEN MICROTOME_NODE_ADMISSION_KEY_FILE="$1.key" \
-    microtome nodes serve --listen "127.0.0.1:$port" --data-dir "$1" --name "$@" >"$1.log" 2>&1 &
+    microtome nodes serve --listen "$address" --data-dir "$1" --name "$@" >"$1.log" 2>&1 &
   echo $! >"$1.pid"
   disown
-  eventually "curl -sf http://127.0.0.1:$port/readyz"
+  eventually "curl -sf http://$address/readyz"
 }
