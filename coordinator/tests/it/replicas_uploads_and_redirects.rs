@@ -19,7 +19,7 @@ async fn clone_and_delete_orders_are_repeated_until_done() {
     let mut server = Server::alone().await;
     let first = FakeNode::join(&server, "first").await;
     let material = ready(&server, &first, "slide.svs").await;
-    assert_eq!((material.state, material.population, material.population_live), (MaterialState::Degraded, 2, 1));
+    assert_eq!((material.state, material.population, material.population_live), (MaterialState::Ready, 2, 1));
     let second = FakeNode::join(&server, "second").await;
     let (_, generation) = second.ordered_copy(&server).await;
     match &second.beat(&server).await.orders[..] {
@@ -76,6 +76,8 @@ async fn the_repair_status_includes_the_latest_writes() {
     let mut server = Server::alone().await;
     let node = FakeNode::join(&server, "first").await;
     let material = ready(&server, &node, "slide.svs").await;
+    // With one node, no replica would be missing.
+    FakeNode::join(&server, "second").await;
     let url = format!("{}/v1/materials/{}", server.url, material.id);
     for population in [4, 1, 3] {
         let patch = json!({ "population": population });
