@@ -223,7 +223,7 @@ pub(crate) async fn show(context: &Context, options: ShowArgs) -> anyhow::Result
         ),
         ("media type", material.media_type.clone()),
         ("state", name_of(&material.state)),
-        ("copies", format!("{} of {} wanted", material.population_live, wanted_now(material))),
+        ("copies", format!("{} of {} wanted", material.population_live, wanted_now(&material))),
         ("created", time(material.created_at)),
     ];
     if let Some(until) = material.trashed_until {
