@@ -5,8 +5,7 @@ use crate::{
     storage::disk_set::Disk,
     transfers::Transfers,
 };
-use futures_util::future::join_all;
-use microtome_proto::internal::{Aged, DiskState, HealthReport, NodeDisk, ReplicaHealth};
+use microtome_proto::internal::{Aged, HealthReport, ReplicaHealth};
 use microtome_server::{
     Tls,
     health::{self, FolderCheck, Probe},
@@ -38,12 +37,8 @@ impl HealthChecks {
 pub(crate) async fn report(checks: &HealthChecks, transfers: &Transfers, tls: &Tls) -> HealthReport {
     let (store, HealthChecks { folder, files, scrub }) = (&transfers.store, checks);
     let owner = Arc::clone(store);
-    let (mut report, search, disks) = tokio::join!(
-        health::report(&transfers.auth, tls, folder),
-        files.run(move || search_missing_files(&owner)),
-        disk_reports(store)
-    );
-    report.disks = disks;
+    let (mut report, search) =
+        tokio::join!(health::report(&transfers.auth, tls, folder), files.run(move || search_missing_files(&owner)));
     report.dependencies.upload_check_error = transfers.uploads.check_error();
     report.dependencies.restore_errors = transfers.clones.restore_errors();
     let total = store.blobs.totals().1;
@@ -75,33 +70,4 @@ fn search_missing_files(store: &ReplicaStore) -> Option<FileSearch> {
         }
     }
     Some(search)
-}
-
-/// Returns none for a node with one folder that is quick enough.
-async fn disk_reports(store: &ReplicaStore) -> Vec<NodeDisk> {
-    let (disks, failed) = (store.blobs.disks(), store.folders.failed.lock().clone());
-    if disks.len() + failed.len() == 1 && !store.layout.latency.is_sick() {
-        return Vec::new();
-    }
-    let in_use = disks.iter().map(async |disk| {
-        let health = disk.layout.latency.add_finding(disk.check.run().await);
-        let (replicas, _) = disk.blobs.totals();
-        let state = if disk.is_draining() {
-            DiskState::Draining {
-                transfers: disk.space.reservations(),
-                obstacle: store.folders.drain_obstacle.lock().clone(),
-            }
-        } else {
-            DiskState::InUse
-        };
-        NodeDisk { folder: disk.layout.root().display().to_string(), health, replicas, state }
-    });
-    let mut reports = join_all(in_use).await;
-    reports.extend(failed.into_iter().map(|(folder, cause)| NodeDisk {
-        folder: folder.display().to_string(),
-        health: None,
-        replicas: 0,
-        state: DiskState::Failed { cause },
-    }));
-    reports
 }

@@ -49,11 +49,12 @@ pub use archive::{ArchiveConfig, age};
 pub use config::{Config, FolderOptions};
 pub use dicom_receiver::{DicomConfig, DicomSender};
 pub use error::NodeError;
-pub use microtome_server::mount_check::RequireMount;
+pub use microtome_server::mount_check::{RequireMount, missing_mount, resolve as resolve_folder};
 pub use runs::{Grant, ProgramResources, ProgramSettings};
 pub use sources::SourcesConfig;
 pub use start::run;
 pub use storage::{
+    disk::{Drive, NEW_DISK},
     hard_link_import::DataFolder,
     outside::{OutsideLocation, S3Bucket, S3Key},
 };

@@ -27,6 +27,7 @@ pub mod consultation;
 #[doc(hidden)]
 pub mod copies;
 pub mod deletion;
+pub mod disk;
 pub mod erasure;
 pub mod event;
 pub mod evidence;

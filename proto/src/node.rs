@@ -1,7 +1,10 @@
 //! Storage nodes. A node has three independent states: whether it is reachable ([`Availability`]), whether it gets new
 //! work ([`Scheduling`]), and whether it is a member ([`Lifecycle`]).
 
-use crate::{NodeId, Timestamp};
+use crate::{
+    NodeId, Timestamp,
+    disk::{Disk, LostDisk},
+};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -63,6 +66,9 @@ pub struct NodeReport {
     /// Whether another process has filled the disk. The node rejects uploads and clones until its reserve is restored.
     #[serde(default)]
     pub disk_full: bool,
+    /// Each of its disks. The figures above add up those that take new data. A node of version 0.9.0 lists none.
+    #[serde(default)]
+    pub disks: Vec<Disk>,
     /// Bytes of materials on this node.
     pub stored: u64,
     /// Number of materials on this node.
@@ -175,6 +181,23 @@ pub struct Node {
     /// Milliseconds that its clock is ahead of the leader's (negative if behind), if known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub clock_offset_ms: Option<i64>,
+    /// Copies on their way to it, at most 16.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub incoming: Vec<IncomingCopy>,
+    /// Its disks that have failed or were replaced without a drain, and have not come back.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub lost_disks: Vec<LostDisk>,
+}
+
+/// A copy of a file that a node is receiving from other nodes.
+#[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize, JsonSchema)]
+pub struct IncomingCopy {
+    /// The file's size in bytes.
+    pub size: u64,
+    /// Bytes that have arrived.
+    pub received: u64,
+    /// Recent rate, in bytes per second.
+    pub bytes_per_s: f64,
 }
 
 /// Progress of a drain. It is complete when `copies`, `uploads` and `runs` are 0.

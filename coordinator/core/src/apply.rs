@@ -66,6 +66,7 @@ fn dispatch(txn: &mut StateTransaction<'_>, proposal: &Proposal, command: &Comma
         Command::RegisterNode(params) => nodes::apply::register(txn, at, params),
         Command::ScheduleNode { node, scheduling } => nodes::apply::schedule(txn, node, *scheduling),
         Command::MaintainNode { node, for_ms } => nodes::apply::maintain(txn, at, node, *for_ms),
+        Command::RecordDisk { node, disk, change } => nodes::disks::record(txn, at, node, disk, change),
         Command::EndMaintenance { node } => nodes::apply::end_maintenance(txn, at, node),
         Command::RemoveNode { node, force } => nodes::apply::remove(txn, at, node, *force),
         Command::SetBandwidth { limits } => cluster::apply::set_bandwidth(txn, *limits),

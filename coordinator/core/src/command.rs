@@ -119,6 +119,12 @@ pub enum Command {
     EndMaintenance {
         node: NodeId,
     },
+    /// Records what has become of one of a node's disks.
+    RecordDisk {
+        node: NodeId,
+        disk: crate::nodes::disks::DiskName,
+        change: crate::nodes::disks::DiskChange,
+    },
     /// Removes a node permanently. Its replicas are recreated elsewhere and its id is never reused. Rejected if it
     /// holds data that no other member has.
     RemoveNode {

@@ -23,6 +23,7 @@ impl Command {
                 | DeletionCommand::EndCutUpload { .. },
             ) => ONE_TRASH,
             Self::CreateMaterial(upload) if upload.is_single_request => ONE_TRASH,
+            Self::RecordDisk { .. } => ONE_TRASH,
             Self::FoundCluster { .. }
             | Self::RaiseProtocol { .. }
             | Self::IndexScopes { .. }

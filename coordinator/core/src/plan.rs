@@ -103,6 +103,7 @@ fn plan_all(ctx: &PlanContext<'_>, cache: &mut PlannerCache) -> Result<Vec<Comma
     commands.extend(annotations::cleanup::plan(ctx.view)?);
     commands.extend(described_cases::plan(ctx));
     commands.extend(maintenance_expiry::plan(ctx));
+    commands.extend(crate::nodes::disks::plan(ctx));
     Ok(commands)
 }
 

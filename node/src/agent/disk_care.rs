@@ -7,7 +7,7 @@ use crate::{
     node::Node,
     replicas::store::ReplicaStore,
     spawn_helpers::blocking,
-    storage::{data_folders, disk, disk::latency::HANG, disk_set::Disk},
+    storage::{disk, disk::latency::HANG, disk_set::Disk},
     transfers::delete::abort_on_detached_disks,
 };
 use futures_util::future::join_all;
@@ -135,7 +135,7 @@ async fn release_drained(node: &Node, turns: &Turns) -> bool {
             let turn = Arc::clone(&turn);
             let release = blocking(move || {
                 let _turn = turn;
-                data_folders::release(&disk, &store.identity, &store.blobs)
+                store.folders.release(&disk, &store.identity, &store.blobs)
             });
             if let Ok(Err(error)) = timeout(HANG.get(), release).await {
                 tracing::warn!(%error, "cannot release a drained data folder");

@@ -2,7 +2,7 @@
 //! replicas. docs/reference/metrics.md lists every metric.
 
 use crate::node::Node;
-use microtome_proto::node::NodeReport;
+use microtome_proto::{disk::Disk, node::NodeReport};
 use microtome_server::Gauges;
 use parking_lot::Mutex;
 use std::sync::{Arc, atomic::Ordering};
@@ -17,6 +17,7 @@ pub(super) fn register(node: &Arc<Node>, last_report: LastReport) {
     node.metrics.collect(move |gauges| {
         let report = last_report.lock().clone();
         add_disk(gauges, &report);
+        add_each_disk(gauges, &report.disks);
         if let Some(node) = weak.upgrade() {
             add_load(gauges, &node);
         }
@@ -37,6 +38,19 @@ fn add_disk(gauges: &mut Gauges<'_>, report: &NodeReport) {
     gauges.add("disk_available_bytes", "Bytes available for new replicas", report.available_bytes());
     gauges.add("stored_bytes", "Bytes of the replicas on this node", report.stored);
     gauges.add("stored_replicas", "Replicas on this node", report.materials);
+}
+
+fn add_each_disk(gauges: &mut Gauges<'_>, disks: &[Disk]) {
+    let states = disks.iter().map(|disk| ([disk.folder.as_str(), disk.state.as_str()], 1));
+    gauges.add_labelled("data_folder_state", ["folder", "state"], "1 for the state of each disk", states);
+    let mut add = |name, help, value: fn(&Disk) -> u64| {
+        let in_use = disks.iter().filter(|disk| disk.state.is_in_use());
+        gauges.add_labelled(name, ["folder"], help, in_use.map(|disk| ([disk.folder.as_str()], value(disk))));
+    };
+    add("data_folder_size_bytes", "Size of the disk", |disk| disk.size);
+    add("data_folder_room_bytes", "Bytes of the disk that new replicas can take", |disk| disk.room);
+    add("data_folder_stored_bytes", "Bytes of the replicas on the disk", |disk| disk.stored);
+    add("data_folder_damaged_replicas", "Replicas on the disk in which damage was found", |disk| disk.damaged);
 }
 
 fn add_load(gauges: &mut Gauges<'_>, node: &Node) {

@@ -1,6 +1,9 @@
 //! Collects the node statistics sent with each heartbeat.
 
-use super::gauges::{self, LastReport};
+use super::{
+    disk_reports,
+    gauges::{self, LastReport},
+};
 use crate::{
     node::Node,
     storage::disk_set::{Blobs, Disk},
@@ -76,10 +79,12 @@ impl StatsReporter {
 fn sample(node: &Node, system: &mut System) -> NodeReport {
     system.refresh_cpu_usage();
     system.refresh_memory();
-    let (materials, stored) = node.store.blobs.totals();
+    let disks = disk_reports::of_all(&node.store);
+    let stored = disks.iter().map(|disk| disk.stored).sum();
     NodeReport {
         stored,
-        materials,
+        materials: disks.iter().map(|disk| disk.replicas).sum(),
+        disks,
         damaged: node.store.blobs.damaged().len() as u64,
         unknown_copies: node.recovery.unknown_count(),
         mended: node.store.blobs.repair_context().repaired_groups().get(),

@@ -10,6 +10,7 @@
 pub(crate) mod admission;
 mod clock;
 pub(crate) mod disk_care;
+mod disk_reports;
 mod disk_watch;
 mod gauges;
 mod heartbeat_stats;

@@ -4,7 +4,7 @@
 
 use super::{
     blobs::FILE,
-    disk::{self, DataLayout, FolderLock},
+    disk::{self, DataLayout, FolderLock, NEW_DISK},
     disk_set::{Blobs, Disk},
     identity::Identity,
     incoming::IncomingReplica,
@@ -24,6 +24,7 @@ use std::{
     io,
     path::{Path, PathBuf},
     sync::{Arc, atomic::Ordering},
+    time::Instant,
 };
 
 const EMPTY: &str = "has no node.json any more: it is unmounted, replaced or unreadable";
@@ -32,8 +33,15 @@ pub(crate) struct DataFolders {
     require_mount: Option<RequireMount>,
     /// Folders that are not in use. Each cause completes a sentence that begins with the folder.
     pub(crate) failed: Mutex<BTreeMap<PathBuf, String>>,
+    pub(crate) drained: Mutex<BTreeMap<PathBuf, DrainedDisk>>,
     /// Why a replica could not be moved in the last round of a drain.
     pub(crate) drain_obstacle: Mutex<Option<String>>,
+}
+
+/// A disk that the node has released.
+pub(crate) struct DrainedDisk {
+    pub(crate) id: Option<String>,
+    pub(crate) at: Instant,
 }
 
 pub(crate) struct OpenedFolders {
@@ -44,7 +52,7 @@ pub(crate) struct OpenedFolders {
 
 impl DataFolders {
     pub(crate) fn new(require_mount: Option<RequireMount>) -> Self {
-        Self { require_mount, failed: Mutex::default(), drain_obstacle: Mutex::default() }
+        Self { require_mount, failed: Mutex::default(), drained: Mutex::default(), drain_obstacle: Mutex::default() }
     }
 
     /// Opens the folders at a start. One that works is enough.
@@ -179,7 +187,8 @@ impl DataFolders {
         blobs: &Blobs,
     ) -> Result<Vec<IncomingReplica>, String> {
         let is_used = DataLayout::has_identity(folder);
-        if !is_used && identity.folders().contains(folder) {
+        let new_disk = folder.join(NEW_DISK);
+        if !is_used && identity.folders().contains(folder) && !new_disk.exists() {
             return Err(EMPTY.to_owned());
         }
         let unusable = |error: io::Error| format!("cannot be used: {error}");
@@ -203,7 +212,10 @@ impl DataFolders {
         let check = folder_check(&layout, identity);
         identity.copy_to(&layout.identity()).and_then(|()| refuse_failed(&check)).map_err(unusable)?;
         tracing::info!(folder = %folder.display(), "using a data folder");
-        Ok(blobs.attach(layout, lock, check).map_err(unusable)?.1)
+        let (_, interrupted) = blobs.attach(layout, lock, check).map_err(unusable)?;
+        // Beside node.json, it has no effect.
+        let _ = fs::remove_file(new_disk);
+        Ok(interrupted)
     }
 
     /// Rejects a folder whose disk is not mounted, because it would fill the system disk. A node that already ran on the system
@@ -227,20 +239,22 @@ impl DataFolders {
         blobs.detach(disk);
     }
 
+    /// Stops using a drained disk. It can then be given to any node.
+    pub(crate) fn release(&self, disk: &Arc<Disk>, identity: &Identity, blobs: &Blobs) -> io::Result<()> {
+        let root = disk.layout.root();
+        disk::empty_trash(&disk.layout);
+        identity.store_folders(identity.folders().into_iter().filter(|folder| folder != root).collect())?;
+        self.drained.lock().insert(root.to_owned(), DrainedDisk { id: disk.id.clone(), at: Instant::now() });
+        blobs.detach(disk);
+        durable_fs::remove(&disk.layout.identity())?;
+        tracing::info!(folder = %root.display(), "the data folder is drained and can be removed");
+        Ok(())
+    }
+
     fn record_failure(&self, folder: &Path, cause: String) {
         tracing::error!("the data folder {} {cause}. The node goes on without it", folder.display());
         self.failed.lock().insert(folder.to_owned(), cause);
     }
-}
-
-/// Stops using a drained disk. It can then be given to any node.
-pub(crate) fn release(disk: &Arc<Disk>, identity: &Identity, blobs: &Blobs) -> io::Result<()> {
-    disk::empty_trash(&disk.layout);
-    identity.store_folders(identity.folders().into_iter().filter(|folder| folder != disk.layout.root()).collect())?;
-    blobs.detach(disk);
-    durable_fs::remove(&disk.layout.identity())?;
-    tracing::info!(folder = %disk.layout.root().display(), "the data folder is drained and can be removed");
-    Ok(())
 }
 
 /// Copies what a disk needs to become the home.

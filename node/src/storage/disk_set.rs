@@ -5,7 +5,8 @@
 
 use super::{
     blobs::{Blob, DiskBlobs, OpenFiles, ReadTracker, RemoveOutcome, RepairContext},
-    disk::{DataLayout, DiskSpace, FolderLock, NoSpace, SpaceReservation},
+    disk::{DataLayout, DiskSpace, Drive, FolderLock, NoSpace, SpaceReservation},
+    identity::disk_id,
     incoming::IncomingReplica,
     new_transfer::PATIENCE,
 };
@@ -29,6 +30,8 @@ use tokio_util::sync::CancellationToken;
 
 /// A data folder in use.
 pub(crate) struct Disk {
+    pub(crate) id: Option<String>,
+    pub(crate) drive: Drive,
     pub(crate) layout: DataLayout,
     pub(crate) space: Arc<DiskSpace>,
     pub(crate) blobs: DiskBlobs,
@@ -108,6 +111,8 @@ impl Blobs {
         blobs.discard_copy();
         let interrupted = IncomingReplica::load_interrupted(&layout, &blobs)?;
         let disk = Arc::new(Disk {
+            id: disk_id(&layout.disk_id()),
+            drive: Drive::below(layout.root()),
             layout,
             space,
             blobs,

@@ -240,6 +240,17 @@ impl Identity {
     }
 }
 
+/// Returns the id that a disk keeps in this file, and gives it one if it has none. A full disk may stay without. Blocks.
+pub(super) fn disk_id(path: &Path) -> Option<String> {
+    match std::fs::read_to_string(path) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => {
+            let id = random_id();
+            microtome_server::durable_fs::write_private(path, id.as_bytes()).ok().map(|()| id)
+        }
+        stored => stored.ok(),
+    }
+}
+
 fn random_id() -> String {
     format!("{:032x}", rand::rng().random::<u128>())
 }

@@ -39,46 +39,10 @@ pub struct HealthReport {
     pub secrets: Option<SecretsInUse>,
     /// On a node that receives DICOM.
     pub dicom: Option<DicomBacklog>,
-    /// On a node with several data folders, all of them.
-    #[serde(default)]
-    pub disks: Vec<NodeDisk>,
     /// On a node. They explain why its heartbeats do not arrive.
     pub failed_calls: Vec<super::calls::FailedCall>,
     /// The names that the server looks up with difficulty.
     pub troubled_names: Vec<super::calls::TroubledName>,
-}
-
-/// One of a node's data folders.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct NodeDisk {
-    /// Its path.
-    pub folder: String,
-    /// Its last check that has ended.
-    pub health: Option<Aged<DiskHealth>>,
-    /// The number of its replicas.
-    pub replicas: u64,
-    /// What the node does with it.
-    pub state: DiskState,
-}
-
-/// What a node does with a data folder.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum DiskState {
-    /// It takes new replicas.
-    InUse,
-    /// Its replicas move to the other folders.
-    Draining {
-        /// Uploads and clones that have to end first.
-        transfers: usize,
-        /// Why a replica cannot move.
-        obstacle: Option<String>,
-    },
-    /// The node goes on without it.
-    Failed {
-        /// Completes a sentence that begins with the folder.
-        cause: String,
-    },
 }
 
 /// A node's pending DICOM series and failed transfers.

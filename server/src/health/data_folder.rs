@@ -33,6 +33,11 @@ impl FolderCheck {
         Arc::new(Self { path: path.to_owned(), lock: device_and_inode(path), identity, parts, probe: Probe::new(0) })
     }
 
+    /// Whether a file system's device lies on dm-crypt, if that can be told. Blocks.
+    pub fn is_encrypted(device: u64) -> Option<bool> {
+        is_encrypted(device)
+    }
+
     /// Whether the path still leads to the folder that the server started with. Blocks.
     pub fn is_same_folder(&self) -> bool {
         device_and_inode(&self.path) == self.lock

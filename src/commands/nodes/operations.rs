@@ -264,6 +264,8 @@ mod tests {
             repair_starts_at: None,
             maintenance_until: None,
             clock_offset_ms: None,
+            incoming: Vec::new(),
+            lost_disks: Vec::new(),
         }
     }
 

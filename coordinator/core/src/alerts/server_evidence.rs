@@ -50,17 +50,18 @@ impl AlertInputs<'_> {
             let reach = self.snapshot.observations.calls.coordinators.get(&coordinator.id);
             let is_cut_off = reach.is_some_and(|reach| reach.last_failure.is_some());
             evidence.extend([self.of_coordinator(&server, coordinator), of_log(&server, is_cut_off)]);
-            evidence.extend(of_disks(&server));
+            evidence.extend(of_disks(&server, &[]));
             evidence.extend(self.of_coordinator_room(&server));
-            evidence.extend(of_encryption(&server));
+            evidence.extend(of_encryption(&server, &[]));
             evidence.extend(self.of_clock(&server, coordinator.clock_offset_ms.filter(|_| coordinator.live)));
         }
         let room = Room::load_with_trash(self.snapshot.view, statuses)?;
         for node in room.nodes() {
             let server = server(format!("node {}", node.id), format!("node {}", node.status.record.name));
             evidence.push(self.of_node(&server, node.id, node.status));
-            evidence.extend(of_disks(&server));
-            evidence.extend(of_encryption(&server));
+            let disks = node.report().map(|report| report.disks.as_slice()).unwrap_or_default();
+            evidence.extend(of_disks(&server, disks));
+            evidence.extend(of_encryption(&server, disks));
             if let Some(report) = node.report().filter(|_| node.status.is_up()) {
                 let disk = room.disk(node);
                 evidence.push(self.of_room(

@@ -30,6 +30,7 @@ use crate::{
         commands::{NewConcatenation, NewUpload},
         spec::MaterialSpec,
     },
+    nodes::disks::DiskChange,
     outcome::Outcome,
     pipelines::commands::PipelineCommand,
     recovery::commands::RecoveryCommand,
@@ -157,6 +158,11 @@ pub(super) fn coverage<'a>(command: &'a Command, outcome: &Outcome) -> Coverage<
             None => AuditEvent::new("end_maintenance", node),
         }),
         Command::EndMaintenance { node } => Entry(AuditEvent::new("end_maintenance", node)),
+        Command::RecordDisk { node, disk, change } => Entry(match change {
+            DiskChange::InUse => AuditEvent::new("use_disk", node).with(&disk.folder),
+            DiskChange::Lost { cause } => AuditEvent::new("lose_disk", node).with(format!("{} {cause}", disk.folder)),
+            DiskChange::Drained => AuditEvent::new("release_disk", node).with(&disk.folder),
+        }),
         Command::RemoveNode { node, force } => {
             OldEntry(AuditEvent::new("remove_node", node).with(if *force { "by force" } else { "" }))
         }

@@ -18,9 +18,10 @@ use crate::{
     standby::records::role,
     state::reader::{StateError, StateReader, TableReader as _},
     time_in_words::time,
+    view_context::ClusterSnapshot,
 };
 use microtome_proto::{
-    MaterialId, NodeId,
+    MaterialId, NodeId, Timestamp,
     erasure::{Erasure, Remainder},
     node::Lifecycle,
     site::SiteScope,
@@ -31,7 +32,7 @@ use std::{collections::BTreeSet, fmt::Display};
 
 const UNTIL_ERASED: &str = "you erase them too";
 
-/// Leaves out the nodes, for which [`on_node`] answers.
+/// Leaves out the nodes and their disks, for which [`on_node`] and [`on_lost_disks`] answer.
 pub fn preview(view: &dyn StateReader, scope: &Scope) -> Result<Erasure, StateError> {
     let mut erasure = Erasure::default();
     erasure.cases = scope.cases.values().cloned().collect();
@@ -71,6 +72,24 @@ pub fn holders<'a>(
 
 pub fn on_node(name: &str) -> Remainder {
     Remainder::new(format!("the node {name}"), "files, with their names and attributes", "the node answers again")
+}
+
+/// Names each disk that was lost after `since`, the [beginning](Scope::began_at) of what is erased. The cluster does not
+/// know which files a disk had.
+pub fn on_lost_disks(snapshot: &ClusterSnapshot<'_>, since: Timestamp) -> Result<Vec<Remainder>, StateError> {
+    let mut remains = Vec::new();
+    for entry in snapshot.view.scan_records::<Nodes>(&[], None) {
+        let (id, node) = entry?;
+        for disk in snapshot.lost_disks(&id, &node).into_iter().filter(|disk| disk.lost_at >= since) {
+            let serial = disk.serial.map(|serial| format!("serial number {serial}, ")).unwrap_or_default();
+            remains.push(Remainder::new(
+                format!("the disk that {} has lost ({serial}{}, at {})", node.name, disk.folder, time(disk.lost_at)),
+                "possibly files, with their names and attributes",
+                "you wipe or destroy that disk, or the node uses it again",
+            ));
+        }
+    }
+    Ok(remains)
 }
 
 fn if_any(place: &str, what: &str, items: &BTreeSet<impl Display>, until: &str) -> Option<Remainder> {

@@ -33,6 +33,8 @@ pub struct Scope {
     pub files: BTreeMap<MaterialId, Option<MaterialRecord>>,
     pub results: BTreeMap<MaterialId, MaterialRecord>,
     pub held: BTreeSet<String>,
+    /// `None` for a case that was deleted for good before.
+    cases_created_at: Vec<Option<Timestamp>>,
 }
 
 impl Scope {
@@ -77,6 +79,7 @@ impl Scope {
         {
             self.held.insert(format!("the case {} is held", case.name));
         }
+        self.cases_created_at.push(case.as_ref().map(|case| case.created_at));
         self.teams.extend(case.as_ref().map(|case| case.team.clone()));
         self.cases.insert(id.clone(), case.map_or_else(|| id.to_string(), |case| case.name));
         Ok(())
@@ -85,6 +88,13 @@ impl Scope {
     /// The files and results that still have a record.
     pub fn records(&self) -> impl Iterator<Item = (&MaterialId, &MaterialRecord)> {
         self.files.iter().filter_map(|(id, file)| Some((id, file.as_ref()?))).chain(&self.results)
+    }
+
+    /// Returns a time before which no disk had any of it. What has no record any more may be of any age.
+    pub fn began_at(&self) -> Option<Timestamp> {
+        let files = self.files.values().map(Option::as_ref).chain(self.results.values().map(Some));
+        let times = files.map(|file| file.map(|file| file.created_at)).chain(self.cases_created_at.iter().copied());
+        times.map(|time| time.unwrap_or(Timestamp::from_millis(0))).min()
     }
 
     pub(super) fn has(&self, id: &MaterialId) -> bool {

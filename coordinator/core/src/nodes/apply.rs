@@ -48,6 +48,7 @@ pub(crate) fn register(txn: &mut StateTransaction<'_>, at: Timestamp, registrati
         lifecycle: Lifecycle::Member,
         registered_at: before.as_ref().map_or(at, |before| before.registered_at),
         maintenance_until: before.as_ref().and_then(|before| before.maintenance_until),
+        disks: before.as_ref().map(|before| before.disks.clone()).unwrap_or_default(),
     };
     if before.as_ref() != Some(&record) {
         txn.put::<Nodes>(&id, &record)?;

@@ -6,6 +6,7 @@
 pub mod apply;
 pub mod commands;
 pub mod directory;
+pub mod disks;
 pub mod foreign_usage;
 pub mod maintenance_expiry;
 pub mod observations;

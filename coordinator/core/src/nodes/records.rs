@@ -1,5 +1,6 @@
 //! The node record and its tables.
 
+use super::disks::DiskRecord;
 use crate::state::{key_encoding, tables::table};
 use microtome_proto::{
     NodeId, Timestamp,
@@ -32,6 +33,9 @@ pub struct NodeRecord {
     /// End of the current maintenance, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub maintenance_until: Option<Timestamp>,
+    /// Its disks in use and those that it has lost, if it has ever had several.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub disks: Vec<DiskRecord>,
 }
 
 /// Storage totals of a node.

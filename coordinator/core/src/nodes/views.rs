@@ -1,6 +1,7 @@
 //! API representation of nodes.
 
 use super::{
+    disks,
     records::{NodeRecord, NodeTotals, Nodes},
     status::NodeStatuses,
 };
@@ -16,10 +17,15 @@ use crate::{
     view_context::ClusterSnapshot,
 };
 use microtome_proto::{
-    NodeId,
-    node::{Drain, Lifecycle, Node, Scheduling},
+    NodeId, Timestamp,
+    disk::LostDisk,
+    node::{Drain, IncomingCopy, Lifecycle, Node, Scheduling},
     page::{Page, PageQuery},
 };
+
+/// Copies that are listed for a node, and the transfers among which they are sought.
+const COPIES_LISTED: usize = 16;
+const TRANSFERS_EXAMINED: usize = 256;
 
 impl ClusterSnapshot<'_> {
     /// Returns a node, even if it was removed.
@@ -49,6 +55,8 @@ impl ClusterSnapshot<'_> {
         let (observation, clock_offset_ms) =
             (self.observations.observation(&id), self.observations.clock_offset_ms(&id));
         Ok(Node {
+            incoming: self.incoming_copies(&id)?,
+            lost_disks: self.lost_disks(&id, &record),
             availability: self.observations.availability(&id, self.now_ms, self.timing),
             repair_starts_at: status
                 .zip(self.observations.wall_clock_at(self.now_ms))
@@ -69,6 +77,30 @@ impl ClusterSnapshot<'_> {
             maintenance_until: record.maintenance_until,
             clock_offset_ms,
         })
+    }
+
+    pub(crate) fn lost_disks(&self, id: &NodeId, record: &NodeRecord) -> Vec<LostDisk> {
+        match self.observations.observation(id) {
+            Some(seen) => disks::lost(&record.disks, &seen.report.disks, seen.beat_at),
+            None => disks::lost(&record.disks, &[], Timestamp::from_millis(0)),
+        }
+    }
+
+    fn incoming_copies(&self, id: &NodeId) -> Result<Vec<IncomingCopy>, StateError> {
+        let mut copies = Vec::new();
+        for entry in self.view.scan_records::<IncomingReplicas>(&key_encoding::node(id), None).take(TRANSFERS_EXAMINED)
+        {
+            let ((_, material), record) = entry?;
+            if record.copying && copies.len() < COPIES_LISTED {
+                let progress = self.observations.arrival(&material, id, record.generation);
+                copies.push(IncomingCopy {
+                    size: record.size,
+                    received: progress.map_or(0, |progress| progress.offset),
+                    bytes_per_s: progress.map_or(0.0, |progress| progress.bytes_per_s),
+                });
+            }
+        }
+        Ok(copies)
     }
 
     /// Returns drain progress. Scans the cluster's clones in progress, not the node's replicas.

@@ -9,7 +9,11 @@ use crate::{
     },
 };
 use futures_util::{StreamExt as _, stream};
-use microtome_proto::{NodeId, Problem, Timestamp, internal::HealthReport, node::Availability};
+use microtome_proto::{
+    NodeId, Problem, Timestamp,
+    internal::{Aged, DiskHealth, HealthReport},
+    node::Availability,
+};
 use microtome_server::{Auth, Tls, health, health::latency::Access, tls::Peer};
 use std::{
     sync::Arc,
@@ -75,8 +79,8 @@ impl AlertMonitor {
         };
         state.health = responses.into_iter().filter_map(or_previous).collect();
         let recent = state.health.iter().filter(|(_, last)| last.is_recent(Timestamp::now()));
-        let faulty_disks = recent.clone().filter(|(_, last)| has_faulty_disk(&last.report));
-        let faulty_disks = faulty_disks.filter_map(|(server, _)| node_of(server)).collect();
+        let homes: Vec<_> =
+            recent.clone().filter_map(|(server, last)| Some((node_of(server)?, last.report.disk.clone()?))).collect();
         let restore_errors = recent.flat_map(|(server, last)| {
             last.report
                 .dependencies
@@ -93,7 +97,12 @@ impl AlertMonitor {
         drop(state);
         self.control.observe(|observed| {
             observed.archive_transfers.restore_errors = restore_errors;
-            observed.faulty_disks = faulty_disks;
+            let disk_count = |node| {
+                let disks = observed.observation(node).into_iter().flat_map(|seen| &seen.report.disks);
+                disks.filter(|disk| disk.state.is_in_use()).count()
+            };
+            let faulty = homes.iter().filter(|(node, home)| is_faulty(home, disk_count(node)));
+            observed.faulty_disks = faulty.map(|(node, _)| node.clone()).collect();
             observed.waiting_series = waiting_series;
         });
         *last_round = started;
@@ -123,8 +132,7 @@ pub(super) fn node_of(server: &str) -> Option<NodeId> {
 }
 
 /// A disk that is merely full is left to the account of room, which every heartbeat renews.
-fn has_faulty_disk(report: &HealthReport) -> bool {
-    let Some(disk) = &report.disk else { return false };
-    let hangs = report.disks.len() <= 1 && disk.age_ms > RECENT_MS;
+fn is_faulty(disk: &Aged<DiskHealth>, disk_count: usize) -> bool {
+    let hangs = disk_count <= 1 && disk.age_ms > RECENT_MS;
     hangs || (disk.value.fault.is_some() && (disk.value.free > 0 || disk.value.total == 0))
 }

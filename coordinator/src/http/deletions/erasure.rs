@@ -46,6 +46,7 @@ pub(super) async fn erase(
     let scope = scope.map_err(list_problem)?;
     let cases: Vec<_> = scope.cases.keys().cloned().collect();
     let stored: Vec<_> = scope.records().map(|(id, _)| id.clone()).collect();
+    let began_at = scope.began_at();
     let mut erasure = app.scan(move |snapshot| receipt::preview(snapshot.view, &scope)).await?;
     for id in &stored {
         app.require_known_holds(id)?;
@@ -60,6 +61,10 @@ pub(super) async fn erase(
         work.await.map_err(|error| Problem::new(Code::Internal, format!("the erasure has failed: {error}")))??;
         erasure.erased_at = Some(Timestamp::now());
         away = app.wait_for_nodes(&stored).await?;
+    }
+    // Last, because a disk may have failed during the erasure.
+    if let Some(since) = began_at {
+        erasure.remains.splice(..0, app.read_local(|snapshot| receipt::on_lost_disks(&snapshot, since))?);
     }
     for node in away {
         let name = app.read_local(|snapshot| snapshot.node(&node))?.map_or_else(|| node.to_string(), |node| node.name);

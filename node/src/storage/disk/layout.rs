@@ -19,6 +19,8 @@ use tokio_util::sync::CancellationToken;
 /// |---|---|
 /// | `LOCK` | locked by the running node |
 /// | `node.json` | node identity |
+/// | `disk-id` | a random id of this disk |
+/// | `new-disk` | the operator's word that this empty folder replaces a disk; the node deletes it |
 /// | `last-change.json` | the newest change of the cluster state that the node has heard of |
 /// | `materials/<id>/` | a replica: `file`, `leaves`, `manifest.json`, and possibly `spine` and `damaged.json` |
 /// | `incoming/<id>/` | an upload or clone in progress: `file`, `leaves`, `incoming.json` |
@@ -45,6 +47,8 @@ pub(crate) struct DataLayout {
 
 /// The file with the node's identity.
 const IDENTITY: &str = "node.json";
+/// The file that tells a new disk from a mount point without its disk.
+pub const NEW_DISK: &str = "new-disk";
 
 impl DataLayout {
     /// Whether a node has run on this data folder.
@@ -108,6 +112,10 @@ impl DataLayout {
     /// The node's identity.
     pub(crate) fn identity(&self) -> PathBuf {
         self.root.join(IDENTITY)
+    }
+
+    pub(crate) fn disk_id(&self) -> PathBuf {
+        self.root.join("disk-id")
     }
 
     /// The lock file.

@@ -6,6 +6,7 @@
 pub(crate) mod aligned_buffer;
 mod bulk_writer;
 pub(crate) mod direct;
+mod drive;
 mod error;
 mod group_sync;
 mod huge_pages;
@@ -19,9 +20,11 @@ mod space;
 mod wanted_room;
 
 pub(crate) use bulk_writer::{BulkWriter, LARGE_FILE_MIN};
+pub use drive::Drive;
 pub(crate) use error::{is_lost, problem};
 pub(crate) use group_sync::GroupSync;
 pub(crate) use layout::DataLayout;
+pub use layout::NEW_DISK;
 pub(crate) use lock::FolderLock;
 pub(crate) use page_cache::{read_if_cached, start_reading};
 pub(crate) use quarantine_and_trash::{empty_trash, entries, quarantine, to_trash};
