@@ -212,7 +212,7 @@ impl Command {
             | Self::Node(_)
             | Self::Coordinator(_)
             | Self::Coordinators(coordinators::CoordinatorsCommand::Serve(_))
-            | Self::Nodes(nodes::NodesCommand::Serve(_))
+            | Self::Nodes(nodes::NodesCommand::Serve(_) | nodes::NodesCommand::ReplaceDisk(_))
             | Self::Pipelines(pipelines::PipelinesCommand::New(_) | pipelines::PipelinesCommand::Pack(_)) => false,
             _ => true,
         }

@@ -9,8 +9,9 @@ use std::{collections::BTreeMap, fs};
 
 const SCRIPT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/cluster/every_command.txt");
 const SECRET: &str = "a secret for every command";
-/// These start servers. The tests in `installed` and of the page run them.
-const TESTED_ELSEWHERE: [&str; 5] = ["cluster setup", "coordinators serve", "demo", "nodes serve", "serve"];
+/// These start or change this machine's servers. The tests in `installed`, of the page and of disks run them.
+const TESTED_ELSEWHERE: [&str; 6] =
+    ["cluster setup", "coordinators serve", "demo", "nodes replace-disk", "nodes serve", "serve"];
 
 /// Returns the commands under `parent` that have none under them.
 fn listed_commands(cluster: &Cluster, parent: &[&str]) -> Vec<String> {

@@ -1,6 +1,6 @@
 //! `nodes ls`.
 
-use super::operations;
+use super::{disks, operations};
 use crate::{
     commands::Context,
     terminal::{self, note, pluralise, size, state},
@@ -26,6 +26,7 @@ pub(crate) async fn nodes(context: &Context) -> anyhow::Result<()> {
     let header =
         ["ID", "NAME", "STATE", "WORK", "ZONE", "COPIES", "STORED", "FREE", "DISK", "CHECKED", "CPU", "LOAD", "URL"];
     context.terminal.table(&header, rows, &[5, 6, 7, 8, 10, 11])?;
+    disks::print(context.terminal, &nodes)?;
     for node in &nodes {
         if let Some(unknown @ 1..) = node.report.as_ref().map(|report| report.unknown_copies) {
             note(&format!(

@@ -1,5 +1,6 @@
 //! `nodes`: runs, lists and maintains storage nodes.
 
+mod disks;
 mod keys;
 pub(super) mod listing;
 mod maintenance;
@@ -13,7 +14,7 @@ use microtome_proto::node_operation::Operation;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum NodesCommand {
-    /// List storage nodes
+    /// List storage nodes and their disks
     Ls,
     /// Run a storage node
     #[cfg(servers)]
@@ -29,6 +30,9 @@ pub(crate) enum NodesCommand {
     Maintenance(maintenance::MaintenanceArgs),
     /// Move all data off a node
     Drain(operations::NodeOperationArgs),
+    /// Replace a disk of this machine's running node
+    #[cfg(servers)]
+    ReplaceDisk(super::cluster::setup::ReplaceDiskArgs),
     /// Permanently remove a node from the cluster
     Rm(operations::RemoveNodeArgs),
     /// Move replicas to even out disk usage across nodes
@@ -45,6 +49,8 @@ pub(super) async fn run(context: &Context, command: NodesCommand) -> anyhow::Res
         NodesCommand::Uncordon(options) => operations::act(context, Operation::Uncordon, options).await,
         NodesCommand::Maintenance(options) => maintenance::maintain(context, options).await,
         NodesCommand::Drain(options) => operations::act(context, Operation::Drain, options).await,
+        #[cfg(servers)]
+        NodesCommand::ReplaceDisk(options) => super::cluster::setup::replace_disk(context.terminal, options).await,
         NodesCommand::Rm(options) => operations::remove(context, options).await,
         NodesCommand::Rebalance(options) => rebalance::run(context, options).await,
     }

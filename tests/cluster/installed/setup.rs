@@ -23,7 +23,8 @@ fn three_servers_take_five_commands() {
     let start = Instant::now();
     site.servers.iter().for_each(|server| drop(page.run(0, server)));
 
-    let printed = first.run_in_terminal(&page.commands(1), "\n\n\n");
+    let printed = first.run_in_terminal(&page.commands(1), "\ny\n");
+    assert!(printed.contains("Encryption must come before setup"), "{printed}");
     assert!(printed.contains("if this is the first server"), "{printed}");
     site.share_password(printed.split_once("admin, password ").unwrap().1.lines().next().unwrap().trim());
     page.set_join(&printed);

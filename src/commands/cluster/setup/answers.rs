@@ -21,7 +21,8 @@ pub(super) struct Answers {
     /// `None` for the first server.
     pub(super) invitation: Option<Invitation>,
     pub(super) address: Host,
-    pub(super) data_dir: PathBuf,
+    /// One for each disk, and at least one. The first also gets the coordinator.
+    pub(super) data_dirs: Vec<PathBuf>,
 }
 
 /// A host name or an IP address.
@@ -115,15 +116,24 @@ pub(super) fn collect(options: &SetupArgs, mut invitation: Option<Invitation>) -
         None if is_interactive => ask("Address at which users and servers reach this machine", &host_name, str::parse)?,
         None => host_name.parse()?,
     };
-    let data_dir = match &options.data_dir {
-        Some(folder) => data_folder(&folder.to_string_lossy())?,
-        None if is_interactive => ask("Data folder", DATA_DIR, data_folder)?,
-        None => DATA_DIR.into(),
+    let data_dirs = match options.data_dir.as_slice() {
+        [] if is_interactive => ask_for_data_folders()?,
+        [] => vec![DATA_DIR.into()],
+        given => given.iter().map(|folder| data_folder(&folder.to_string_lossy())).collect::<Result<_, _>>()?,
     };
-    Ok(Answers { invitation, address, data_dir })
+    Ok(Answers { invitation, address, data_dirs })
 }
 
-fn data_folder(text: &str) -> Result<PathBuf, WrongUsage> {
+fn ask_for_data_folders() -> anyhow::Result<Vec<PathBuf>> {
+    let mut folders = vec![ask("Data folder, on the fastest disk if there are several", DATA_DIR, data_folder)?];
+    let parse = |text: &str| if text == "none" { Ok(None) } else { data_folder(text).map(Some) };
+    while let Some(folder) = ask("Data folder on a further disk", "none", parse)? {
+        folders.push(folder);
+    }
+    Ok(folders)
+}
+
+pub(super) fn data_folder(text: &str) -> Result<PathBuf, WrongUsage> {
     // These have a meaning in unit files, or stand for bytes that are not UTF-8.
     let is_plain = !text.contains(|c: char| c.is_control() || "\"\\\u{fffd}".contains(c));
     std::path::absolute(text).ok().filter(|_| is_plain).ok_or_else(|| {

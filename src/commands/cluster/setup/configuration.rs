@@ -4,8 +4,13 @@ use super::answers::Host;
 use anyhow::Context as _;
 use microtome_client::transfer::failure::Refused;
 use microtome_proto::{CoordinatorId, text};
-use std::{collections::BTreeMap, fmt, fs, net::SocketAddr, path::Path};
-use toml_edit::{ArrayOfTables, DocumentMut, Item, Table, TableLike, value};
+use std::{
+    collections::BTreeMap,
+    fmt, fs,
+    net::SocketAddr,
+    path::{Path, PathBuf},
+};
+use toml_edit::{Array, ArrayOfTables, DocumentMut, Item, Table, TableLike, value};
 
 const FIRST: &str = "\
 # Created by 'microtome cluster setup'. All settings are described in cluster.toml in Microtome's documentation folder.
@@ -73,7 +78,7 @@ impl Configuration {
     }
 
     /// Removes all that can sign, and returns the files that were named.
-    pub(super) fn remove_secrets(&mut self) -> Vec<std::path::PathBuf> {
+    pub(super) fn remove_secrets(&mut self) -> Vec<PathBuf> {
         let Some(auth) = self.0.get_mut("auth").and_then(Item::as_table_like_mut) else { return Vec::new() };
         auth.remove("secret");
         auth.remove("previous_secret");
@@ -99,9 +104,29 @@ impl Configuration {
         self.set("coordinator", "initialised", value(true));
     }
 
-    pub(super) fn set_node(&mut self, host: &Host, port: u16, data_dir: &Path) {
-        for (key, item) in server_settings(host, port, data_dir) {
+    pub(super) fn set_node(&mut self, host: &Host, port: u16, folders: &[PathBuf]) {
+        for (key, item) in address_settings(host, port) {
             self.set("node", key, item);
+        }
+        self.set_data_folders(folders);
+    }
+
+    /// Returns the node's folders as they are written.
+    pub(super) fn data_folders(&self) -> Vec<PathBuf> {
+        let Some(setting) = self.0.get("node").and_then(|node| node.get("data_dir")) else { return Vec::new() };
+        let several = setting.as_array().into_iter().flatten().filter_map(|folder| folder.as_str());
+        several.chain(setting.as_str()).map(PathBuf::from).collect()
+    }
+
+    pub(super) fn set_data_folders(&mut self, folders: &[PathBuf]) {
+        let item = match folders {
+            [only] => value(&*only.to_string_lossy()),
+            several => value(several.iter().map(|folder| folder.to_string_lossy().into_owned()).collect::<Array>()),
+        };
+        // Inserting would drop the comments above the key.
+        match self.0.get_mut("node").and_then(Item::as_table_like_mut).and_then(|node| node.get_mut("data_dir")) {
+            Some(setting) => *setting = item,
+            None => self.set("node", "data_dir", item),
         }
     }
 
@@ -135,7 +160,8 @@ impl Configuration {
                 .into());
             }
             let mut own = entry(id);
-            own.extend(server_settings(host, port, data_dir));
+            own.extend(address_settings(host, port));
+            own.insert("data_dir", value(&*data_dir.to_string_lossy()));
             all.push(own);
             self.set("coordinator", "id", value(id.cast_signed()));
         }
@@ -150,12 +176,8 @@ impl Configuration {
     }
 }
 
-fn server_settings(host: &Host, port: u16, data_dir: &Path) -> [(&'static str, Item); 3] {
-    [
-        ("url", value(host.url(port))),
-        ("listen", value(SocketAddr::new(host.listen_address(), port).to_string())),
-        ("data_dir", value(&*data_dir.to_string_lossy())),
-    ]
+fn address_settings(host: &Host, port: u16) -> [(&'static str, Item); 2] {
+    [("url", value(host.url(port))), ("listen", value(SocketAddr::new(host.listen_address(), port).to_string()))]
 }
 
 impl fmt::Display for Configuration {
@@ -176,7 +198,7 @@ mod tests {
                      [[coordinators]]\nid = 2\nurl = 'http://removed:7400'\n";
         let mut own = Configuration::inherit(other, "lab").unwrap();
         let host = "192.0.2.2".parse().unwrap();
-        own.set_node(&host, 7500, Path::new("/srv/it's/node"));
+        own.set_node(&host, 7500, &["/srv/it's/node".into()]);
         own.set_coordinators(&[(1, "http://one:7400".to_owned())].into(), None).unwrap();
         let expected = toml::toml! {
             [cluster]

@@ -61,6 +61,15 @@ pub(super) fn write_configuration(config: &Path, text: &str) -> anyhow::Result<(
     replace(config, text, 0o640)
 }
 
+/// Replaces a configuration that may have been written by hand. It keeps its owner, its mode and links to it.
+pub(super) fn edit_configuration(config: &Path, text: &str) -> anyhow::Result<()> {
+    let path = config.canonicalize()?;
+    let before = fs::metadata(&path)?;
+    replace(&path, text, before.mode())?;
+    std::os::unix::fs::chown(&path, Some(before.uid()), None)
+        .with_context(|| format!("cannot give {} back to its owner", path.display()))
+}
+
 pub(super) fn write_authorities(config: &Path, pem: &str) -> anyhow::Result<()> {
     if pem.is_empty() { Ok(()) } else { replace(&config.with_file_name(AUTHORITIES_FILE), pem, 0o644) }
 }

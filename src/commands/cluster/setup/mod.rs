@@ -5,13 +5,17 @@
 
 mod answers;
 mod configuration;
+mod disk_replacement;
+mod encryption;
 mod files;
 mod join;
 mod node_admission;
 mod readiness_checks;
+mod running_node;
 mod systemd;
 
 pub(crate) use answers::Host;
+pub(crate) use disk_replacement::{ReplaceDiskArgs, run as replace_disk};
 pub(crate) use readiness_checks::local_url;
 pub(crate) use systemd::run as run_program;
 
@@ -69,9 +73,9 @@ pub(crate) struct SetupArgs {
     /// Name or IP address at which users and other servers reach this machine [default: its host name]
     #[arg(long, value_name = "HOST")]
     address: Option<String>,
-    /// Folder for this machine's data [default: /var/lib/microtome]
+    /// Folder for this machine's data; repeat it for each disk, the fastest first [default: /var/lib/microtome]
     #[arg(long, value_name = "FOLDER")]
-    data_dir: Option<PathBuf>,
+    data_dir: Vec<PathBuf>,
     /// Port of the coordinator
     #[arg(long, value_name = "PORT", default_value_t = 7400, value_parser = from_one_to(u16::MAX))]
     port: u16,
@@ -166,7 +170,7 @@ pub(crate) async fn run(terminal: Terminal, options: SetupArgs) -> anyhow::Resul
     } else if path.exists() {
         reconfigure(&options, &path, invitation.as_ref()).await?
     } else {
-        configure(&options, &path, invitation.clone(), services.as_ref()).await.map(|()| true)?
+        configure(terminal, &options, &path, invitation.clone(), services.as_ref()).await.map(|()| true)?
     };
     let layers = ConfigLayers::load(Some(&path))?;
     let machine = Machine::of(&layers)?;
@@ -194,13 +198,17 @@ pub(crate) async fn run(terminal: Terminal, options: SetupArgs) -> anyhow::Resul
 
 /// Writes the configuration of a new server.
 async fn configure(
+    terminal: Terminal,
     options: &SetupArgs,
     path: &Path,
     invitation: Option<Invitation>,
     services: Option<&Services>,
 ) -> anyhow::Result<()> {
     let answers = answers::collect(options, invitation)?;
-    services.map(|services| services.check_data_folder(&answers.data_dir)).transpose()?;
+    for folder in &answers.data_dirs {
+        services.map(|services| services.check_data_folder(folder)).transpose()?;
+    }
+    encryption::confirm(terminal, &answers.data_dirs, "before setup")?;
     let (secret, mut configuration, coordinators, id) = match &answers.invitation {
         None => (Some(files::existing_or_new_secret(path)?), Configuration::first()?, BTreeMap::new(), Some(1)),
         Some(invitation) => {
@@ -220,11 +228,13 @@ async fn configure(
             (secret, configuration, grant.coordinators, id)
         }
     };
-    let (host, folder) = (&answers.address, answers.data_dir.join("coordinator"));
+    let host = &answers.address;
+    let folder = answers.data_dirs[0].join("coordinator");
     if id.is_some() && answers.invitation.is_some() {
         check_empty(&folder)?;
     }
-    configuration.set_node(host, options.node_port, &answers.data_dir.join("node"));
+    let of_node: Vec<_> = answers.data_dirs.iter().map(|folder| folder.join("node")).collect();
+    configuration.set_node(host, options.node_port, &of_node);
     configuration.set_coordinators(&coordinators, id.map(|id| (id, host, options.port, folder.as_path())))?;
     readiness_checks::check_ports(host, id.map(|_| options.port).into_iter().chain([options.node_port]))?;
     configuration.set_admission_key_file(&path.with_file_name(files::ADMISSION_KEY));
@@ -250,9 +260,13 @@ async fn configure(
 /// or is asked to run one. Returns whether the configuration has changed.
 async fn reconfigure(options: &SetupArgs, path: &Path, invitation: Option<&Invitation>) -> anyhow::Result<bool> {
     let machine = Machine::load(path)?;
-    let (host, data_dir) = (Host::of_node(&machine.node)?, machine.node.data_dir.parent());
+    let host = Host::of_node(&machine.node)?;
+    let of_node = machine.node.data_folders();
+    let is_used = |given: &PathBuf| {
+        std::path::absolute(given).is_ok_and(|given| of_node.iter().any(|folder| folder.parent() == Some(&given)))
+    };
     let differs = options.address.as_ref().is_some_and(|address| address.parse().ok().as_ref() != Some(&host))
-        || options.data_dir.as_ref().is_some_and(|folder| std::path::absolute(folder).ok().as_deref() != data_dir);
+        || !options.data_dir.iter().all(is_used);
     if differs {
         let path = path.display();
         return Err(Refused(format!(
