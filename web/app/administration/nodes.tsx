@@ -3,8 +3,9 @@
 import type { Alerts } from "../api/generated.ts";
 import { serverPages } from "../api/paging.ts";
 import type { StorageNode } from "../api/types.ts";
-import { age, bytes, count, dotted, localTime, percent } from "../format.ts";
+import { age, count, dotted, localTime, percent } from "../format.ts";
 import { api, store } from "../services.ts";
+import { MenuButton } from "../slide_list/actions.tsx";
 import { type Child, Chip } from "../ui/controls.tsx";
 import { useLive } from "../ui/hooks.ts";
 import type { TableOptions } from "../ui/table.tsx";
@@ -12,6 +13,7 @@ import { addNode, nodesNeedKeys } from "./add_node.tsx";
 import { tableSection, WATCH_EVERY_MS } from "./layout.tsx";
 import { ManualLink } from "./manual_link.tsx";
 import { nodeActions } from "./node_actions.tsx";
+import { IncomingCopies, NodeDisks } from "./node_disks.tsx";
 import { currentReport, nodeStatus } from "./node_status.ts";
 import { Placement } from "./placement.tsx";
 import { Rebalancing } from "./rebalance.tsx";
@@ -27,19 +29,18 @@ export function NodesPart(): Child {
     source: serverPages(api, "/v1/nodes"),
     id: ({ id }) => id,
     columns: [
-      ["Name", ({ name }) => name],
-      ["Address", ({ url, id, zone, version }) => lines(url, [dotted(id, zone, version)])],
+      ["Name", ({ name, url, id, zone, version }) => lines(<strong>{name}</strong>, [url, dotted(id, zone, version)])],
       ["State", state],
-      ["Free disk", (node, report = currentReport(node)) => report && `${bytes(report.disk_free)} of ${bytes(report.disk_total)}`],
-      ["Copies", ({ replicas }) => count(replicas)],
+      ["Disks", (node) => <NodeDisks node={node} />],
+      ["Copies", ({ replicas, incoming = [] }) => <div>{count(replicas)}<IncomingCopies copies={incoming} /></div>],
       ["CPU", (node, report = currentReport(node)) => report && percent(report.cpu)],
+      ["Actions", (node) => node.lifecycle === "member" && <MenuButton label={`Actions for ${node.name}`} actions={nodeActions(node)} />],
     ],
     empty: "No storage node has joined yet.",
-    actions: (node) => nodeActions(node),
   };
   const hint = "Maintenance lets you switch a node off for a while. Drain moves its data to other nodes.";
   const above = [<Repair evidence={alerts?.evidence ?? []} />, <p class="muted">{hint} <ManualLink page="scaling.md#adding-a-node">How to add a node</ManualLink></p>];
-  return [tableSection(table, [nodesNeedKeys() && ["Add a node", addNode]], above), <Placement />, <Rebalancing />];
+  return [<div class="node-table">{tableSection(table, [nodesNeedKeys() && ["Add a node", addNode]], above)}</div>, <Placement />, <Rebalancing />];
 }
 
 function state(node: StorageNode): Child {

@@ -157,6 +157,7 @@ export type MaterialState = "receiving" | "ready" | "degraded" | "unavailable" |
 export type TeamRole = "member" | "administrator";
 export type TeamId = string;
 export type Availability = "up" | "unreachable" | "down";
+export type DiskState = "working" | "full" | "slow" | "failing" | "draining" | "drained" | "failed" | "unusable";
 export type Lifecycle = "member" | "removed";
 export type Kind = "process" | "wasm" | "container";
 export type Scheduling = "active" | "cordoned" | "draining";
@@ -554,10 +555,12 @@ export interface Node {
   clock_offset_ms?: number;
   drain?: Drain;
   id: NodeId;
+  incoming?: IncomingCopy[];
   labels: {
     [k: string]: string;
   };
   lifecycle: Lifecycle;
+  lost_disks?: LostDisk[];
   maintenance_until?: Timestamp;
   name: string;
   registered_at: Timestamp;
@@ -578,6 +581,17 @@ export interface Drain {
   seconds_left?: number;
   uploads: number;
 }
+export interface IncomingCopy {
+  bytes_per_s: number;
+  received: number;
+  size: number;
+}
+export interface LostDisk {
+  cause: string;
+  folder: string;
+  lost_at: Timestamp;
+  serial?: string;
+}
 export interface NodeReport {
   cpu: number;
   damaged: number;
@@ -586,6 +600,7 @@ export interface NodeReport {
   disk_promised: number;
   disk_reserve: number;
   disk_total: number;
+  disks: Disk[];
   load: number;
   materials: number;
   memory_free: number;
@@ -600,6 +615,21 @@ export interface NodeReport {
   tiles_served: number;
   unknown_copies: number;
   uptime_s: number;
+}
+export interface Disk {
+  damaged: number;
+  folder: string;
+  free: number;
+  id?: string;
+  is_encrypted?: boolean;
+  problem?: string;
+  replicas: number;
+  room: number;
+  serial?: string;
+  size: number;
+  state: DiskState;
+  stored: number;
+  transfers: number;
 }
 export interface RunCapacity {
   cached: string[];

@@ -61,6 +61,12 @@ export class AuthCluster {
     return this.serve(name, url ?? (await freeUrl()), ["node", "--name", name, "--coordinator", this.server]);
   }
 
+  /** `disks` are the names of its data folders. */
+  async startNodeWithDisks(name: string, [first = name, ...others]: string[]): Promise<string> {
+    const flags = others.flatMap((disk) => ["--data-dir", join(this.folder, disk)]);
+    return this.serve(first, await freeUrl(), ["node", "--name", name, "--coordinator", this.server, ...flags]);
+  }
+
   /** Starts a node that has this admission key instead of the cluster's secret. */
   async admitNode(name: string, key: string): Promise<string> {
     const file = join(this.folder, `${name}.key`);
@@ -133,7 +139,7 @@ export class AuthCluster {
   private async serve(folder: string, url: string, args: string[], overrides: NodeJS.ProcessEnv = {}): Promise<string> {
     const flags = ["--json", "--listen", new URL(url).host, "--data-dir", join(this.folder, folder)];
     const env = { ...ENVIRONMENT, ...this.settings, MICROTOME_AUTH_FIRST_PASSWORD_FILE: join(this.folder, "password"), ...overrides };
-    const server = spawn(binary(), [...args, ...flags], { env, stdio: ["ignore", "pipe", "ignore"] });
+    const server = spawn(binary(), [...args.slice(0, 1), ...flags, ...args.slice(1)], { env, stdio: ["ignore", "pipe", "ignore"] });
     this.servers.set(url, server);
     for await (const line of createInterface({ input: server.stdout })) return (JSON.parse(line) as { url: string }).url;
     throw new Error(`${args.join(" ")} ended before it listened`);

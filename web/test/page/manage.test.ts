@@ -35,6 +35,11 @@ async function act(page: Page, button: string, values: Record<string, string> = 
   await submit(page, values, error);
 }
 
+async function chooseForNode(node: string, action: string): Promise<void> {
+  await press(admin, `Actions for ${node}`);
+  await press(admin, action);
+}
+
 async function takeSecret(): Promise<string> {
   const secret = await admin.locator("dialog input[readonly]").inputValue();
   await admin.keyboard.press("Escape");
@@ -290,19 +295,22 @@ test("the audit log has names and local times, and is downloaded whole", async (
 
 test("a node is cordoned, maintained, drained after a preview, and removed", async () => {
   await open(admin, "Nodes");
-  await press(admin, "Stop new work: storage-1");
-  await press(admin, "Allow new work: storage-1");
+  await chooseForNode("storage-1", "Stop new work");
+  await row(admin, "Takes no new work").waitFor();
+  await chooseForNode("storage-1", "Allow new work");
   await row(admin, "Takes no new work").waitFor({ state: "detached" });
-  await act(admin, "Maintenance: storage-1", { "Duration (hours)": "2" });
+  await chooseForNode("storage-1", "Maintenance");
+  await submit(admin, { "Duration (hours)": "2" });
   await row(admin, "In maintenance until").waitFor();
   await assertAccessible(admin);
-  await press(admin, "End maintenance: storage-1");
-  await act(admin, "Remove: storage-1", { "Name of the node": "yes" }, "does not match");
+  await chooseForNode("storage-1", "End maintenance");
+  await chooseForNode("storage-1", "Remove");
+  await submit(admin, { "Name of the node": "yes" }, "does not match");
   await screenshot(admin, "55-remove-node");
   await press(admin, "Cancel");
   const other = await cluster.startNode("storage-2");
   await until(async () => (await cluster.call<Cluster>("GET", "/v1/cluster")).nodes_up === 2);
-  await press(admin, "Drain: storage-1");
+  await chooseForNode("storage-1", "Drain");
   assert.match(await admin.locator("dialog .properties").innerText(), /On this node\s+\d+ copies/);
   assert.equal((await cluster.call<{ scheduling: string }>("GET", "/v1/nodes/n-1")).scheduling, "active");
   await submit(admin);
@@ -310,7 +318,8 @@ test("a node is cordoned, maintained, drained after a preview, and removed", asy
   await admin.getByText("without a second node").waitFor();
   await admin.getByText("stores everything on one machine").waitFor();
   await screenshot(admin, "56-nodes");
-  await act(admin, "Remove: storage-1");
+  await chooseForNode("storage-1", "Remove");
+  await submit(admin);
   const { replicas } = await cluster.call<Material>("GET", `/v1/materials/${cluster.material}`);
   assert.deepEqual(replicas.map(({ url }) => url), [other]);
 });
@@ -318,7 +327,8 @@ test("a node is cordoned, maintained, drained after a preview, and removed", asy
 test("a node with the only replica of a file is removed after its name is typed", async () => {
   const url = await cluster.startNode("storage-3");
   const id = await cluster.put("only.txt", "one replica", "--node", "storage-3!");
-  await act(admin, "Remove: storage-3", { "Name of the node": "storage-3" });
+  await chooseForNode("storage-3", "Remove");
+  await submit(admin, { "Name of the node": "storage-3" });
   assert.equal((await cluster.call<{ lifecycle: string }>("GET", "/v1/nodes/n-3")).lifecycle, "removed");
   await cluster.kill(url);
   await cluster.call("DELETE", `/v1/materials/${id}`);
