@@ -30,11 +30,11 @@ const SCREENS: Record<string, [title: string, address: string]> = {
 };
 
 /** The labels of a node's buttons, by the command without the node's id. */
-const NODE_BUTTONS: Record<string, string> = {
-  "nodes rm": "Remove",
-  "nodes cordon": "Stop new work",
-  "nodes uncordon": "Allow new work",
-  "nodes maintenance --end": "End maintenance",
+const NODE_BUTTONS: Record<string, string[]> = {
+  "nodes rm": ["Remove"],
+  "nodes cordon": ["Stop new work"],
+  "nodes uncordon": ["Allow new work", "Stop draining"],
+  "nodes maintenance --end": ["End maintenance"],
 };
 
 export function Advice({ text }: { text: string }): Child {
@@ -74,9 +74,10 @@ function nodeAction(words: string[]): Action | undefined {
   const node = store.state.nodes.find(({ id }) => words.includes(id));
   if (!node) return undefined;
   const wanted = NODE_BUTTONS[words.filter((word) => word !== node.id).join(" ")];
-  const action = available(nodeActions(node)).find(([label]) => label === wanted);
+  const action = available(nodeActions(node)).find(([label]) => wanted?.includes(label));
   if (!action) return undefined;
-  return [wanted === "Remove" ? `Remove ${node.name}` : `${wanted} on ${node.name}`, action[1]];
+  const [label, run] = action;
+  return [["Remove", "Stop draining"].includes(label) ? `${label} ${node.name}` : `${label} on ${node.name}`, run];
 }
 
 /** What only the command line can do. */

@@ -40,15 +40,18 @@ export function nodeActions(node: StorageNode): Actions {
 
 async function startMaintenance(path: string, name: string): Promise<unknown> {
   const plan = await api.post<Maintained>(`${path}?dry_run=true`, { for_s: HOUR_S } satisfies BeginMaintenance);
+  const force = plan.danger !== undefined;
   return openForm({
     title: `Maintenance of ${name}`,
     text: [
       "The node gets no new work, and its absence starts no repair. Files that only it has are copied while it is still up.",
-      properties({ "Only on this node": describeAmount(plan.only_here), "Uploads in progress": count(plan.uploads) }),
+      properties({ "Only on its machine": describeAmount(plan.only_here), "Uploads in progress": count(plan.uploads) }),
+      plan.danger !== undefined && <p class="bad">Not safe: {plainWords(plan.danger)}.</p>,
     ],
     fields: { for_s: amount("Duration (hours)", HOUR_S, 1, 720) },
-    action: "Start maintenance",
-    send: (values) => api.post(path, values satisfies BeginMaintenance),
+    action: force ? "Start anyway" : "Start maintenance",
+    danger: force,
+    send: (values) => api.post(`${path}?force=${force}`, values satisfies BeginMaintenance),
   });
 }
 

@@ -4,7 +4,7 @@ import { useRef } from "preact/hooks";
 import type { Evidence } from "../api/generated.ts";
 import { store } from "../services.ts";
 import { type Child, ProgressBar } from "../ui/controls.tsx";
-import { repairText } from "./repair_status.ts";
+import { drainText, repairText } from "./repair_status.ts";
 
 /** `evidence` has the checks of `/v1/alerts`. */
 export function Repair({ evidence }: { evidence: Evidence[] }): Child {
@@ -18,11 +18,19 @@ export function Repair({ evidence }: { evidence: Evidence[] }): Child {
     return (
       <div class="repair" role="status">
         <strong>{repairText(healing, Date.now())}.</strong>
-        {healing.copies > 0 && <ProgressBar value={1 - healing.bytes_left / (mostBytes.current || 1)} />}
+        {healing.copies > 0 && healing.unreadable === 0 && (
+          <ProgressBar value={1 - healing.bytes_left / (mostBytes.current || 1)} />
+        )}
       </div>
     );
   }
   mostBytes.current = 0;
+  if (healing.to_drain > 0)
+    return (
+      <div class="repair" role="status">
+        <strong>{drainText(healing)}.</strong>
+      </div>
+    );
   if (cluster.nodes_up === cluster.nodes) return null;
   // The figures still count the copies on a node that has only just gone silent. The check does not.
   const isWhole = evidence.some(({ topic, state }) => topic === "replicas" && state === "good");

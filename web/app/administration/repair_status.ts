@@ -5,7 +5,14 @@ import { bytes, duration, plural } from "../format.ts";
 
 /** The danger first, and then what is done about it. Only for a repair that has files left. */
 export function repairText(healing: Healing, nowMs: number): string {
+  // Nothing can be copied from a file that nobody reads, so the repair says nothing about it.
+  if (healing.unreadable > 0) return `${plural(healing.unreadable, "file")} cannot be read`;
   return `${danger(healing)}. ${progress(healing, nowMs)}`;
+}
+
+/** For a drain that has files left. They have all their copies meanwhile. */
+export function drainText({ to_drain: left }: Healing): string {
+  return `Draining: ${plural(left, "file")} left to move`;
 }
 
 function danger({ materials, single_copy: single }: Healing): string {

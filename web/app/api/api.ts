@@ -141,6 +141,7 @@ export class Api {
     if (key !== undefined) headers["Idempotency-Key"] = key;
     if (version) headers["If-Match"] = version;
     let lastProblem = new Problem(0, "unreachable", "No server available", "no coordinator is known", "Reload the page.");
+    let noLeader: Problem | undefined;
     const startSequence = this.sequence;
     const failed = new Map<string, Failure>();
     for (const server of [...this.servers]) {
@@ -170,11 +171,13 @@ export class Api {
         signal?.removeEventListener("abort", passOnAbort);
         lastProblem = asProblem(thrown, server);
         if (!lastProblem.retryable) throw lastProblem;
+        if (lastProblem.code === "no_leader") noLeader = lastProblem;
       } finally {
         clearTimeout(timer);
       }
     }
-    throw lastProblem;
+    // A coordinator that answers knows more than the silence of the others tells.
+    throw noLeader ?? lastProblem;
   }
 
   /** Makes `server` the preferred coordinator if the current one failed the same call. */

@@ -349,6 +349,8 @@ export interface Healing {
   repair_starts_at?: Timestamp;
   seconds_left?: number;
   single_copy: number;
+  to_drain: number;
+  unreadable: number;
   waiting: number;
 }
 export interface Rebalance {
@@ -1026,7 +1028,9 @@ export interface FoundUser {
   name: string;
 }
 export interface Maintained {
+  danger?: string;
   dry_run: boolean;
+  is_danger_lasting: boolean;
   name: string;
   node: NodeId;
   only_here: Amount;
@@ -1105,16 +1109,20 @@ export interface PlacementStatus {
   losses: LossImpact[];
   misplaced: number;
   removed_back_to?: Timestamp;
+  repair_room: string;
   room: number;
   summary: string;
   trash?: Trash;
   trash_bytes: number;
+  unreadable: number;
   waits: PlacementWait[];
 }
 export interface LossImpact {
   at_risk: number;
   is_survived: boolean;
   of: FailureDomain;
+  repair_lacks: number;
+  stops_cluster: string[];
 }
 export interface Trash {
   keep_s: number;

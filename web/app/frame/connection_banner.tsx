@@ -1,4 +1,4 @@
-// Says when the server in the address bar has stopped responding, and how to go on.
+// Says when the server in the address bar has stopped responding or the cluster has no majority, and how to go on.
 
 import { api, store } from "../services.ts";
 import { type Child, FreshLink } from "../ui/controls.tsx";
@@ -15,6 +15,13 @@ export function copyLink(): void {
 
 export function ConnectionBanner(): Child {
   const { offline, originDown, slide } = store.state;
+  if (offline?.code === "no_leader") {
+    return (
+      <p class="connection-banner" role="alert">
+        The cluster has no majority: more than half of its coordinators must run and reach each other. The page reconnects automatically.
+      </p>
+    );
+  }
   const isCutOff = offline !== undefined && [0, 502, 504].includes(offline.status);
   const link = <FreshLink address={workingLink}>Open this view on another server</FreshLink>;
   const remedy = isCutOff

@@ -1,6 +1,6 @@
 // The cluster's health in a few words.
 
-import { repairText } from "../administration/repair_status.ts";
+import { drainText, repairText } from "../administration/repair_status.ts";
 import type { Cluster } from "../api/types.ts";
 import type { Tone } from "../files/material_state.ts";
 import { bytes, duration, plural } from "../format.ts";
@@ -18,6 +18,7 @@ export function healthSummary(cluster: Cluster): HealthSummary {
   if (!coordinators.some((coordinator) => coordinator.leader && coordinator.live)) {
     return { tone: "bad", text: "No leader: changes are temporarily unavailable" };
   }
+  if (healing.unreadable > 0) return { tone: "bad", text: repairText(healing, Date.now()) };
   if (healing.materials > 0) {
     return { tone: healing.copies > 0 ? "busy" : "warn", text: repairText(healing, Date.now()) };
   }
@@ -26,6 +27,7 @@ export function healthSummary(cluster: Cluster): HealthSummary {
     const away = coordinators.length - live;
     return { tone: "warn", text: `${plural(away, "coordinator")} ${away === 1 ? "is" : "are"} not responding` };
   }
+  if (healing.to_drain > 0) return { tone: "busy", text: drainText(healing) };
   if (cluster.rebalance) {
     const { bytes_left, seconds_left } = cluster.rebalance;
     const left = seconds_left === undefined ? "" : `, ${duration(seconds_left)}`;

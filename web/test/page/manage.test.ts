@@ -300,6 +300,7 @@ test("a node is cordoned, maintained, drained after a preview, and removed", asy
   await chooseForNode("storage-1", "Allow new work");
   await row(admin, "Takes no new work").waitFor({ state: "detached" });
   await chooseForNode("storage-1", "Maintenance");
+  await admin.locator("dialog").getByText("No safe moment will come").waitFor();
   await submit(admin, { "Duration (hours)": "2" });
   await row(admin, "In maintenance until").waitFor();
   await assertAccessible(admin);

@@ -46,10 +46,20 @@ test("a command is named without its arguments", () => {
 });
 
 test("a repair is told by the danger, and then by its progress", () => {
-  const stuck = { materials: 17, single_copy: 17, copies: 0, bytes_left: 3e9, bytes_per_s: 0, waiting: 0 };
+  const stuck = {
+    materials: 17,
+    single_copy: 17,
+    copies: 0,
+    bytes_left: 3e9,
+    bytes_per_s: 0,
+    waiting: 0,
+    unreadable: 0,
+    to_drain: 0,
+  };
   const delayed = { ...stuck, single_copy: 0, waiting: 17, repair_starts_at: new Date(540_000).toISOString() };
   const running = { ...stuck, single_copy: 1, copies: 2, seconds_left: 30 };
   assert.equal(repairText(stuck, 0), "17 files have one copy. Waiting to repair");
+  assert.equal(repairText({ ...running, unreadable: 8 }, 0), "8 files cannot be read");
   assert.equal(repairText(delayed, 0), "17 files lack a copy. Repair starts in 9 min");
   assert.equal(repairText(running, 0), "17 files lack a copy, and 1 has only one. Repairing: 3 GB to copy, 30 s");
 });

@@ -37,6 +37,15 @@ test("calls fail over to the next coordinator and stay there", async () => {
   assert.equal(client.server, TWO);
 });
 
+// Regression: with two of three coordinators off, the page said that the one that was left did not respond.
+test("a coordinator without a majority is heard over the silence of the others", async () => {
+  const { api: client } = api((url) => {
+    if (!url.startsWith(ONE)) throw new TypeError("failed to fetch");
+    return json({ code: "no_leader" }, 503);
+  });
+  await assert.rejects(client.get("/v1/cluster"), { code: "no_leader" });
+});
+
 function recordFailovers(client: Api): string[][] {
   const failovers: string[][] = [];
   client.onFailover = (from, to) => failovers.push([from, to]);

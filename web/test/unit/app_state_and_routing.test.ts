@@ -61,7 +61,7 @@ test("the health summary reports the most severe condition", () => {
     nodes_up: 3,
     materials: 1,
     bytes: 1,
-    healing: { materials: 0, copies: 0, bytes_left: 0, bytes_per_s: 0, single_copy: 0, waiting: 0 },
+    healing: { materials: 0, copies: 0, bytes_left: 0, bytes_per_s: 0, single_copy: 0, waiting: 0, unreadable: 0, to_drain: 0 },
   };
   assert.deepEqual(healthSummary(healthy), { tone: "good", text: "Healthy" });
   const rebalance = { copies: 3, bytes_left: 2_500_000_000, seconds_left: 60, bytes_per_s: 0, emptiest: 0, fullest: 1, since: "" };
@@ -70,6 +70,10 @@ test("the health summary reports the most severe condition", () => {
   const healing = { ...healthy.healing, materials: 2, copies: 1, bytes_left: 3e9, bytes_per_s: 1e8, seconds_left: 30 };
   const healed = healthSummary({ ...healthy, nodes_up: 2, healing });
   assert.deepEqual(healed, { tone: "busy", text: "2 files lack a copy. Repairing: 3 GB to copy, 30 s" });
+  const unreadable = healthSummary({ ...healthy, nodes_up: 1, healing: { ...healing, unreadable: 2 } });
+  assert.deepEqual(unreadable, { tone: "bad", text: "2 files cannot be read" });
+  const draining = healthSummary({ ...healthy, healing: { ...healthy.healing, to_drain: 8 } });
+  assert.deepEqual(draining, { tone: "busy", text: "Draining: 8 files left to move" });
   const leaderless = healthy.coordinators.map((coordinator) => ({ ...coordinator, leader: false }));
   assert.equal(healthSummary({ ...healthy, coordinators: leaderless, healing }).tone, "bad");
 });
