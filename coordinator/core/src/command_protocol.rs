@@ -16,6 +16,10 @@ impl Command {
             Self::Once { command, .. } => command.protocol(),
             Self::Together { commands } => commands.iter().map(Self::protocol).fold(OLDEST_SUPPORTED, u32::max),
             Self::Pipeline(PipelineCommand::Schedule { definition, .. }) if definition.batch.whole_names => ONE_TRASH,
+            Self::Deletion(DeletionCommand::EndConcatenation { .. }) => ONE_TRASH,
+            Self::S3(crate::s3::commands::S3Command::BeginMultipart { record, .. }) if !record.nodes.is_empty() => {
+                ONE_TRASH
+            }
             Self::Retention(RetentionCommand::FollowPlace { .. } | RetentionCommand::IndexPeriods { .. }) => ONE_TRASH,
             Self::Deletion(
                 DeletionCommand::TakeKeysBack { .. }

@@ -29,7 +29,9 @@ pub(super) fn of_deletion(command: &DeletionCommand, outcome: &Outcome) -> Cover
         | DeletionCommand::Erase { .. }
         | DeletionCommand::GiveWay { .. } => OwnEntries,
         DeletionCommand::DropStandIns { .. } => Exempt("deletes only replicas beyond the population"),
-        DeletionCommand::EndCutUpload { .. } => Exempt("ends an upload that was never complete"),
+        DeletionCommand::EndCutUpload { .. } | DeletionCommand::EndConcatenation { .. } => {
+            Exempt("ends an upload that was never complete")
+        }
         DeletionCommand::LeaveSpace { .. } => Exempt("prepares the removal of a space, which has its entry"),
     }
 }

@@ -9,7 +9,7 @@ use crate::{
         apply::{check_name, check_population, next_material},
         commands::NewConcatenation,
         records::{ConcatRole, MaterialRecord, Materials},
-        write_record::{require_material, store_material},
+        write_record::{discard, require_material, store_material},
     },
     nodes,
     outcome::Outcome,
@@ -21,6 +21,7 @@ use microtome_proto::{
     Code, Generation, MaterialId, Timestamp,
     limits::{MATERIAL_SIZE_MAX, S3_PARTS_MAX},
     material::ReplicaState,
+    protocol::ONE_TRASH,
 };
 use std::collections::BTreeSet;
 
@@ -79,6 +80,7 @@ pub(crate) fn concatenate(txn: &mut StateTransaction<'_>, at: Timestamp, params:
         concat: Some(ConcatRole::Final {
             parts: params.parts.clone(),
             upload_concat_header: params.upload_concat_header.clone(),
+            is_awaited: txn.meta()?.protocol() >= ONE_TRASH,
         }),
         request: params.request.clone(),
         expected_blake3: params.expected_blake3.clone(),
@@ -123,6 +125,16 @@ fn set_taken_by(
 ) -> Result<(), ApplyError> {
     let after = MaterialRecord { concat: Some(ConcatRole::Partial { taken_by }), ..before.clone() };
     store_material(txn, at, part, Some(before), after)
+}
+
+/// Deletes a concatenation with its parts, unless a node has finished it.
+pub(crate) fn end(txn: &mut StateTransaction<'_>, at: Timestamp, material: &MaterialId) -> Result<(), ApplyError> {
+    if let Some(record) = txn.get_record::<Materials>(material)?
+        && record.pending_parts().is_some()
+    {
+        discard(txn, at, material)?;
+    }
+    Ok(())
 }
 
 pub(crate) fn release(

@@ -6,7 +6,7 @@ use crate::{
     materials::records::{MaterialRecord, Materials},
     nodes::{
         observations::{HeartbeatTimeouts, Observations},
-        status::NodeStatuses,
+        status::{NodeStatus, NodeStatuses},
     },
     placement::{room::Room, upload_target::NoCandidate},
     state::reader::{StateError, StateReader, TableReader as _},
@@ -42,6 +42,12 @@ impl UploadParts {
     /// Returns whether every part is on `node` or can be cloned from a node that is up.
     pub(crate) fn are_available_to(&self, node: &NodeId, statuses: &NodeStatuses<'_>) -> bool {
         self.missing_at(node).all(|(_, part)| part.verified().any(|it| statuses.is(&it.node, |status| status.is_up())))
+    }
+
+    /// Returns whether a part is damaged, or is only on nodes that are down or removed.
+    pub(crate) fn are_lost(&self, statuses: &NodeStatuses<'_>) -> bool {
+        let is_there = |part: &MaterialRecord| part.verified().any(|it| statuses.is(&it.node, NodeStatus::counts));
+        !self.0.iter().all(|(_, part)| is_there(part))
     }
 
     /// Returns the nodes that could concatenate the parts, those missing the fewest bytes first. Each has space for the

@@ -1,17 +1,23 @@
 //! Assigns pending concatenations to nodes and clones missing parts there.
 //!
 //! A concatenation stays on its node while that node has all parts or can receive the rest. Otherwise another node that
-//! has or can get the parts takes over. If there is none, it waits.
+//! has or can get the parts takes over.
+//!
+//! Its sender waits meanwhile, and still has the file. So a concatenation ends if its node is down, a part is lost, or no
+//! node can take it, and the sender is told. Only one that version 0.9.0 has acknowledged waits for as long as it takes.
 
 use super::node_choice::UploadParts;
 use crate::{
     command::Command,
-    materials::records::{MaterialRecord, Materials, PendingConcatenations},
+    deletions::commands::DeletionCommand,
+    materials::records::{ConcatRole, MaterialRecord, Materials, PendingConcatenations},
+    nodes::status::NodeStatus,
     placement::room::Room,
     plan_context::PlanContext,
+    replicas::records::ReplicaRecord,
     state::reader::{StateError, TableReader as _},
 };
-use microtome_proto::{MaterialId, NodeId};
+use microtome_proto::{MaterialId, NodeId, material::ReplicaState};
 
 /// Concatenations examined per round.
 const CONCATENATIONS_PER_ROUND: usize = 100;
@@ -27,17 +33,39 @@ pub(crate) fn plan(ctx: &PlanContext<'_>, room: &mut Room<'_>) -> Result<Vec<Com
         else {
             continue;
         };
+        // In a restored state, it may have been acknowledged since the backup.
+        let may_end = is_awaited(&record) && !ctx.awaits_review;
+        let end = Command::Deletion(DeletionCommand::EndConcatenation { material: id.clone() });
         let target = record.receiving();
+        let is_down = target.is_some_and(|target| !ctx.statuses.is(&target.node, NodeStatus::counts));
+        if may_end && (is_down || parts.are_lost(ctx.statuses)) {
+            commands.push(end);
+            continue;
+        }
         match target.map(|target| target_status(ctx, &target.node, &parts)) {
             Some(TargetStatus::Usable) => {}
             Some(TargetStatus::MissingParts(node)) => commands.extend(fetch(ctx, &node, &parts)),
-            Some(TargetStatus::Unusable) | None => {
-                commands.extend(assign_node(ctx, room, &id, &record, &parts));
-            }
+            Some(TargetStatus::Unusable) | None => match assign_node(ctx, room, &id, &record, &parts) {
+                Some(assignment) => commands.push(assignment),
+                None if may_end && !may_find_node_soon(ctx, &record) => commands.push(end),
+                None => {}
+            },
         }
     }
     commands.truncate(ctx.limits.commands_max);
     Ok(commands)
+}
+
+fn is_awaited(record: &MaterialRecord) -> bool {
+    matches!(record.concat, Some(ConcatRole::Final { is_awaited: true, .. }))
+}
+
+/// Whether a node is about to return, or to give up a second copy that keeps it from taking over.
+fn may_find_node_soon(ctx: &PlanContext<'_>, record: &MaterialRecord) -> bool {
+    let is_leaving = |replica: &ReplicaRecord| {
+        replica.state == ReplicaState::Dropping && ctx.statuses.is(&replica.node, NodeStatus::is_up)
+    };
+    record.replicas.iter().any(is_leaving) || ctx.statuses.iter().any(|(_, status)| status.is_expected())
 }
 
 /// Returns the concatenations for this round, rotating if there are too many.

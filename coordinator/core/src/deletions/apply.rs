@@ -93,6 +93,7 @@ pub(crate) fn apply(
         DeletionCommand::EndCutUpload { material, generation } => {
             crate::replicas::cut_uploads::end(txn, at, material, *generation)?;
         }
+        DeletionCommand::EndConcatenation { material } => crate::concatenation::apply::end(txn, at, material)?,
         DeletionCommand::LeaveSpace { space, records } => {
             spaces::apply::require_removable(txn, at, space)?;
             leave_space(txn, at, space, *records)?;

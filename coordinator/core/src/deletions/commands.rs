@@ -54,6 +54,10 @@ pub enum DeletionCommand {
         material: MaterialId,
         generation: Generation,
     },
+    /// Deletes a concatenation with its parts, unless a node has finished it.
+    EndConcatenation {
+        material: MaterialId,
+    },
     /// Takes some kept files out of a space that is about to be removed.
     LeaveSpace {
         space: String,

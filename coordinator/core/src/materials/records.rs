@@ -40,6 +40,9 @@ pub enum ConcatRole {
         /// The `Upload-Concat` header as received.
         #[serde(rename = "given")]
         upload_concat_header: String,
+        /// Whether its sender is answered only at the end. Version 0.9.0 acknowledged it before it was concatenated.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        is_awaited: bool,
     },
 }
 

@@ -2,10 +2,11 @@
 
 use super::{
     commands::S3Command,
-    records::{FolderMarkers, MultipartParts, MultipartUploads},
+    records::{FolderMarkers, MultipartParts, MultipartRecord, MultipartUploads, part_key_prefix},
 };
 use crate::{
     apply_error::{ApplyError, ApplyResult, reject},
+    idempotency::{RequestRecord, Requests},
     materials::{
         records::{MaterialRecord, Materials},
         write_record::{discard, require_material, store_material},
@@ -13,7 +14,7 @@ use crate::{
     outcome::Outcome,
     state::{key_encoding, reader::TableReader as _, transaction::StateTransaction},
 };
-use microtome_proto::{Code, MaterialId, Timestamp, limits::S3_MULTIPART_UPLOADS_MAX};
+use microtome_proto::{Code, MaterialId, Timestamp, limits::S3_MULTIPART_UPLOADS_MAX, protocol::ONE_TRASH};
 
 /// Nodes delete unused parts earlier, unless they are configured otherwise.
 const MULTIPART_LIFE_MS: u64 = 7 * 86_400_000;
@@ -42,8 +43,11 @@ pub(crate) fn apply(txn: &mut StateTransaction<'_>, at: Timestamp, command: &S3C
             txn.put::<MultipartUploads>(upload, record)?;
         }
         S3Command::RecordPart { upload, part } => {
-            if txn.get_record::<MultipartUploads>(upload)?.is_none() {
+            let Some(record) = txn.get_record::<MultipartUploads>(upload)? else {
                 return reject(Code::Gone, "the multipart upload has ended".to_owned());
+            };
+            if txn.meta()?.protocol() >= ONE_TRASH {
+                note_node(txn, upload, record, &part.material)?;
             }
             let key = (upload.clone(), part.number);
             if let Some(replaced) = txn.get_record::<MultipartParts>(&key)?.filter(|old| old.material != part.material)
@@ -76,13 +80,55 @@ pub(crate) fn remove_markers(txn: &mut StateTransaction<'_>, space: &str) -> Res
     Ok(())
 }
 
+fn note_node(
+    txn: &mut StateTransaction<'_>,
+    upload: &String,
+    mut record: MultipartRecord,
+    part: &MaterialId,
+) -> Result<(), ApplyError> {
+    let part = require_material(txn, part)?;
+    if let Some(replica) = part.verified().next()
+        && !record.nodes.contains(&replica.node)
+    {
+        record.nodes.push(replica.node.clone());
+        txn.put::<MultipartUploads>(upload, &record)?;
+    }
+    Ok(())
+}
+
 fn end_multipart(txn: &mut StateTransaction<'_>, at: Timestamp, upload: &String) -> Result<(), ApplyError> {
+    if txn.meta()?.protocol() >= ONE_TRASH {
+        end_concatenation(txn, at, upload)?;
+        end_parts_under_way(txn, at, upload)?;
+    }
     let parts = txn.scan_records::<MultipartParts>(&key_encoding::text(upload), None).collect::<Result<Vec<_>, _>>()?;
     for (key, part) in parts {
         delete_unclaimed(txn, at, &part.material)?;
         txn.remove::<MultipartParts>(&key);
     }
     txn.remove::<MultipartUploads>(upload);
+    Ok(())
+}
+
+fn end_concatenation(txn: &mut StateTransaction<'_>, at: Timestamp, upload: &String) -> Result<(), ApplyError> {
+    if let Some(RequestRecord::Material(whole)) = txn.get_record::<Requests>(upload)?
+        && txn.get_record::<Materials>(&whole)?.is_some_and(|record| record.pending_parts().is_some())
+    {
+        discard(txn, at, &whole)?;
+    }
+    Ok(())
+}
+
+fn end_parts_under_way(txn: &mut StateTransaction<'_>, at: Timestamp, upload: &str) -> Result<(), ApplyError> {
+    let prefix = part_key_prefix(upload);
+    for (_, created) in txn.scan_records::<Requests>(prefix.as_bytes(), None).collect::<Result<Vec<_>, _>>()? {
+        // Anybody may choose such a key for a file of their own.
+        if let RequestRecord::Material(part) = created
+            && txn.get_record::<Materials>(&part)?.is_some_and(|record| record.is_partial())
+        {
+            delete_unclaimed(txn, at, &part)?;
+        }
+    }
     Ok(())
 }
 

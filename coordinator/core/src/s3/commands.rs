@@ -32,7 +32,7 @@ pub enum S3Command {
         #[serde(default, skip_serializing_if = "Option::is_none")]
         existed: Option<bool>,
     },
-    /// Also deletes the parts that no concatenation has claimed.
+    /// Also deletes its parts, those under way included, and their concatenation unless that is stored.
     EndMultipart {
         upload: String,
     },

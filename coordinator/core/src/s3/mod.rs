@@ -2,4 +2,5 @@
 
 pub(crate) mod apply;
 pub mod commands;
+pub mod places;
 pub mod records;

@@ -2,7 +2,7 @@
 
 use crate::state::{key_encoding, tables::table};
 use microtome_proto::{
-    ShareId, Timestamp,
+    NodeId, ShareId, Timestamp,
     internal::{S3File, S3Part},
 };
 use serde::{Deserialize, Serialize};
@@ -14,6 +14,15 @@ pub struct MultipartRecord {
     pub space: String,
     pub file: S3File,
     pub created_at: Timestamp,
+    /// The nodes that have been given its parts. The last is to get the next.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub nodes: Vec<NodeId>,
+}
+
+/// Returns how the idempotency keys of an upload's parts begin. So they can be found while they are still under way.
+/// The key of their concatenation is the upload's id.
+pub fn part_key_prefix(upload: &str) -> String {
+    format!("{upload}/")
 }
 
 table!(

@@ -17,6 +17,7 @@ use microtome_proto::{
     material::{MaterialState, Owner},
     node::Scheduling,
     page::PageQuery,
+    protocol::ONE_TRASH,
 };
 
 fn ids(parts: &[&MaterialId]) -> Vec<MaterialId> {
@@ -25,7 +26,18 @@ fn ids(parts: &[&MaterialId]) -> Vec<MaterialId> {
 
 /// Creates a cluster with three 5-byte parts and their pending concatenation on the first node.
 fn pending_concatenation(nodes: usize) -> (TestCluster, Vec<NodeId>, [MaterialId; 3], MaterialId, Generation) {
-    let mut world = TestCluster::new();
+    pending_in(TestCluster::new(), nodes)
+}
+
+/// Like [`pending_concatenation`], after version 0.9.0 has acknowledged it.
+fn acknowledged_concatenation(nodes: usize) -> (TestCluster, Vec<NodeId>, [MaterialId; 3], MaterialId, Generation) {
+    pending_in(TestCluster::at_protocol(ONE_TRASH - 1), nodes)
+}
+
+fn pending_in(
+    mut world: TestCluster,
+    nodes: usize,
+) -> (TestCluster, Vec<NodeId>, [MaterialId; 3], MaterialId, Generation) {
     let n = world.nodes(nodes);
     let parts = [0; 3].map(|_| world.part(5, &n[0]));
     let (whole, generation) = world.concatenate(&parts.each_ref(), &n[0]);
@@ -191,8 +203,8 @@ fn a_failed_concatenation_moves_to_another_node() {
 }
 
 #[test]
-fn a_concatenation_moves_only_if_its_parts_are_available_elsewhere() {
-    let (mut world, n, parts, whole, generation) = pending_concatenation(2);
+fn an_acknowledged_concatenation_moves_only_if_its_parts_are_available_elsewhere() {
+    let (mut world, n, parts, whole, generation) = acknowledged_concatenation(2);
     world.advance(60, &[&n[1]]);
     assert_eq!((world.plan(), state(&world, &whole)), (vec![], MaterialState::Unavailable), "it may come back");
     world.advance(1, &[&n[0], &n[1]]);
@@ -215,8 +227,8 @@ fn a_concatenation_moves_only_if_its_parts_are_available_elsewhere() {
 }
 
 #[test]
-fn losing_a_part_makes_the_material_unavailable_until_it_is_deleted() {
-    let (mut world, n, parts, whole, _) = pending_concatenation(2);
+fn losing_a_part_makes_an_acknowledged_material_unavailable_until_it_is_deleted() {
+    let (mut world, n, parts, whole, _) = acknowledged_concatenation(2);
     world.accept(remove(&n[0], true));
     world.run_for(5, &[&n[1]]);
     assert_eq!(state(&world, &whole), MaterialState::Unavailable);
@@ -224,6 +236,64 @@ fn losing_a_part_makes_the_material_unavailable_until_it_is_deleted() {
     world.accept(delete(&whole));
     world.run_for(5, &[&n[1]]);
     assert!(parts.iter().chain([&whole]).all(|it| !world.exists(it)));
+}
+
+fn assert_ended(world: &TestCluster, whole: &MaterialId, parts: &[MaterialId]) {
+    for material in parts.iter().chain([whole]) {
+        assert!(!world.exists(material) || world.material(material).is_deleted_for_good(), "{material}");
+    }
+}
+
+/// Its sender waited without end, and the file appeared after the sender had given up.
+#[test]
+fn a_concatenation_ends_once_its_node_is_down() {
+    let (mut world, n, parts, whole, generation) = pending_concatenation(2);
+    world.advance(5, &[&n[1]]);
+    assert_eq!(world.plan(), [], "the node may only be restarting");
+    world.advance(60, &[&n[1]]);
+    world.plan_and_apply();
+    assert_ended(&world, &whole, &parts);
+    assert_eq!(world.rejected(verified(&whole, &n[0], generation, 15)), Code::Gone);
+}
+
+#[test]
+fn a_concatenation_ends_if_a_part_on_another_node_is_lost() {
+    let mut world = TestCluster::new();
+    let n = world.nodes(2);
+    let parts = [world.part(5, &n[0]), world.part(5, &n[1])];
+    let (whole, _) = world.concatenate(&parts.each_ref(), &n[0]);
+    world.advance(60, &[&n[0]]);
+    world.plan_and_apply();
+    assert_ended(&world, &whole, &parts);
+}
+
+#[test]
+fn a_concatenation_ends_if_a_part_is_damaged() {
+    let (mut world, n, parts, whole, _) = pending_concatenation(2);
+    let generation = world.generation(&parts[1], &n[0]);
+    world.accept(Command::ReplicaDamaged { material: parts[1].clone(), node: n[0].clone(), generation });
+    world.plan_and_apply();
+    assert_ended(&world, &whole, &parts);
+}
+
+#[test]
+fn a_concatenation_ends_if_no_node_can_take_it_over() {
+    let (mut world, n, parts, whole, generation) = pending_concatenation(1);
+    world.observations.replica_failed(&whole, &n[0], world.now_ms);
+    world.accept(replica_gone(&whole, &n[0], generation));
+    world.plan_and_apply();
+    assert_ended(&world, &whole, &parts);
+}
+
+#[test]
+fn a_concatenation_that_is_finished_in_the_last_moment_stays() {
+    let (mut world, n, _, whole, generation) = pending_concatenation(2);
+    world.advance(60, &[&n[1]]);
+    let planned = world.plan();
+    world.verify(&whole, &n[0], generation);
+    assert_eq!(planned.len(), 1);
+    world.accept(planned[0].clone());
+    assert!(!world.material(&whole).is_deleted());
 }
 
 /// A concatenation that has not started is missing from a restarted node's inventory, but is not lost.

@@ -136,13 +136,13 @@ async fn dispatch(app: &App, node: Option<&NodeId>, call: S3Call) -> S3Result<Va
             json(writable()?.mark_folder(&file.key, true, condition).await?)
         }
         S3Operation::CreateUpload { file, condition, size, checksums } => {
-            with_ticket(writable()?.create_upload(file, condition, size, checksums).await?)
+            with_ticket(writable()?.create_upload(file, condition, size, checksums, node).await?)
         }
         S3Operation::RecordChecksums { material, checksums } => {
             json(writable()?.record_checksums(material, checksums).await?)
         }
         S3Operation::Wait { material } => json(writable()?.wait(&material).await?),
-        S3Operation::BeginMultipart { file } => json(writable()?.begin_multipart(file).await?),
+        S3Operation::BeginMultipart { file } => json(writable()?.begin_multipart(file, node).await?),
         S3Operation::ListMultiparts => json(open()?.list_multiparts().await?),
         S3Operation::CreatePart { upload, size } => with_ticket(writable()?.create_part(upload, size).await?),
         S3Operation::RecordPart { upload, part } => json(writable()?.record_part(upload, part).await?),

@@ -3,10 +3,13 @@
 use super::{Bucket, S3Result};
 use crate::{
     core::{
+        command::Command,
+        deletions::commands::{DeletionCommand, Way},
         materials::records::Materials,
+        nodes::records::{NodeRecord, Nodes},
         s3::{
             commands::S3Command,
-            records::{MultipartParts, MultipartRecord, MultipartUploads},
+            records::{MultipartParts, MultipartRecord, MultipartUploads, part_key_prefix},
         },
         state::{key_encoding, reader::TableReader as _},
     },
@@ -14,19 +17,25 @@ use crate::{
 };
 use axum::http::{HeaderMap, HeaderName, HeaderValue};
 use microtome_proto::{
-    MaterialId, Timestamp,
+    MaterialId, NodeId, Timestamp,
     internal::{S3Condition, S3File, S3ListedPart, S3MultipartUpload, S3Part, S3Refusal, S3Upload},
     material::CreateMaterial,
+    protocol::ONE_TRASH,
 };
 use std::collections::HashMap;
 
 impl Bucket<'_> {
-    pub(super) async fn begin_multipart(&self, file: S3File) -> S3Result<String> {
+    pub(super) async fn begin_multipart(&self, file: S3File, asked: Option<&NodeId>) -> S3Result<String> {
         // Refuses a bad key before any data is sent.
         self.new_file(file.clone(), None)?;
         let created_at = Timestamp::now();
         let upload = format!("{:012x}{:032x}", created_at.as_millis(), rand::random::<u128>());
-        let record = MultipartRecord { share: self.share.id.clone(), space: self.space.clone(), file, created_at };
+        let mut nodes = Vec::new();
+        if self.app.group.protocol() >= ONE_TRASH {
+            nodes.extend(self.preferred_node(asked, 0)?);
+        }
+        let record =
+            MultipartRecord { share: self.share.id.clone(), space: self.space.clone(), file, created_at, nodes };
         self.propose(S3Command::BeginMultipart { upload: upload.clone(), record }).await.map(|()| upload)
     }
 
@@ -48,15 +57,41 @@ impl Bucket<'_> {
         Ok(record.filter(|record| self.owns(record)).ok_or(S3Refusal::NoSuchUpload)?)
     }
 
+    /// Returns an upload whose parts can all be reached, so that nobody sends the rest of a file in vain.
+    async fn intact_multipart(&self, upload: &String) -> S3Result<MultipartRecord> {
+        let record = self.multipart(upload)?;
+        let mut silent = Vec::new();
+        for node in &record.nodes {
+            // The heartbeats would tell it only seconds later.
+            if let Some(NodeRecord { url, .. }) = self.app.read_state(|view| view.get_record::<Nodes>(node))?
+                && self.app.group.peers().node_calls.failure_now(&url).await.is_some()
+            {
+                silent.push(node.clone());
+            }
+        }
+        match self.app.read_local(|snapshot| snapshot.missing_parts(upload, &record.nodes, &silent))? {
+            Some(problem) => Err(problem.into()),
+            None => Ok(record),
+        }
+    }
+
     pub(super) async fn create_part(&self, upload: String, size: u64) -> S3Result<S3Upload> {
-        self.multipart(&upload)?;
-        let params = CreateMaterial { name: "part".to_owned(), size, ..CreateMaterial::default() };
+        let node = self.intact_multipart(&upload).await?.nodes.last().map(NodeId::to_string);
+        let params = CreateMaterial { name: "part".to_owned(), size, node, ..CreateMaterial::default() };
         let details = UploadDetails {
-            part_from: Some(upload),
+            part_from: Some(upload.clone()),
             owner: self.share.record.owner.clone(),
             ..UploadDetails::default()
         };
-        self.start_upload(params, details).await
+        let key = format!("{}{:032x}", part_key_prefix(&upload), rand::random::<u128>());
+        let part = self.start_upload(&idempotency_key(&key), params, details).await?;
+        // Meanwhile the upload may have been aborted, or its node may have failed to take this part.
+        if let Err(error) = self.intact_multipart(&upload).await {
+            let deletion = DeletionCommand::DeleteFile { material: part.material, way: Way::ForGood };
+            self.app.group.propose_by(self.by.clone(), Command::Deletion(deletion)).await?;
+            return Err(error);
+        }
+        Ok(part)
     }
 
     pub(super) async fn record_part(&self, upload: String, part: S3Part) -> S3Result<()> {
@@ -95,17 +130,21 @@ impl Bucket<'_> {
         let parts = parts.filter(|parts| !parts.is_empty()).ok_or(S3Refusal::InvalidPart)?;
         let (params, details) = self.new_file(self.multipart(upload)?.file, condition)?;
         // A repeated request gets the same material.
-        let key = HeaderValue::try_from(upload).map(|key| (HeaderName::from_static("idempotency-key"), key));
-
-        Ok(self
-            .app
-            .concatenate(&HeaderMap::from_iter(key), params, parts, format!("final;{upload}"), details)
-            .await?
-            .id)
+        match self.app.concatenate(&idempotency_key(upload), params, parts, format!("final;{upload}"), details).await {
+            Ok(whole) => Ok(whole.id),
+            Err(problem) => {
+                self.intact_multipart(upload).await?;
+                Err(problem.into())
+            }
+        }
     }
 
     pub(super) async fn end_multipart(&self, upload: String) -> S3Result<()> {
         self.multipart(&upload)?;
         self.propose(S3Command::EndMultipart { upload }).await
     }
+}
+
+fn idempotency_key(key: &str) -> HeaderMap {
+    HeaderMap::from_iter(HeaderValue::try_from(key).map(|key| (HeaderName::from_static("idempotency-key"), key)))
 }

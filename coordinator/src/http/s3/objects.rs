@@ -22,7 +22,7 @@ use crate::{
 };
 use axum::http::HeaderMap;
 use microtome_proto::{
-    Code, MaterialId, Problem,
+    Code, MaterialId, NodeId, Problem,
     internal::{S3Checksums, S3Condition, S3File, S3Listing, S3Object, S3Refusal, S3Upload},
     material::{Condition, CreateMaterial},
     redaction::Redaction,
@@ -179,18 +179,33 @@ impl Bucket<'_> {
         condition: Option<S3Condition>,
         size: u64,
         checksums: Option<S3Checksums>,
+        asked: Option<&NodeId>,
     ) -> S3Result<S3Upload> {
         if matches!(condition, Some(S3Condition::Absent)) && Box::pin(self.find_part(&file.key)).await?.is_some() {
             return Err(Problem::new(Code::PreconditionFailed, format!("a slide has the file '{}'", file.key)).into());
         }
         let (params, details) = self.new_file(file, condition)?;
         let details = UploadDetails { s3_checksums: checksums.map(Box::new), ..details };
-        self.start_upload(CreateMaterial { size, ..params }, details).await
+        let node = self.preferred_node(asked, size)?.map(|node| node.to_string());
+        self.start_upload(&HeaderMap::new(), CreateMaterial { size, node, ..params }, details).await
     }
 
-    pub(super) async fn start_upload(&self, params: CreateMaterial, details: UploadDetails) -> S3Result<S3Upload> {
+    /// Returns the node that the client has `asked`, if that should keep the bytes.
+    pub(super) fn preferred_node(&self, asked: Option<&NodeId>, size: u64) -> Result<Option<NodeId>, Problem> {
+        let Some(asked) = asked else { return Ok(None) };
+        let population = self.app.config.population;
+        let should_keep = self.app.read_local(|snapshot| snapshot.should_keep_upload(asked, size, population))?;
+        Ok(should_keep.then(|| asked.clone()))
+    }
+
+    pub(super) async fn start_upload(
+        &self,
+        headers: &HeaderMap,
+        params: CreateMaterial,
+        details: UploadDetails,
+    ) -> S3Result<S3Upload> {
         let details = UploadDetails { is_single_request: true, ..details };
-        let (material, _) = Box::pin(self.app.create(&HeaderMap::new(), params, details)).await?;
+        let (material, _) = Box::pin(self.app.create(headers, params, details)).await?;
         Ok(S3Upload { url: upload_url(&material)?, material: material.id, ticket: None })
     }
 
