@@ -25,7 +25,7 @@ pub(crate) struct UncachedReader {
 impl UncachedReader {
     /// Blocks.
     pub(crate) fn open(blob: Arc<Blob>) -> Self {
-        let is_large = blob.len() >= LARGE_FILE_MIN;
+        let is_large = direct::len_for_caching(blob.len(), blob.manifest().replica.is_partial()) >= LARGE_FILE_MIN;
         let direct = is_large.then(|| direct::open(File::options().read(true), &blob.folder.join(FILE)));
         Self { blob, direct: direct.flatten() }
     }

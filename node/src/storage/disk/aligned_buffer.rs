@@ -3,6 +3,7 @@
 
 use super::huge_pages;
 use crate::memory_limit;
+use bytes::Bytes;
 use memmap2::MmapMut;
 use parking_lot::Mutex;
 use std::ops::{Deref, DerefMut};
@@ -51,6 +52,19 @@ impl AlignedBuffer {
     pub(crate) fn filled(&self, len: usize) -> &[u8] {
         let end = self.storage.len().min(self.start + len);
         self.storage.get(self.start..end).unwrap_or_default()
+    }
+
+    /// Shares the first `len` bytes. The buffer returns to the pool with the last of their users.
+    pub(crate) fn into_bytes(self, len: usize) -> Bytes {
+        Bytes::from_owner(Filled(self, len))
+    }
+}
+
+struct Filled(AlignedBuffer, usize);
+
+impl AsRef<[u8]> for Filled {
+    fn as_ref(&self) -> &[u8] {
+        self.0.filled(self.1)
     }
 }
 

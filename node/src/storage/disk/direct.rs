@@ -1,7 +1,10 @@
 //! Direct I/O, where the file system supports it. A 25 GB file that is read or written once would otherwise evict
 //! frequently read tiles from the page cache. It also saves a copy.
 
-use super::aligned_buffer::{AlignedBuffer, PIECE_BYTES};
+use super::{
+    LARGE_FILE_MIN,
+    aligned_buffer::{AlignedBuffer, PIECE_BYTES},
+};
 use rustix::fs::{OFlags, major, minor};
 use std::{
     fs::{File, OpenOptions},
@@ -12,6 +15,12 @@ use std::{
 /// Opens a file with `O_DIRECT`. Returns `None` if the file system does not support it.
 pub(crate) fn open(options: &OpenOptions, path: &Path) -> Option<File> {
     options.clone().custom_flags(OFlags::DIRECT.bits().cast_signed()).open(path).ok()
+}
+
+/// Returns the size by which a file uses or bypasses the page cache. Parts of a few megabytes add up to a large file, so
+/// they count as one.
+pub(crate) fn len_for_caching(len: u64, is_part: bool) -> u64 {
+    if is_part && len >= PIECE_BYTES { len.max(LARGE_FILE_MIN) } else { len }
 }
 
 /// Whether direct writes of one buffer are efficient on the file's disk. A device that prefers larger writes, such as a

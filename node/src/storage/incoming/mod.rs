@@ -218,7 +218,8 @@ impl IncomingReplica {
 
     /// Opens the data file for writing. Blocks.
     pub(crate) fn open_writer(&self) -> io::Result<BulkWriter> {
-        let len = if self.is_size_deferred() { 0 } else { self.size() };
+        let size = if self.is_size_deferred() { 0 } else { self.size() };
+        let len = disk::direct::len_for_caching(size, self.spec.replica.is_partial());
         Ok(BulkWriter::new(self.open_file(FILE)?, &self.folder.join(FILE), len).timed_by(&self.layout.latency))
     }
 

@@ -6,36 +6,34 @@
 
 use super::{
     CHECKPOINT_BYTES, Uploads,
+    part_reader::{Part, PartReader, UnreadablePart},
     state::{Upload, WriterState},
     writer::UploadWriter,
 };
-use crate::{
-    spawn_helpers::blocking,
-    storage::{
-        blobs::{Blob, UncachedReader, hash_tree::GROUP_LEN},
-        disk::aligned_buffer::{AlignedBuffer, PIECE_BYTES},
-    },
-    transfers::Transfers,
-};
+use crate::{spawn_helpers::blocking, transfers::Transfers};
+use bytes::Bytes;
 use microtome_proto::{
     Code, Generation, MaterialId,
     internal::{ReplicaReport, Reserve},
 };
 use std::{
     io,
-    sync::Arc,
+    sync::{Arc, mpsc},
+    thread,
     time::{Duration, Instant},
 };
-use tokio::{sync::MutexGuard, task::spawn_blocking};
+use tokio::{runtime::Handle, sync::MutexGuard, task::spawn_blocking};
 
-/// Retry delay after a damaged part or a full disk.
+/// Retry delay after a damaged part.
 const RETRY_DELAY: Duration = Duration::from_secs(2);
+/// Pieces that have been read, and wait to be written.
+const PIECES_AHEAD: usize = 8;
 
 enum ConcatError {
     /// The upload was aborted or the node is stopping.
     Cancelled,
     /// A part cannot be read.
-    Part(MaterialId, io::Error),
+    Part(UnreadablePart),
     /// The result cannot be written.
     Disk(io::Error),
 }
@@ -132,16 +130,15 @@ impl Upload {
         };
         match result {
             ConcatError::Cancelled => {}
-            ConcatError::Part(part, error) => {
+            ConcatError::Part(UnreadablePart { part, error }) => {
                 tracing::warn!(material = %id, %part, %error, "concatenation is waiting for a part");
                 *self.concat_failed_at.lock() = Some(Instant::now());
             }
-            ConcatError::Disk(error) if error.kind() == io::ErrorKind::StorageFull => {
-                self.reservation.space().mark_full();
-                tracing::warn!(material = %id, "concatenation is waiting for free disk space");
-                *self.concat_failed_at.lock() = Some(Instant::now());
-            }
+            // Its sender is waiting, so a full disk is not waited for either.
             ConcatError::Disk(error) => {
+                if error.kind() == io::ErrorKind::StorageFull {
+                    self.reservation.space().mark_full();
+                }
                 tracing::warn!(material = %id, %error, "cannot concatenate a file on this node");
                 let failing = transfers.store.failure_guard(id);
                 if let Err(error) = self.discard(transfers, &mut state).await {
@@ -164,119 +161,55 @@ impl Upload {
 /// unknown. Blocks.
 fn concatenate(
     upload: &Upload,
-    writer: Box<UploadWriter>,
-    parts: Vec<(MaterialId, Option<Arc<Blob>>)>,
+    mut writer: Box<UploadWriter>,
+    parts: Vec<Part>,
     is_cancelled: impl Fn() -> bool,
 ) -> (Option<Box<UploadWriter>>, Result<(), ConcatError>) {
-    let mut concatenator =
-        Concatenator { upload, writer, out: AlignedBuffer::default(), filled: 0, is_consistent: true };
-    let ended = concatenator.append_parts(parts, is_cancelled);
-    if !concatenator.is_consistent {
+    let reader = PartReader::new(parts, writer.offset());
+    let runtime = Handle::current();
+    let ended = thread::scope(|scope| {
+        let (sender, pieces) = mpsc::sync_channel(PIECES_AHEAD);
+        // Reading and verifying take as long as hashing and writing.
+        let read_ahead = move || {
+            // A read that meets damage asks other nodes.
+            let _entered = runtime.enter();
+            for piece in reader {
+                let has_failed = piece.is_err();
+                if sender.send(piece).is_err() || has_failed {
+                    break;
+                }
+            }
+        };
+        thread::Builder::new().spawn_scoped(scope, read_ahead).map_err(ConcatError::Disk)?;
+        for piece in pieces {
+            if is_cancelled() {
+                return Err(ConcatError::Cancelled);
+            }
+            append(upload, &mut writer, &piece.map_err(ConcatError::Part)?).map_err(ConcatError::Disk)?;
+        }
+        Ok(())
+    });
+    // The upload is about to be discarded, and after a failed checkpoint the writer may not match the file.
+    if matches!(ended, Err(ConcatError::Disk(_))) {
         return (None, ended);
     }
-    let ended = ended.and(concatenator.write().map_err(ConcatError::Disk));
-    let Concatenator { mut writer, is_consistent: true, .. } = concatenator else { return (None, ended) };
     match writer.checkpoint(true).commit() {
         Ok(durable) => upload.set_durable(durable),
         Err(error) => return (None, ended.and(Err(ConcatError::Disk(error)))),
     }
-    let ended = ended.and_then(|()| {
-        if writer.is_complete() {
-            Ok(())
-        } else {
-            Err(ConcatError::Disk(io::Error::other("the parts are shorter than the declared size")))
-        }
-    });
+    if ended.is_ok() && !writer.is_complete() {
+        return (None, Err(ConcatError::Disk(io::Error::other("the parts are shorter than the declared size"))));
+    }
     (Some(writer), ended)
 }
 
-/// Appends parts to an upload.
-struct Concatenator<'a> {
-    upload: &'a Upload,
-    writer: Box<UploadWriter>,
-    /// Output buffer.
-    out: AlignedBuffer,
-    filled: usize,
-    /// False after a failed checkpoint, when the writer may no longer match the file.
-    is_consistent: bool,
-}
-
-impl Concatenator<'_> {
-    /// File offset of the next byte.
-    fn offset(&self) -> u64 {
-        self.writer.offset() + self.filled as u64
+fn append(upload: &Upload, writer: &mut UploadWriter, piece: &Bytes) -> io::Result<()> {
+    if upload.reservation.space().is_full() {
+        return Err(io::ErrorKind::StorageFull.into());
     }
-
-    fn append_parts(
-        &mut self,
-        parts: Vec<(MaterialId, Option<Arc<Blob>>)>,
-        is_cancelled: impl Fn() -> bool,
-    ) -> Result<(), ConcatError> {
-        let mut start = 0;
-        for (id, blob) in parts {
-            let gone = || {
-                ConcatError::Part(id.clone(), io::Error::new(io::ErrorKind::NotFound, "the part is not on this node"))
-            };
-            let blob = blob.ok_or_else(gone)?;
-            let end = start + blob.len();
-            if self.offset() < end {
-                self.append_part(&id, &blob, start, &is_cancelled)?;
-            }
-            start = end;
-        }
-        Ok(())
+    writer.write(piece)?;
+    if writer.pending_bytes() >= CHECKPOINT_BYTES {
+        upload.set_durable(writer.checkpoint(false).commit()?);
     }
-
-    /// Appends the rest of the part that starts at file offset `start`. Reads whole groups, so that they can be
-    /// verified.
-    fn append_part(
-        &mut self,
-        id: &MaterialId,
-        blob: &Arc<Blob>,
-        start: u64,
-        is_cancelled: impl Fn() -> bool,
-    ) -> Result<(), ConcatError> {
-        let (reader, mut piece) = (UncachedReader::open(Arc::clone(blob)), AlignedBuffer::default());
-        while self.offset() < start + blob.len() {
-            if is_cancelled() {
-                return Err(ConcatError::Cancelled);
-            }
-            if self.upload.reservation.space().is_full() {
-                return Err(ConcatError::Disk(io::ErrorKind::StorageFull.into()));
-            }
-            let at = self.offset() - start;
-            let from = at / GROUP_LEN * GROUP_LEN;
-            let len = PIECE_BYTES.min(blob.len() - from) as usize;
-            let read = reader.read(&mut piece, len, from);
-            // This read repairs damage first.
-            let read = read.or_else(|_| blob.read_exact_at(piece.prefix_mut(len), from));
-            read.map_err(|error| ConcatError::Part(id.clone(), error))?;
-            self.append(&piece.filled(len)[(at - from) as usize..]).map_err(ConcatError::Disk)?;
-        }
-        Ok(())
-    }
-
-    /// Buffers output up to multiples of the piece size, so that writes are aligned for direct I/O.
-    fn append(&mut self, mut bytes: &[u8]) -> io::Result<()> {
-        while !bytes.is_empty() {
-            let capacity = (PIECE_BYTES - self.writer.offset() % PIECE_BYTES) as usize;
-            let (now, rest) = bytes.split_at((capacity - self.filled).min(bytes.len()));
-            self.out.prefix_mut(PIECE_BYTES as usize)[self.filled..self.filled + now.len()].copy_from_slice(now);
-            (self.filled, bytes) = (self.filled + now.len(), rest);
-            if self.filled == capacity {
-                self.write()?;
-            }
-        }
-        Ok(())
-    }
-
-    fn write(&mut self) -> io::Result<()> {
-        let filled = std::mem::take(&mut self.filled);
-        self.writer.write(self.out.filled(filled))?;
-        if self.writer.pending_bytes() >= CHECKPOINT_BYTES {
-            let durable = self.writer.checkpoint(false).commit().inspect_err(|_| self.is_consistent = false)?;
-            self.upload.set_durable(durable);
-        }
-        Ok(())
-    }
+    Ok(())
 }

@@ -23,6 +23,7 @@ mod idle_timer;
 mod incomplete_last_group;
 mod lease;
 mod operator_check;
+mod part_reader;
 mod resume;
 mod small_upload;
 mod state;
