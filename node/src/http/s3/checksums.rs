@@ -84,12 +84,18 @@ fn sent_name(headers: &HeaderMap) -> S3Result<Option<String>> {
     }
 }
 
-#[derive(Default)]
 pub(super) struct Verifier {
-    md5: Md5,
+    /// `None` only if there is another `checksum`.
+    md5: Option<Md5>,
     checksum: Option<(String, Hasher)>,
     headers: HeaderMap,
     trailers: Option<TrailingHeaders>,
+}
+
+impl Default for Verifier {
+    fn default() -> Self {
+        Self { md5: Some(Md5::new()), checksum: None, headers: HeaderMap::new(), trailers: None }
+    }
 }
 
 impl Verifier {
@@ -98,7 +104,16 @@ impl Verifier {
             return Err(s3_error!(InvalidDigest, "Content-MD5 must be 16 bytes in Base64"));
         }
         let checksum = sent_name(headers)?.map(|name| Hasher::new(&name).map(|hasher| (name, hasher))).transpose()?;
-        Ok(Self { md5: Md5::new(), checksum, headers: headers.clone(), trailers })
+        Ok(Self { md5: Some(Md5::new()), checksum, headers: headers.clone(), trailers })
+    }
+
+    /// Like [`Self::new`], for a part. MD5 is by far the slowest sum, and a client that sends another has no use for it.
+    pub(super) fn of_part(headers: &HeaderMap, trailers: Option<TrailingHeaders>) -> S3Result<Self> {
+        let mut verifier = Self::new(headers, trailers)?;
+        if verifier.checksum.is_some() && !headers.contains_key("content-md5") {
+            verifier.md5 = None;
+        }
+        Ok(verifier)
     }
 
     /// Returns the length of the data in a chunked body. Over HTTPS, Amazon's clients send no `Content-Length`.
@@ -107,7 +122,9 @@ impl Verifier {
     }
 
     pub(super) fn update(&mut self, bytes: &[u8]) {
-        self.md5.update(bytes);
+        if let Some(md5) = &mut self.md5 {
+            md5.update(bytes);
+        }
         if let Some((_, hasher)) = &mut self.checksum {
             hasher.update(bytes);
         }
@@ -116,12 +133,15 @@ impl Verifier {
     /// Call it after the end of the body, when the trailers have arrived.
     pub(super) fn finish(mut self) -> S3Result<S3Checksums> {
         self.headers.extend(self.trailers.and_then(|trailers| trailers.take()).unwrap_or_default());
-        let (md5, header) = (self.md5.finalize(), self.checksum.map(|(name, hasher)| (name, hasher.finish())));
+        let md5 = self.md5.map(Md5::finalize);
+        let header = self.checksum.map(|(name, hasher)| (name, hasher.finish()));
         if sent_name(&self.headers)?.is_some() && header.is_none() {
             return Err(s3_error!(InvalidRequest, "a checksum in a trailer must be announced in x-amz-trailer"));
         }
-        let content_md5 =
-            self.headers.contains_key("content-md5").then(|| ("content-md5".to_owned(), BASE64_STANDARD.encode(md5)));
+        let mut content_md5 = None;
+        if self.headers.contains_key("content-md5") {
+            content_md5 = md5.map(|md5| ("content-md5".to_owned(), BASE64_STANDARD.encode(md5)));
+        }
         match header
             .iter()
             .chain(&content_md5)
@@ -131,9 +151,15 @@ impl Verifier {
                 BadDigest,
                 "the data has the {name} {sum}, which differs from the one sent: upload it again"
             )),
-            None => Ok(S3Checksums { md5: hex::encode(md5), header }),
+            None => Ok(S3Checksums { md5: md5.map_or_else(|| etag_of(header.as_ref()), hex::encode), header }),
         }
     }
+}
+
+/// Stands in for an MD5. It ends like the ETag of a multipart upload, so that no client takes it for one.
+fn etag_of(checksum: Option<&(String, String)>) -> String {
+    let sum = checksum.map(|(_, sum)| sum.as_str()).unwrap_or_default();
+    format!("{:.32}-1", blake3::hash(sum.as_bytes()).to_hex())
 }
 
 /// Verifies a body that the library reads, such as a list of objects to delete.

@@ -3,44 +3,57 @@
 use super::{
     checksums::{PREFIX, verify_whole},
     listing::encoder,
-    session::{Session, time},
-    write::{Content, condition},
+    session::{Session, error, time},
+    write::{Content, Stored, condition, copies_header},
 };
 use axum::http::HeaderMap;
 use microtome_proto::{
-    MaterialId, Timestamp,
+    Code, MaterialId, Timestamp,
     internal::{S3Checksums, S3ListedPart, S3MultipartUpload, S3Operation, S3Part},
     limits::{PAGE_ITEMS_MAX, S3_PARTS_MAX},
 };
 use s3s::{
-    S3Result,
+    S3Error, S3Response, S3Result,
     dto::{
         CompleteMultipartUploadInput, CompleteMultipartUploadOutput, CompletedPart, ETag, ListMultipartUploadsInput,
         ListMultipartUploadsOutput, ListPartsInput, ListPartsOutput, MultipartUpload, Part,
     },
     s3_error,
 };
+use std::time::Duration;
+use tokio::time::timeout;
+
+/// How long a client is left without a response, which is well below the timeouts of clients and proxies. Until then the
+/// response can have the status of an error, and the number of copies.
+const SILENCE_MAX: Duration = Duration::from_secs(15);
+/// The leader ends a concatenation whose node fails. These two bound what else may hold it up, such as the upload check.
+const PATIENCE_MIN: Duration = Duration::from_secs(3600);
+const SLOWEST_BYTES_PER_S: u64 = 1_000_000;
 
 impl Session {
     pub(super) async fn put_part(&self, upload: String, number: i32, content: Content) -> S3Result<S3Checksums> {
         let number = u32::try_from(number).ok().filter(|number| (1..=S3_PARTS_MAX as u32).contains(number));
         let number = number.ok_or_else(|| s3_error!(InvalidArgument, "parts have numbers from 1 to {S3_PARTS_MAX}"))?;
         let size = content.size;
-        let (material, checksums) =
+        let (material, Stored { checksums, .. }) =
             self.store(S3Operation::CreatePart { upload: upload.clone(), size }, content).await?;
-        self.call::<()>(S3Operation::RecordChecksums { material: material.clone(), checksums: checksums.clone() })
-            .await?;
-        let part = S3Part { number, material, size, md5: checksums.md5.clone(), created_at: Timestamp::now() };
-        self.call(S3Operation::RecordPart { upload, part }).await.map(|()| checksums)
+        let md5 = checksums.md5.clone();
+        let part = S3Part { number, material: material.clone(), size, md5, created_at: Timestamp::now() };
+        self.call_together(vec![
+            S3Operation::RecordPart { upload, part },
+            S3Operation::RecordChecksums { material, checksums: checksums.clone() },
+        ])
+        .await?;
+        Ok(checksums)
     }
 
-    /// The response starts at once and is kept alive with spaces, because concatenating takes as long as a copy.
+    /// Concatenating takes as long as a copy. If that is long, the response starts early and is kept alive with spaces.
     pub(super) async fn complete(
         self,
         input: CompleteMultipartUploadInput,
         headers: &HeaderMap,
-    ) -> S3Result<CompleteMultipartUploadOutput> {
-        self.verify_parts(&input, headers).await?;
+    ) -> S3Result<S3Response<CompleteMultipartUploadOutput>> {
+        let size = self.verify_parts(&input, headers).await?;
         let listed = |part: CompletedPart| {
             (part.part_number.unwrap_or(0).max(0).unsigned_abs(), part.e_tag.map(ETag::into_value).unwrap_or_default())
         };
@@ -48,22 +61,51 @@ impl Session {
         let (upload, condition) = (input.upload_id, condition(input.if_match, input.if_none_match)?);
         let material: MaterialId =
             self.call(S3Operation::Concatenate { upload: upload.clone(), parts, condition }).await?;
-        let finish = async move {
-            let e_tag = Some(ETag::Strong(self.wait(&material).await?));
-            // The object exists, and an upload that is left over expires.
-            let _ended = self.call::<()>(S3Operation::EndMultipart { upload }).await;
-            Ok(CompleteMultipartUploadOutput {
+        let mut finish = Box::pin(async move {
+            let copies = self.end_when_stored(upload, &material, size).await?;
+            let output = CompleteMultipartUploadOutput {
                 bucket: Some(input.bucket),
                 key: Some(input.key),
-                e_tag,
+                e_tag: Some(ETag::Strong(self.etag(&material).await?)),
                 ..Default::default()
-            })
-        };
-        Ok(CompleteMultipartUploadOutput { future: Some(Box::pin(finish)), ..Default::default() })
+            };
+            Ok(S3Response::with_headers(output, HeaderMap::from_iter([copies_header(copies)])))
+        });
+        if let Ok(response) = timeout(SILENCE_MAX, &mut finish).await {
+            return response;
+        }
+        let rest = Box::pin(async move { Ok(finish.await?.output) });
+        Ok(S3Response::new(CompleteMultipartUploadOutput { future: Some(rest), ..Default::default() }))
     }
 
-    /// Checks the size and checksums in a request to complete an upload.
-    async fn verify_parts(&self, input: &CompleteMultipartUploadInput, headers: &HeaderMap) -> S3Result<()> {
+    /// Waits for a concatenation, and returns the number of its copies. After an error, it does not appear later.
+    async fn end_when_stored(&self, upload: String, material: &MaterialId, size: u64) -> S3Result<u32> {
+        let patience = PATIENCE_MIN + Duration::from_secs(size / SLOWEST_BYTES_PER_S);
+        let reason = match timeout(patience, self.until_stored(material)).await {
+            Ok(Ok(copies)) => {
+                // The object exists, and an upload that is left over expires.
+                let _ended = self.call::<()>(S3Operation::EndMultipart { upload }).await;
+                return Ok(copies);
+            }
+            Ok(Err(problem)) if problem.code == Code::Gone => return Err(not_stored(&problem.detail)),
+            Ok(Err(problem)) if !problem.is_retryable() => return Err(error(problem)),
+            Ok(Err(problem)) => problem.detail,
+            Err(_) => format!("the parts were not concatenated within {} minutes", patience.as_secs() / 60),
+        };
+        // This deletes the concatenation, unless it has been stored in the last moment.
+        self.call::<()>(S3Operation::EndMultipart { upload }).await?;
+        self.until_stored(material).await.map_err(|_| not_stored(&reason))
+    }
+
+    async fn etag(&self, material: &MaterialId) -> S3Result<String> {
+        let etag: Option<String> = self.call(S3Operation::Wait { material: material.clone() }).await?;
+        etag.ok_or_else(|| {
+            s3_error!(ServiceUnavailable, "the object is stored, but a node that has it has just failed")
+        })
+    }
+
+    /// Checks the size and checksums in a request to complete an upload. Returns the size.
+    async fn verify_parts(&self, input: &CompleteMultipartUploadInput, headers: &HeaderMap) -> S3Result<u64> {
         let stored: Vec<S3ListedPart> = self.call(S3Operation::ListParts { upload: input.upload_id.clone() }).await?;
         let mut parts = Vec::new();
         for listed in input.multipart_upload.iter().flat_map(|upload| upload.parts.iter().flatten()) {
@@ -95,7 +137,8 @@ impl Session {
                 "the parts have {size} bytes, which differs from x-amz-mp-object-size"
             ));
         }
-        verify_whole(headers, &parts)
+        verify_whole(headers, &parts)?;
+        Ok(size)
     }
 
     pub(super) async fn list_parts(&self, input: ListPartsInput) -> S3Result<ListPartsOutput> {
@@ -144,4 +187,8 @@ impl Session {
             ..ListMultipartUploadsOutput::default()
         })
     }
+}
+
+fn not_stored(reason: &str) -> S3Error {
+    s3_error!(InvalidRequest, "the object is not stored ({reason}): see 'microtome status', and send the file again")
 }

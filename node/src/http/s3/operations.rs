@@ -111,8 +111,10 @@ impl S3 for Operations {
         let content = Content::of_request(input.body, input.content_length, verifier)?;
         let file = new_file(input.key, input.content_type, input.metadata);
         let stored = session.put(file, condition(input.if_match, input.if_none_match)?, content).await?;
-        let output = dto::PutObjectOutput { e_tag: Some(dto::ETag::Strong(stored.md5)), ..Default::default() };
-        Ok(S3Response::with_headers(output, to_headers(stored.header)))
+        let headers = stored.headers();
+        let output =
+            dto::PutObjectOutput { e_tag: Some(dto::ETag::Strong(stored.checksums.md5)), ..Default::default() };
+        Ok(S3Response::with_headers(output, headers))
     }
 
     async fn copy_object(&self, request: S3Request<dto::CopyObjectInput>) -> Reply<dto::CopyObjectOutput> {
@@ -136,7 +138,7 @@ impl S3 for Operations {
                 last_modified: Some(time(Timestamp::now())),
                 ..Default::default()
             };
-            reply(dto::CopyObjectOutput { copy_object_result: Some(result), ..Default::default() })
+            dto::CopyObjectOutput { copy_object_result: Some(result), ..Default::default() }
         };
         // rclone sets a file's time in this way, and ends every sync with an error if it cannot.
         if let dto::CopySource::Bucket { bucket, key, version_id: None } = &input.copy_source
@@ -146,7 +148,7 @@ impl S3 for Operations {
             && let Ok(object) = session.find(input.key.clone(), false, conditions.clone()).await
             && object.has_left
         {
-            return copied(object.etag);
+            return reply(copied(object.etag));
         }
         let (source, content) = session.copy_source(input.copy_source, None, conditions).await?;
         let file = if input
@@ -157,7 +159,9 @@ impl S3 for Operations {
         } else {
             S3File { key: input.key, ..source.file }
         };
-        copied(session.put(file, condition, content).await?.md5)
+        let stored = session.put(file, condition, content).await?;
+        let headers = stored.headers();
+        Ok(S3Response::with_headers(copied(stored.checksums.md5), headers))
     }
 
     async fn delete_object(&self, request: S3Request<dto::DeleteObjectInput>) -> Reply<dto::DeleteObjectOutput> {
@@ -225,7 +229,8 @@ impl S3 for Operations {
 
     async fn upload_part(&self, request: S3Request<dto::UploadPartInput>) -> Reply<dto::UploadPartOutput> {
         let session = Session::new(&self.0, &request, &request.input.bucket)?;
-        let (verifier, input) = (Verifier::new(&request.headers, request.trailing_headers)?, request.input);
+        let verifier = Verifier::of_part(&request.headers, request.trailing_headers)?;
+        let input = request.input;
         let content = Content::of_request(input.body, input.content_length, verifier)?;
         let stored = session.put_part(input.upload_id, input.part_number, content).await?;
         let output = dto::UploadPartOutput { e_tag: Some(dto::ETag::Strong(stored.md5)), ..Default::default() };
@@ -254,7 +259,7 @@ impl S3 for Operations {
         request: S3Request<dto::CompleteMultipartUploadInput>,
     ) -> Reply<dto::CompleteMultipartUploadOutput> {
         let session = Session::new(&self.0, &request, &request.input.bucket)?;
-        reply(session.complete(request.input, &request.headers).await?)
+        session.complete(request.input, &request.headers).await
     }
 
     async fn abort_multipart_upload(

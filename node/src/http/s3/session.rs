@@ -3,7 +3,7 @@
 use crate::node::Node;
 use axum::http::{Extensions, HeaderName, HeaderValue, StatusCode};
 use microtome_proto::{
-    Code, Problem, ShareId, Timestamp,
+    Code, MaterialId, Problem, ShareId, Timestamp,
     account::Confidential,
     internal::{
         S3Call, S3Operation, S3Refusal, S3Upload,
@@ -87,6 +87,16 @@ impl Session {
         self.node.store.client.with_deadline(CALL_TIMEOUT).s3(&call).await.map_err(error)?.map_err(refusal)
     }
 
+    /// Like [`Self::call`], in one request for several operations without a result. They run in no particular order.
+    pub(super) async fn call_together(&self, operations: Vec<S3Operation>) -> S3Result<()> {
+        let calls = operations.into_iter().map(|operation| self.call_for(operation)).collect();
+        let client = self.node.store.client.with_deadline(CALL_TIMEOUT);
+        for result in client.s3_combined::<()>(calls).await.map_err(error)? {
+            result.map_err(error)?.map_err(refusal)?;
+        }
+        Ok(())
+    }
+
     /// Like [`Self::call`], in one request with other new uploads.
     pub(super) async fn create_upload(&self, operation: S3Operation) -> S3Result<S3Upload> {
         let (call, client) = (self.call_for(operation), &self.node.store.client.with_deadline(CALL_TIMEOUT));
@@ -99,6 +109,14 @@ impl Session {
             }
         };
         self.node.s3_upload_combiner.call(call.clone(), alone, combined).await.map_err(error)?.map_err(refusal)
+    }
+
+    /// Waits until an upload may be acknowledged, and returns the number of its copies.
+    pub(super) async fn until_stored(&self, material: &MaterialId) -> Result<u32, Problem> {
+        let call = self.call_for(S3Operation::Wait { material: material.clone() });
+        let client = self.node.store.client.with_deadline(CALL_TIMEOUT);
+        while client.s3::<Option<String>>(&call).await? == Ok(None) {}
+        Ok(1)
     }
 
     fn call_for(&self, operation: S3Operation) -> S3Call {

@@ -1,16 +1,19 @@
 //! Stores the body of a request, or a copy of an object, on the node that the leader chooses.
 
 use super::{
-    checksums::Verifier,
+    checksums::{Verifier, to_headers},
     read::{Preconditions, select},
     session::{Session, error},
 };
 use crate::transfers::upload::{AppendParams, DeclaredChecksum, UploadBody};
+use axum::{
+    body::Body,
+    http::{HeaderMap, HeaderName, HeaderValue},
+};
 use bytes::Bytes;
 use futures_util::{StreamExt as _, stream};
 use microtome_proto::{
-    MaterialId,
-    account::Confidential,
+    Code, MaterialId, Problem,
     internal::{S3Checksums, S3Condition, S3File, S3Object, S3Operation, S3Upload},
     limits::SMALL_UPLOAD_MAX,
     media_type,
@@ -84,13 +87,27 @@ impl Content {
     }
 }
 
+/// An object or a part that may be acknowledged.
+pub(super) struct Stored {
+    pub(super) checksums: S3Checksums,
+    /// `None` for a folder marker, which is no file.
+    pub(super) copies: Option<u32>,
+}
+
+impl Stored {
+    pub(super) fn headers(&self) -> HeaderMap {
+        let mut headers = to_headers(self.checksums.header.clone());
+        headers.extend(self.copies.map(copies_header));
+        headers
+    }
+}
+
+pub(super) fn copies_header(copies: u32) -> (HeaderName, HeaderValue) {
+    (HeaderName::from_static("microtome-copies"), HeaderValue::from(copies))
+}
+
 impl Session {
-    pub(super) async fn put(
-        &self,
-        file: S3File,
-        condition: Option<S3Condition>,
-        content: Content,
-    ) -> S3Result<S3Checksums> {
+    pub(super) async fn put(&self, file: S3File, condition: Option<S3Condition>, content: Content) -> S3Result<Stored> {
         if file.key.ends_with('/') && content.size == 0 {
             let (_, checksums) = content.read().await?;
             let mark = match condition {
@@ -98,100 +115,91 @@ impl Session {
                 Some(_) => S3Operation::CreateUpload { file, condition, size: 0, checksums: None },
             };
             self.call::<()>(mark).await?;
-            return Ok(checksums);
+            return Ok(Stored { checksums, copies: None });
         }
         let create = S3Operation::CreateUpload { file, condition, size: content.size, checksums: None };
         Ok(self.store(create, content).await?.1)
     }
 
     /// Nothing becomes visible unless the checksums are right, because at least the last chunk is held back.
-    pub(super) async fn store(&self, create: S3Operation, content: Content) -> S3Result<(MaterialId, S3Checksums)> {
-        let (is_object, size) = (matches!(create, S3Operation::CreateUpload { .. }), content.size);
+    pub(super) async fn store(&self, create: S3Operation, content: Content) -> S3Result<(MaterialId, Stored)> {
+        let size = content.size;
         if size <= SMALL_UPLOAD_MAX {
             return self.store_small(create, content).await;
         }
+        let is_object = matches!(create, S3Operation::CreateUpload { .. });
+        let target: S3Upload = self.call(create).await?;
         let (sender, mut receiver) = mpsc::channel(QUEUE_LEN);
-        let S3Upload { material, url, ticket } = self.call(create).await?;
-        let client = self.node.store.client_with(ticket);
         let chunks = stream::poll_fn(move |context| receiver.poll_recv(context)).map(Ok::<_, io::Error>);
         let forward = async {
             let sender = sender;
             let (last, checksums) = content.forward(sender.clone()).await?;
             if is_object {
-                let (material, checksums) = (material.clone(), checksums.clone());
-                self.call::<()>(S3Operation::RecordChecksums { material, checksums }).await?;
+                let record =
+                    S3Operation::RecordChecksums { material: target.material.clone(), checksums: checksums.clone() };
+                self.call::<()>(record).await?;
             }
             let _closed_by_the_node = sender.send(last).await;
             Ok::<_, s3s::S3Error>(checksums)
         };
-        let (forwarded, stored) =
-            tokio::join!(forward, client.upload_once(&url, size, reqwest::Body::wrap_stream(chunks)));
-        match (forwarded, stored) {
-            (Ok(checksums), Ok(_)) => self.wait(&material).await.map(|_| (material, checksums)),
+        match tokio::join!(forward, self.send(&target, size, Body::from_stream(chunks))) {
+            (Ok(checksums), Ok(copies)) => self.confirm(target.material, checksums, copies).await,
             // The node may have stored it, and only its response is lost.
             (Ok(_), Err(failure)) => Err(error(failure)),
             (Err(refused), stored) => {
-                if let Err(error) = client.terminate_upload(&url).await {
-                    tracing::debug!(%error, %material, "cannot abort an interrupted upload; it will expire");
+                if let Err(error) = self.node.store.client_with(target.ticket).terminate_upload(&target.url).await {
+                    tracing::debug!(%error, material = %target.material, "cannot abort an interrupted upload; it will expire");
                 }
-                let by_node = stored.err().filter(|failure| {
-                    failure.code().is_some() && *refused.code() == s3s::S3ErrorCode::ServiceUnavailable
-                });
-                Err(by_node.map_or(refused, error))
+                let was_closed = *refused.code() == s3s::S3ErrorCode::ServiceUnavailable;
+                match stored {
+                    Err(by_node) if was_closed && by_node.code != Code::Unavailable => Err(error(by_node)),
+                    _ => Err(refused),
+                }
             }
         }
     }
 
     /// Reads and verifies the content first, which saves calls to the leader.
-    async fn store_small(&self, mut create: S3Operation, content: Content) -> S3Result<(MaterialId, S3Checksums)> {
+    async fn store_small(&self, mut create: S3Operation, content: Content) -> S3Result<(MaterialId, Stored)> {
+        let size = content.size;
         let (body, verified) = content.read().await?;
         if let S3Operation::CreateUpload { checksums, .. } = &mut create {
             *checksums = Some(verified.clone());
         }
-        let S3Upload { material, url, ticket } = self.create_upload(create).await?;
+        let target = self.create_upload(create).await?;
         // An empty upload is complete as soon as it is created.
-        if body.is_empty() || !self.upload(&material, &url, ticket, body).await? {
-            self.wait(&material).await?;
-        }
-        Ok((material, verified))
+        let copies = if size == 0 { None } else { self.send(&target, size, body.into()).await.map_err(error)? };
+        self.confirm(target.material, verified, copies).await
     }
 
-    /// Uploads without a request if the leader has chosen this node. Returns whether the replica is recorded.
-    async fn upload(
-        &self,
-        material: &MaterialId,
-        url: &str,
-        ticket: Option<Confidential>,
-        body: Vec<u8>,
-    ) -> S3Result<bool> {
+    /// Needs no request if the leader has chosen this node. Returns the number of copies, if the file is known to be stored.
+    async fn send(&self, target: &S3Upload, size: u64, body: Body) -> Result<Option<u32>, Problem> {
         let node = &self.node;
-        match node
-            .transfers
-            .uploads
-            .get(material)
-            .filter(|_| url.strip_prefix(&node.store.url).is_some_and(|path| path.starts_with('/')))
-        {
-            Some(upload) => {
-                let params = AppendParams { offset: 0, size: None, checksum: DeclaredChecksum::Absent };
-                Ok(upload
-                    .append(&node.transfers, params, UploadBody::Frames(body.into()))
-                    .await
-                    .map_err(error)?
-                    .is_recorded)
-            }
-            None => {
-                node.store.client_with(ticket).upload_once(url, body.len() as u64, body.into()).await.map_err(error)
-            }
+        let is_here = target.url.strip_prefix(&node.store.url).is_some_and(|path| path.starts_with('/'));
+        if is_here && let Some(upload) = node.transfers.uploads.get(&target.material) {
+            let params = AppendParams { offset: 0, size: None, checksum: DeclaredChecksum::Absent };
+            return Ok(upload
+                .append(&node.transfers, params, UploadBody::Frames(body))
+                .await?
+                .is_recorded
+                .then_some(1));
         }
+        let body = reqwest::Body::wrap_stream(body.into_data_stream());
+        Ok(node.store.client_with(target.ticket.clone()).upload_once(&target.url, size, body).await?.then_some(1))
     }
 
-    /// Waits until readers get the material. Returns its ETag.
-    pub(super) async fn wait(&self, material: &MaterialId) -> S3Result<String> {
-        loop {
-            if let Some(etag) = self.call(S3Operation::Wait { material: material.clone() }).await? {
-                return Ok(etag);
-            }
-        }
+    /// Asks the coordinators, unless the receiving node has told the `copies`.
+    async fn confirm(
+        &self,
+        material: MaterialId,
+        checksums: S3Checksums,
+        copies: Option<u32>,
+    ) -> S3Result<(MaterialId, Stored)> {
+        let copies = match copies {
+            Some(copies) => copies,
+            None => self.until_stored(&material).await.map_err(error)?,
+        };
+        Ok((material, Stored { checksums, copies: Some(copies) }))
     }
 
     /// Opens the source of a copy, which the key pair must be allowed to read.
