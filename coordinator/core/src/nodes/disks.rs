@@ -17,7 +17,7 @@ const TAKEN_OUT: &str = "was replaced or taken out without a drain";
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DiskName {
-    /// Absent for a disk that had failed before the cluster first heard of it.
+    /// Absent for a disk that had failed before the cluster first heard of it, or was too full to store one.
     pub id: Option<String>,
     pub folder: String,
     pub serial: Option<String>,
@@ -94,13 +94,14 @@ fn changes(records: &[DiskRecord], reported: &[Disk]) -> Vec<(DiskName, DiskChan
     }
     for (index, disk) in reported.iter().enumerate() {
         // A copy of a whole folder has the id of its original.
-        let has_own_id = disk.id.is_some() && reported[..index].iter().all(|other| other.id != disk.id);
-        if disk.state.is_in_use() && has_own_id {
+        let is_copy = disk.id.is_some() && reported[..index].iter().any(|other| other.id == disk.id);
+        if disk.state.is_in_use() && !is_copy {
             let record = DiskRecord { name: DiskName::of(disk), loss: None };
             if !records.contains(&record) {
                 changes.push((record.name, DiskChange::InUse));
             }
-        } else if disk.state == DiskState::Failed && !records.iter().any(|record| record.name.matches(disk)) {
+        } else if disk.state == DiskState::Failed && records.is_empty() {
+            // It had failed before the cluster kept records of this node.
             changes.push((DiskName::of(disk), loss_of(Some(disk))));
         }
     }
@@ -188,6 +189,7 @@ mod tests {
         assert_eq!(lost_after(&[BOTH, B_FAILED, B_IS_NEW, B_FAILED]), "b1 b3");
         assert_eq!(lost_after(&[BOTH, B_IS_NEW]), "b1", "swapped while the node was off");
         assert_eq!(lost_after(&[BOTH, &[("a", "1", Working), ("b", "2", Draining)], ONLY_A]), "b2");
+        assert_eq!(lost_after(&[&[("a", "1", Working), ("b", "", Working)], B_FAILED]), "b1", "it has no id");
         assert_eq!(lost_after(&[B_FAILED, B_IS_NEW]), "b0", "it had failed before the upgrade");
     }
 
