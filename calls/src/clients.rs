@@ -4,6 +4,10 @@
 
 use crate::{names::Resolver, proxies};
 use reqwest::{Client, ClientBuilder, redirect::Policy};
+use std::time::Duration;
+
+/// Our servers close a connection that has been idle for 20 seconds, and a request that crosses the closing is lost.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Who calls the cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -16,7 +20,7 @@ pub enum Caller {
 
 /// For calls to the cluster's own servers.
 pub fn inside(caller: Caller) -> ClientBuilder {
-    let builder = direct().dns_resolver(Resolver).http1_only();
+    let builder = direct().dns_resolver(Resolver).http1_only().pool_idle_timeout(IDLE_TIMEOUT);
     match caller {
         Caller::Server => builder,
         Caller::User => proxies::ENVIRONMENT.apply(builder),

@@ -32,7 +32,6 @@ pub type TokenSource = Arc<dyn Fn() -> Option<String> + Send + Sync>;
 
 const DEADLINE: Duration = Duration::from_secs(30);
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
-const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// API client for a cluster. Clones share the server list and the connection pool.
 #[derive(Clone)]
@@ -342,7 +341,6 @@ fn http_builder(tls: rustls::ClientConfig, caller: Caller, is_server: bool) -> r
     clients::inside(caller)
         .tls_backend_preconfigured(tls)
         .connect_timeout(CONNECT_TIMEOUT)
-        .pool_idle_timeout(IDLE_TIMEOUT)
         .tcp_keepalive(Duration::from_secs(15))
         .default_headers(HeaderMap::from_iter([(HeaderName::from_static(proxy::ADDRESSES), addresses)]))
 }
