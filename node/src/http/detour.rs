@@ -1,6 +1,6 @@
 //! Sends readers round a slow disk, to another replica, and uploaders away from one that hangs.
 
-use super::redirect::redirect_to;
+use super::{passed_nodes::PassedNodes, redirect::redirect_to};
 use crate::{
     node::Node,
     storage::disk::latency::{DiskLatency, LAG},
@@ -13,8 +13,6 @@ use microtome_proto::{Code, MaterialId, Problem, internal::timer::Timer};
 use std::{future::pending, time::Duration};
 use tokio::time::sleep;
 
-/// Names the nodes that have sent the reader on, so that the last replica answers however slow it is.
-const PARAMETER: &str = "slow=";
 /// Locations are cached for this long.
 const RETRY_DELAY: Duration = Duration::from_secs(1);
 /// Longer than Linux takes to reset a disk, because the upload has to begin again.
@@ -87,10 +85,7 @@ pub(super) async fn stuck_upload(node: &Node, id: &MaterialId) -> Problem {
 }
 
 async fn redirect(node: &Node, id: &MaterialId, uri: &Uri) -> Option<Response> {
-    let pairs = uri.query().unwrap_or_default().split('&').filter(|pair| !pair.is_empty());
-    let passed = pairs.clone().find_map(|pair| pair.strip_prefix(PARAMETER)).unwrap_or_default();
-    let own = mark(&node.store.url);
-    if passed.contains(&own) {
+    if PassedNodes::SLOW.include(uri, &node.store.url) {
         return None;
     }
     let holders = loop {
@@ -99,12 +94,7 @@ async fn redirect(node: &Node, id: &MaterialId, uri: &Uri) -> Option<Response> {
             Err(_) => sleep(RETRY_DELAY).await,
         }
     };
-    let parameter = format!("{PARAMETER}{passed}{own}");
-    let holder = holders.iter().find(|url| !parameter.contains(&mark(url)))?;
-    let query: Vec<_> = pairs.filter(|pair| !pair.starts_with(PARAMETER)).chain([parameter.as_str()]).collect();
-    Some(redirect_to(format!("{holder}{}?{}", uri.path(), query.join("&"))))
-}
-
-fn mark(url: &str) -> String {
-    blake3::hash(url.as_bytes()).to_hex()[..8].to_owned()
+    let is_passed = |url: &str| PassedNodes::SLOW.include(uri, url) || PassedNodes::FAILED.include(uri, url);
+    let holder = holders.iter().find(|url| **url != node.store.url && !is_passed(url))?;
+    Some(redirect_to(format!("{holder}{}", PassedNodes::SLOW.with(uri, &node.store.url))))
 }

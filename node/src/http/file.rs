@@ -85,8 +85,7 @@ pub(super) async fn serve(
         }
         // The local data is incomplete, damaged or was just deleted. Try another node.
         Err(error) if matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::InvalidData) => {
-            let response = redirect_to_replica(node, id, uri).await;
-            if response.status().is_redirection() { response } else { disk::problem(&error).into_response() }
+            super::redirect::redirect_after_failure(node, id, uri, disk::problem(&error)).await
         }
         Err(error) => disk::problem(&error).into_response(),
     }

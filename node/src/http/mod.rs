@@ -7,6 +7,7 @@ mod detour;
 mod dicom_store;
 mod dicom_store_report;
 mod file;
+mod passed_nodes;
 mod pixels;
 mod preconditions;
 mod range;

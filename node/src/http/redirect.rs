@@ -2,7 +2,7 @@
 //!
 //! A redirect carries a token for the material, because clients drop their own credentials when they follow it.
 
-use super::detour;
+use super::{detour, passed_nodes::PassedNodes};
 use crate::node::Node;
 use axum::{
     extract::{Request, State},
@@ -22,10 +22,11 @@ pub(crate) async fn redirect_to_replica(node: &Node, id: &MaterialId, uri: &Uri)
     if node.store.blobs.get(id).is_none() && node.store.sources.get(id).is_some() {
         return Problem::new(Code::Unavailable, format!("{id} cannot be read from its source")).into_response();
     }
+    let is_other = |url: &&String| **url != node.store.url && !PassedNodes::FAILED.include(uri, url);
     match &*node.store.locator.locate(id).await {
         // A coordinator starts the restore.
         Ok(located) if located.archived => redirect_to_coordinator(node, uri),
-        Ok(located) => match located.holders.iter().chain(&located.receiving).find(|url| **url != node.store.url) {
+        Ok(located) => match located.holders.iter().chain(&located.receiving).find(is_other) {
             Some(holder) => redirect(holder, uri),
             None if located.receiving.is_some() => {
                 Problem::new(Code::Unavailable, format!("the bytes of {id} are still arriving")).into_response()
@@ -36,6 +37,20 @@ pub(crate) async fn redirect_to_replica(node: &Node, id: &MaterialId, uri: &Uri)
         },
         Err(problem) => problem.clone().into_response(),
     }
+}
+
+/// After a read of this node's replica has failed, redirects to one that has not been tried, or else answers `problem`.
+pub(super) async fn redirect_after_failure(node: &Node, id: &MaterialId, uri: &Uri, problem: Problem) -> Response {
+    // A node of 0.9.0 sends the reader back.
+    if !PassedNodes::FAILED.include(uri, &node.store.url)
+        && let Ok(onward) = PassedNodes::FAILED.with(uri, &node.store.url).parse()
+    {
+        let response = redirect_to_replica(node, id, &onward).await;
+        if response.status().is_redirection() {
+            return response;
+        }
+    }
+    problem.into_response()
 }
 
 /// Redirects with 307 to the node that receives the upload.

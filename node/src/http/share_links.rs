@@ -66,7 +66,7 @@ async fn file(
         (None, Some(blob)) => {
             match shared_bytes::respond(node, blob, shared.hide, &shared.etag, method, headers).await {
                 Err(problem) if problem.code == Code::Unavailable => {
-                    return Ok(redirect_to_replica(node, material, uri).await);
+                    return Ok(super::redirect::redirect_after_failure(node, material, uri, problem).await);
                 }
                 response => response?,
             }

@@ -24,6 +24,9 @@ pub(crate) fn problem(material: &MaterialId, error: &SlideError) -> Problem {
     if matches!(code, Code::Internal | Code::Unavailable) {
         tracing::warn!(%material, %error, "a slide could not be read");
     }
+    if matches!(error, SlideError::Io(error) if error.kind() == io::ErrorKind::InvalidData) {
+        return Problem::new(code, format!("{material}: the file is damaged: {error}"));
+    }
     Problem::new(code, format!("{material}: {error}"))
 }
 

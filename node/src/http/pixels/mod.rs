@@ -93,8 +93,7 @@ async fn reply(node: &Node, uri: &Uri, result: Result<Response, ImageRequestErro
         Err(ImageRequestError::Problem(problem)) => problem.into_response(),
         Err(ImageRequestError::Absent(id)) => super::redirect_to_replica(node, &id, uri).await,
         Err(ImageRequestError::Damaged(id, problem)) => {
-            let redirect = super::redirect_to_replica(node, &id, uri).await;
-            if redirect.status().is_redirection() { redirect } else { (*problem).into_response() }
+            super::redirect::redirect_after_failure(node, &id, uri, *problem).await
         }
     }
 }

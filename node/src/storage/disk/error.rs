@@ -14,9 +14,7 @@ pub(crate) fn problem(error: &io::Error) -> Problem {
         // The data has not arrived yet or was deleted.
         io::ErrorKind::NotFound => Problem::new(Code::Unavailable, error.to_string()),
         // Already logged by the read. It is repaired as soon as another replica is reachable.
-        io::ErrorKind::InvalidData => {
-            Problem::new(Code::Unavailable, format!("the node's replica is damaged: {error}"))
-        }
+        io::ErrorKind::InvalidData => Problem::new(Code::Unavailable, format!("the file is damaged: {error}")),
         _ => {
             tracing::error!(%error, "the disk failed");
             Problem::new(Code::Internal, format!("the node's disk failed: {error}"))
