@@ -1,8 +1,8 @@
 //! Background repair of damaged replicas with data from other nodes.
 //!
-//! Reads repair damage as they find it. This task retries the repairs that failed. Meanwhile every heartbeat lists the
-//! replica as damaged, and the replica still serves its intact groups. If the disk no longer accepts writes to it, the
-//! replica is quarantined and the cluster creates a new one elsewhere.
+//! Reads repair the damage that they find. This task then scans the rest of that replica, and retries the repairs that
+//! failed. Meanwhile every heartbeat lists the replica as damaged, and the replica still serves its intact groups. If the
+//! disk no longer accepts writes to it, the replica is quarantined and the cluster creates a new one elsewhere.
 
 use super::store::ReplicaStore;
 use crate::{
@@ -19,7 +19,6 @@ use std::{
     time::Duration,
 };
 use tokio::runtime::Handle;
-use tokio_util::sync::CancellationToken;
 
 /// Delay before retrying failed repairs. Doubles up to `RETRY_DELAY_MAX`.
 const RETRY_DELAY_MIN: Duration = Duration::from_secs(1);
@@ -138,8 +137,11 @@ async fn repair(store: &Arc<ReplicaStore>, blob: Arc<Blob>, round: usize) {
     let (target, stop) = (Arc::clone(&blob), store.stop.clone());
     let repaired = blocking(move || {
         target.flush_damage_list();
-        repair_recorded(&target, round)?;
-        if target.needs_full_scan() { scan_and_repair(&target, &stop) } else { Ok(()) }
+        let repaired = repair_recorded(&target, round);
+        if target.needs_full_scan() && target.can_record_more() {
+            return target.verify(&stop);
+        }
+        repaired
     });
     match repaired.await {
         Ok(()) => tracing::info!(material = %blob.manifest().replica.material, "repaired damaged replica"),
@@ -163,14 +165,6 @@ fn repair_recorded(blob: &Blob, round: usize) -> io::Result<()> {
         }
     }
     result
-}
-
-/// Scans and repairs a whole replica. Needed when the list of damaged groups is incomplete.
-fn scan_and_repair(blob: &Arc<Blob>, stop: &CancellationToken) -> io::Result<()> {
-    blob.start_full_scan();
-    blob.verify(stop)?;
-    blob.finish_full_scan();
-    Ok(())
 }
 
 /// Handles a failed repair. Normally the replica stays and is retried later. If the disk error is permanent and another

@@ -1,7 +1,8 @@
 //! The scrub: a rate-limited pass over all stored data that finds and repairs damage before a reader meets it.
 //!
 //! It bypasses the page cache and resumes where it stopped after a restart. Damage that cannot be repaired immediately
-//! is recorded and retried by [`repair`](crate::replicas::background_repair).
+//! is recorded and retried by [`repair`](crate::replicas::background_repair). It leaves out a replica that something
+//! else, such as a run, has verified in the last half of its interval.
 
 mod progress;
 
@@ -121,13 +122,13 @@ pub(crate) async fn run(scrub: Arc<Scrub>, settings: ScrubSettings) {
         let mut throttle = ScrubThrottle { bytes_per_s, saved: Instant::now() };
         tokio::select! {
             () = scrub.store.stop.cancelled() => return scrub.save().await,
-            () = round(&scrub, &mut throttle) => {}
+            () = round(&scrub, settings.interval, &mut throttle) => {}
         }
         scrub.save().await;
     }
 }
 
-async fn round(scrub: &Scrub, throttle: &mut ScrubThrottle) {
+async fn round(scrub: &Scrub, interval: Duration, throttle: &mut ScrubThrottle) {
     let is_new = {
         let mut progress = scrub.progress.lock();
         let is_new = !progress.is_in_progress();
@@ -143,7 +144,9 @@ async fn round(scrub: &Scrub, throttle: &mut ScrubThrottle) {
     let rest = scrub.progress.lock().remaining(scrub.store.blobs.ids());
     for (id, from) in rest {
         let Some((disk, blob)) = scrub.store.blobs.find(&id) else { continue };
-        if let Some(Err(error)) = disk.layout.while_attached(walk(scrub, &blob, from, throttle)).await {
+        if blob.was_verified_within(interval / 2) {
+            scrub.progress.lock().read += blob.bytes_of(from.min(blob.group_count())..blob.group_count());
+        } else if let Some(Err(error)) = disk.layout.while_attached(walk(scrub, &blob, from, throttle)).await {
             background_repair::handle_failed_repair(&scrub.store, Arc::clone(&blob), &error).await;
         }
         let mut progress = scrub.progress.lock();
@@ -196,6 +199,9 @@ fn verify_and_repair(
         damaged_groups => (damaged_groups?, false),
     };
     let damaged = damaged_groups.len() as u64;
+    if damaged > 0 {
+        blob.note_wrong_bytes();
+    }
     // One repair of the tree covers all groups.
     let parts =
         if is_tree_damaged { vec![groups] } else { damaged_groups.iter().map(|&group| group..group + 1).collect() };

@@ -11,13 +11,14 @@ use super::{
 };
 use crate::storage::disk::{RightOfWay, latency::DiskLatency};
 use microtome_proto::{MaterialId, source::UNVERIFIED_TAG_SUFFIX};
-use parking_lot::RwLock;
+use parking_lot::{Mutex, RwLock};
 use rustix::io::Errno;
 use std::{
     io,
     ops::Range,
     path::{Path, PathBuf},
     sync::{Arc, OnceLock, atomic::AtomicU32},
+    time::Instant,
 };
 
 /// Reads of up to this many bytes are treated as table lookups.
@@ -50,6 +51,8 @@ pub(crate) struct Blob {
     pub(crate) latency: Arc<DiskLatency>,
     pub(super) repair_context: RepairContext,
     pub(super) damage_list: DamageList,
+    /// When something other than the scrub last found all of it intact.
+    pub(super) verified_at: Mutex<Option<Instant>>,
     /// See [`ReadTracker`](super::ReadTracker).
     last_read_period: AtomicU32,
     /// `None` if the replica is complete.
@@ -85,6 +88,7 @@ impl Blob {
             moved_to: OnceLock::new(),
             repair_context,
             damage_list,
+            verified_at: Mutex::default(),
             last_read_period,
             arrived: None,
             outside: None,
@@ -229,7 +233,7 @@ impl Blob {
             return outside.fail(error);
         }
         let error = as_damage(error);
-        self.log_damage(&error);
+        self.note_damage(&error);
         error
     }
 
@@ -340,10 +344,11 @@ impl Blob {
         Ok(())
     }
 
-    fn log_damage(&self, error: &io::Error) {
+    fn note_damage(&self, error: &io::Error) {
         if is_damage(error) {
             self.repair_context.damaged_reads().inc();
             tracing::error!(material = %self.manifest.replica.material, %error, "replica is damaged on this node's disk");
+            self.note_wrong_bytes();
         }
     }
 }

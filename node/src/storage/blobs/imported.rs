@@ -23,6 +23,11 @@ pub(crate) fn mark_imported(folder: &Path) -> io::Result<()> {
 }
 
 impl Blob {
+    /// Whether a change of the original, and not the disk, may be the cause of damage. Blocks.
+    pub(super) fn is_imported(&self) -> bool {
+        self.folder.join(MARKER).exists() && fs::metadata(self.folder.join(FILE)).is_ok_and(|file| file.nlink() > 1)
+    }
+
     /// Replaces a file that is still shared with its original by a copy. Blocks.
     pub(super) fn detach_from_original(&self) -> io::Result<()> {
         let [marker, path, private] = [MARKER, FILE, PRIVATE_FILE].map(|name| self.folder.join(name));

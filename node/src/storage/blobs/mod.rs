@@ -13,6 +13,7 @@
 mod bit_set;
 mod blob;
 mod contents;
+mod damage_log;
 mod disk_move;
 mod disk_verifier;
 mod full_verification;
@@ -39,6 +40,7 @@ mod uncached_reader;
 
 pub(crate) use blob::{Blob, NonBlockingReader, ReadGuard, Urgency, not_arrived};
 pub(crate) use contents::{Contents, OutsideFile};
+pub(crate) use damage_log::DamageLog;
 pub(crate) use disk_verifier::DiskVerifier;
 pub(crate) use imported::mark_imported;
 pub(crate) use leaf_verification::{LEAVES, Proof, SPINE};
@@ -87,6 +89,7 @@ pub(crate) struct DiskBlobs {
     open_files: Arc<OpenFiles>,
     right_of_way: Arc<RightOfWay>,
     repair_context: RepairContext,
+    pub(crate) damage_log: Arc<DamageLog>,
 }
 
 impl DiskBlobs {
@@ -100,6 +103,7 @@ impl DiskBlobs {
         open_files: Arc<OpenFiles>,
         repair_context: RepairContext,
     ) -> io::Result<Self> {
+        let damage_log = Arc::new(DamageLog::open(layout.root()));
         let blobs = Self {
             right_of_way: Arc::new(RightOfWay::new(disk::is_rotational(layout.root()))),
             layout,
@@ -107,7 +111,8 @@ impl DiskBlobs {
             moving: RwLock::default(),
             journal: ReplicaJournal::default(),
             open_files,
-            repair_context,
+            repair_context: repair_context.on_disk(Arc::clone(&damage_log)),
+            damage_log,
         };
         blobs.replay_journal()?;
         // The previous process may have crashed between a rename and its fsync. Everything in the inventory must be

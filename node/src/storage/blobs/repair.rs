@@ -5,16 +5,16 @@
 //! already damaged. A damaged hash tree is fetched from another replica, or recomputed if the file is intact. A
 //! [`RepairSource`] provides access to other replicas.
 //!
-//! Groups that cannot be repaired immediately are recorded on disk, so that the replica still counts as damaged after a
-//! restart.
+//! Damage seldom comes alone, so from the first that is found, a replica counts as damaged until all of it is verified.
+//! That is recorded on disk, like the groups that cannot be repaired immediately, and so outlasts a restart.
 
 use super::{
-    Blob, FILE, LEAVES, SPINE,
+    Blob, DamageLog, FILE, LEAVES, SPINE,
     hash_tree::{self, GROUP_LEN, LEAF_LEN, Leaf, SpineBuilder},
     leaf_verification::{Proof, damaged, is_damage},
 };
 use crate::storage::disk;
-use microtome_proto::MaterialId;
+use microtome_proto::{MaterialId, Timestamp};
 use parking_lot::Mutex;
 use prometheus_client::metrics::counter::Counter;
 use serde::{Deserialize, Serialize};
@@ -69,9 +69,13 @@ pub(crate) trait RepairSource: Send + Sync {
     ) -> Result<Vec<u8>, String>;
 }
 
-/// Repair source, counters and wake-up signal shared by all replicas of a node.
+/// What a replica needs for its repair.
 #[derive(Clone, Default)]
-pub(crate) struct RepairContext(Arc<RepairContextInner>);
+pub(crate) struct RepairContext {
+    /// Shared by all replicas of a node.
+    node: Arc<RepairContextInner>,
+    disk: Option<Arc<DamageLog>>,
+}
 
 #[derive(Default)]
 struct RepairContextInner {
@@ -88,28 +92,33 @@ impl fmt::Debug for RepairContext {
 }
 
 impl RepairContext {
+    /// Returns the context for the replicas on one disk.
+    pub(super) fn on_disk(self, log: Arc<DamageLog>) -> Self {
+        Self { disk: Some(log), ..self }
+    }
+
     pub(crate) fn repair_source(&self, repair_source: impl RepairSource + 'static) {
-        let _ = self.0.source.set(Box::new(repair_source));
+        let _ = self.node.source.set(Box::new(repair_source));
     }
 
     /// Counter of reads that found damage.
     pub(crate) fn damaged_reads(&self) -> Counter {
-        self.0.damaged_reads.clone()
+        self.node.damaged_reads.clone()
     }
 
     /// Counter of repaired groups.
     pub(crate) fn repaired_groups(&self) -> Counter {
-        self.0.repaired_groups.clone()
+        self.node.repaired_groups.clone()
     }
 
     /// Waits until damage is recorded that could not be repaired immediately.
     pub(crate) async fn damage_recorded(&self) {
-        self.0.damage_recorded.notified().await;
+        self.node.damage_recorded.notified().await;
     }
 
     /// Wakes the background repair task.
     pub(crate) fn notify_damage(&self) {
-        self.0.damage_recorded.notify_one();
+        self.node.damage_recorded.notify_one();
     }
 
     fn fetch(
@@ -118,7 +127,7 @@ impl RepairContext {
         piece: RepairPiece,
         is_valid: &(dyn Fn(&[u8]) -> bool + Sync),
     ) -> FetchResult {
-        match self.0.source.get() {
+        match self.node.source.get() {
             Some(source) => source.fetch(material, piece, is_valid),
             None => Err("no other replica is reachable".to_owned()),
         }
@@ -146,6 +155,8 @@ pub(super) struct DamageList {
     /// The list became incomplete again after the current scan started.
     is_incomplete_since_scan: AtomicBool,
     has_groups: AtomicBool,
+    /// The present damage has been counted against the disk.
+    is_counted: AtomicBool,
     /// The last write of the file failed, so it is out of date.
     is_dirty: AtomicBool,
     /// Held during a repair, so that each group is fetched only once.
@@ -178,6 +189,7 @@ impl DamageList {
         };
         let has_groups = AtomicBool::new(!groups.is_empty());
         Self {
+            is_counted: AtomicBool::new(is_incomplete || !groups.is_empty()),
             groups: Mutex::new(groups),
             is_incomplete: AtomicBool::new(is_incomplete),
             has_groups,
@@ -248,18 +260,49 @@ impl Blob {
         self.damage_list.is_incomplete.load(Ordering::Relaxed)
     }
 
+    /// Whether a full scan could record further groups.
+    pub(crate) fn can_record_more(&self) -> bool {
+        self.damage_list.groups.lock().len() < RECORDED_GROUPS_MAX
+    }
+
     /// Marks the start of a full scan.
-    pub(crate) fn start_full_scan(&self) {
+    pub(super) fn start_full_scan(&self) {
         self.damage_list.is_incomplete_since_scan.store(false, Ordering::Relaxed);
     }
 
-    /// Marks the end of a successful full scan. All groups that are not in the list are intact.
-    pub(crate) fn finish_full_scan(&self) {
+    /// Marks the end of a full scan. All groups that are not in the list are intact.
+    pub(super) fn finish_full_scan(&self) {
+        let list = &self.damage_list;
+        let groups = list.groups.lock();
+        if self.needs_full_scan() {
+            list.is_incomplete.store(list.is_incomplete_since_scan.load(Ordering::Relaxed), Ordering::Relaxed);
+            list.persist(&self.folder, &groups);
+        }
+        if !self.is_damaged() {
+            list.is_counted.store(false, Ordering::Relaxed);
+        }
+    }
+
+    /// Notes that the disk has returned wrong bytes. The first time, has all of the replica scanned at once. Blocks.
+    pub(crate) fn note_wrong_bytes(&self) {
+        if self.is_damaged() {
+            return;
+        }
+        self.count_against_disk();
         let groups = self.damage_list.groups.lock();
-        self.damage_list
-            .is_incomplete
-            .store(self.damage_list.is_incomplete_since_scan.load(Ordering::Relaxed), Ordering::Relaxed);
+        self.damage_list.mark_incomplete();
         self.damage_list.persist(&self.folder, &groups);
+        self.repair_context.notify_damage();
+    }
+
+    /// Counts the replica once, however many of its groups are damaged. Blocks.
+    pub(crate) fn count_against_disk(&self) {
+        if !self.damage_list.is_counted.swap(true, Ordering::Relaxed)
+            && !self.is_imported()
+            && let Some(log) = &self.repair_context.disk
+        {
+            log.add(Timestamp::now());
+        }
     }
 
     /// Retries a failed write of the damage list. Without it the replica would count as intact after a restart. Blocks.
@@ -373,7 +416,7 @@ impl Blob {
         }
         file.write_all_at(&bytes, index * GROUP_LEN)?;
         file.sync_data()?;
-        self.repair_context.0.repaired_groups.inc();
+        self.repair_context.node.repaired_groups.inc();
         tracing::warn!(material = %self.manifest.replica.material, group = index, "repaired a damaged group of a replica");
         Ok(())
     }
@@ -413,7 +456,7 @@ impl Blob {
             disk::write(&self.folder.join(SPINE), &hash_tree::to_bytes(&spine))?;
         }
         self.close();
-        self.repair_context.0.repaired_groups.inc();
+        self.repair_context.node.repaired_groups.inc();
         tracing::warn!(material = %self.manifest.replica.material, "repaired the damaged hash tree of a replica");
         Ok(())
     }

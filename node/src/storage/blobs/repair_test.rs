@@ -7,6 +7,7 @@ use super::{
 use futures_util::FutureExt as _;
 use parking_lot::Mutex;
 use std::{fs, ops::Range};
+use tokio_util::sync::CancellationToken;
 
 /// A fake remote replica of `data(1)`.
 struct FakeReplica {
@@ -72,7 +73,42 @@ fn a_read_repairs_damaged_groups_from_another_replica() {
     assert!(on_disk(&blob) == data(1), "the file on disk is repaired");
     let last = LEN as u64 / GROUP_LEN * GROUP_LEN..LEN as u64;
     assert_eq!(*other.fetched.lock(), [GROUP_LEN..2 * GROUP_LEN, last], "only damaged groups are fetched");
-    assert_eq!((repaired(&blobs), blobs.repair_context.damaged_reads().get(), blob.is_damaged()), (2, 1, false));
+    assert_eq!((repaired(&blobs), blobs.repair_context.damaged_reads().get()), (2, 1));
+}
+
+fn counted(blobs: &DiskBlobs) -> u64 {
+    blobs.damage_log.recent(microtome_proto::Timestamp::now()).len() as u64
+}
+
+/// A read used to repair only the group that it had met, and the replica then counted as intact.
+#[test]
+fn the_first_damage_has_the_whole_replica_scanned_and_counts_once_against_the_disk() {
+    let dir = tempfile::tempdir().unwrap();
+    let (store, blob, _) = replicas(dir.path(), false);
+    for incident in 1..=2 {
+        for offset in [5, 40_000, 90_000] {
+            flip(&blob, offset);
+        }
+        blob.close();
+        blob.read_exact_at(&mut [0; 100], 0).unwrap();
+        assert!(store.repair_context.damage_recorded().now_or_never().is_some());
+        assert!(blobs(dir.path(), 8).get(&id(1)).unwrap().needs_full_scan(), "also after a restart");
+        blob.verify(&CancellationToken::new()).unwrap();
+        assert!(on_disk(&blob) == data(1) && !blob.is_damaged());
+        assert_eq!(counted(&store), incident);
+    }
+}
+
+#[test]
+fn a_scan_goes_on_after_damage_that_it_cannot_repair() {
+    let dir = tempfile::tempdir().unwrap();
+    let (store, blob, _) = replicas(dir.path(), true);
+    for offset in [5, 40_000, 90_000] {
+        flip(&blob, offset);
+    }
+    blob.read_exact_at(&mut [0; 100], 0).unwrap_err();
+    blob.verify(&CancellationToken::new()).unwrap_err();
+    assert_eq!((blob.damaged_groups(), blob.needs_full_scan(), counted(&store)), (vec![0, 2, 5], false, 1));
 }
 
 #[test]
@@ -107,6 +143,7 @@ fn unrepairable_damage_is_an_error_and_stays_recorded_until_repaired() {
         Box::leak(Box::new(FakeReplica { leaves, is_corrupt: false, fetched: Mutex::default() }));
     again.repair_context.repair_source(other);
     blob.repair(2..3, false).unwrap();
+    blob.verify(&CancellationToken::new()).unwrap();
     assert!(on_disk(&blob) == data(1) && !blob.is_damaged());
     assert!(blobs(dir.path(), 8).matching(Blob::is_damaged).is_empty());
 }
@@ -282,7 +319,7 @@ fn an_incomplete_damage_list_stays_incomplete_after_a_restart() {
 #[test]
 fn a_repair_keeps_a_change_to_the_original_of_an_imported_file() {
     let dir = tempfile::tempdir().unwrap();
-    let (_, blob, _) = replicas(dir.path(), false);
+    let (store, blob, _) = replicas(dir.path(), false);
     let original = dir.path().join("original");
     fs::hard_link(blob.folder().join(FILE), &original).unwrap();
     mark_imported(blob.folder()).unwrap();
@@ -292,4 +329,5 @@ fn a_repair_keeps_a_change_to_the_original_of_an_imported_file() {
     assert!(read(&blob).unwrap() == data(1));
     assert!(on_disk(&blob) == data(1));
     assert_eq!(fs::read_to_string(original).unwrap(), "edited by its owner");
+    assert_eq!(counted(&store), 0, "the disk is not to blame");
 }

@@ -34,6 +34,7 @@ use tokio_util::sync::CancellationToken;
 /// | `sources/` | hashes and cached blocks of the files in sources; they can be made again |
 /// | `trash/` | data being deleted |
 /// | `scrub.json` | scrub progress |
+/// | `wrong-bytes.json` | when this disk has damaged a replica |
 /// | `readers.json` | read activity; exists only while the node is stopped |
 /// | `set-aside/` | quarantine for invalid or unrepairable data; the node never deletes it |
 #[derive(Debug, Clone)]
