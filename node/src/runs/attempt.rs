@@ -34,9 +34,10 @@ pub(super) async fn execute(runs: &RunExecutor, job: &RunJob, handle: &AttemptHa
             return true;
         }
         Some(AttemptError::Failed(reason, logs)) => Some(RunReport::Failed { attempt, reason, logs }),
-        Some(AttemptError::Rejected(reason)) => Some(RunReport::Refused { attempt, reason }),
+        Some(AttemptError::Rejected(reason)) => Some(RunReport::Refused { attempt, reason, is_mended: false }),
+        Some(AttemptError::Mended(reason)) => Some(RunReport::Refused { attempt, reason, is_mended: true }),
         Some(AttemptError::Stopped) if runs.store.stop.is_cancelled() => {
-            Some(RunReport::Refused { attempt, reason: "the node is stopping".to_owned() })
+            Some(RunReport::Refused { attempt, reason: "the node is stopping".to_owned(), is_mended: false })
         }
         Some(AttemptError::Stopped | AttemptError::Stale | AttemptError::OutputDeleted) => None,
     };

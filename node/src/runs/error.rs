@@ -17,6 +17,8 @@ pub(super) enum AttemptError {
     Failed(String, Tails),
     /// This node cannot execute the run. Contains the reason for the operator.
     Rejected(String),
+    /// The program may have read damaged bytes, and the next attempt will not. Contains the reason.
+    Mended(String),
 }
 
 impl AttemptError {

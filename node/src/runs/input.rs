@@ -4,6 +4,7 @@ use super::{
     RunJob,
     attempt_state::AttemptHandle,
     error::{AttemptError, is_transient},
+    linked_file::{LinkOrigin, LinkedFile},
     unpacked_slide::UnpackedSlide,
 };
 use crate::{
@@ -39,6 +40,7 @@ pub(super) struct LocalInput {
     pub(super) id: MaterialId,
     pub(super) name: String,
     pub(super) size: u64,
+    pub(super) blake3: String,
     pub(super) media_type: String,
     pub(super) storage_options: StorageOptions,
     /// The size that a person has given, as of the submission of the run.
@@ -49,7 +51,7 @@ pub(super) struct LocalInput {
 }
 
 enum InputLocation {
-    /// A local replica. Reads are verified, except by programs that open the file directly.
+    /// A local replica. Reads are verified. A program that opens the file needs a [check](LocalInput::linked_at).
     Replica { blob: Arc<Blob>, path: PathBuf },
     /// A temporary file that was verified during the download.
     Fetched { path: PathBuf, _reservation: SpaceReservation },
@@ -82,6 +84,7 @@ impl LocalInput {
             id: manifest.replica.material.clone(),
             name: blob.name(),
             size: manifest.size,
+            blake3: manifest.blake3.clone(),
             media_type: manifest.replica.media_type.clone(),
             storage_options: blob.storage_options(),
             pixel_size: None,
@@ -168,6 +171,7 @@ impl LocalInput {
             id: id.clone(),
             name: material.name,
             size: material.size,
+            blake3: material.blake3.unwrap_or_default(),
             media_type: material.media_type,
             storage_options: material.terms,
             pixel_size: None,
@@ -209,9 +213,11 @@ impl LocalInput {
         }
     }
 
-    /// Whether it was downloaded for this run.
-    pub(super) fn is_fetched(&self) -> bool {
-        matches!(self.location, InputLocation::Fetched { .. })
+    /// Returns what has to be verified if a program gets the file by `path`. One that was downloaded for this run has been.
+    pub(super) fn linked_at(&self, path: &Path) -> Option<LinkedFile> {
+        let InputLocation::Replica { blob, .. } = &self.location else { return None };
+        let origin = LinkOrigin::Replica(Arc::clone(blob));
+        Some(LinkedFile { material: self.id.clone(), path: path.to_owned(), blake3: self.blake3.clone(), origin })
     }
 
     /// Reads the whole replica to detect damage and repair it if possible. Blocks.

@@ -1,7 +1,8 @@
 //! Builds the input folder of a run: the files under a key prefix, as a tree of hard links.
 
 use super::{
-    RunExecutor, attempt_state::AttemptHandle, error::AttemptError, input::LocalInput, unpacked_slide::UnpackedSlide,
+    RunExecutor, attempt_state::AttemptHandle, error::AttemptError, input::LocalInput, linked_file::LinkedFile,
+    unpacked_slide::UnpackedSlide,
 };
 use crate::spawn_helpers::blocking;
 use futures_util::{FutureExt as _, StreamExt as _, TryStreamExt as _, stream};
@@ -23,37 +24,41 @@ use std::{
 pub(super) const FOLDER_NAME: &str = "folder";
 pub(super) const CONCURRENT_FETCHES: usize = 8;
 
-/// Builds the tree in the attempt's folder. Files without a replica on this node are downloaded.
+/// Builds the tree in the attempt's folder. Files without a replica on this node are downloaded. Returns the links
+/// to replicas too.
 pub(super) async fn build(
     runs: &RunExecutor,
     folder: &InputFolder,
     attempt_folder: &Path,
     handle: &AttemptHandle,
-) -> Result<Mount, AttemptError> {
+) -> Result<(Mount, Vec<LinkedFile>), AttemptError> {
     let files = handle.unless_stopped(list(runs, folder).boxed()).await.ok_or(AttemptError::Stopped)??;
     let paths = mount_paths(files.iter().map(|(key, _)| relative_key(key, &folder.prefix)));
     let root = attempt_folder.join(FOLDER_NAME);
     let total = files.len();
-    let numbered = stream::iter(files.into_iter().zip(paths).enumerate()).map(Ok);
-    let linking = numbered.try_for_each_concurrent(CONCURRENT_FETCHES, |(index, ((key, id), path))| {
+    let numbered = stream::iter(files.into_iter().zip(paths).enumerate());
+    let linking = numbered.map(|(index, ((key, id), path))| {
         let target = root.join(path);
         async move {
             let input = LocalInput::get(&runs.store, &id, attempt_folder, handle).await?;
             handle.set_label(&format!("preparing file {} of {total}", index + 1));
             if media_type::is_slide_archive(&input.media_type) {
-                return UnpackedSlide::write(&runs.store, &input, target, handle).await.map(drop);
+                return UnpackedSlide::write(&runs.store, &input, target, handle).await.map(|_| None);
             }
-            blocking(move || link(input.path(), &target)).await.map_err(|error| match error.kind() {
-                ErrorKind::AlreadyExists | ErrorKind::NotADirectory => AttemptError::failed(format!(
-                    "a file and a folder have the same name in '{key}': delete one of them"
-                )),
-                _ => AttemptError::Rejected(format!("cannot add '{key}' to the input folder: {error}")),
+            blocking(move || link(input.path(), &target).map(|()| input.linked_at(&target))).await.map_err(|error| {
+                match error.kind() {
+                    ErrorKind::AlreadyExists | ErrorKind::NotADirectory => AttemptError::failed(format!(
+                        "a file and a folder have the same name in '{key}': delete one of them"
+                    )),
+                    _ => AttemptError::Rejected(format!("cannot add '{key}' to the input folder: {error}")),
+                }
             })
         }
     });
-    handle.unless_stopped(linking.boxed()).await.ok_or(AttemptError::Stopped)??;
+    let linking = linking.buffer_unordered(CONCURRENT_FETCHES).try_collect::<Vec<_>>().boxed();
+    let links = handle.unless_stopped(linking).await.ok_or(AttemptError::Stopped)??;
     handle.set_label("running");
-    Ok(Mount { from: root, name: FOLDER_NAME.to_owned() })
+    Ok((Mount { from: root, name: FOLDER_NAME.to_owned() }, links.into_iter().flatten().collect()))
 }
 
 /// Returns the key and the material of every file that the folder has now. A slide of several files gets the key

@@ -19,6 +19,8 @@ mod granted_hosts_and_secrets;
 mod input;
 mod input_folder;
 mod layer_cache;
+mod link_checks;
+mod linked_file;
 mod logs;
 mod outputs;
 mod package_cache;
@@ -127,6 +129,7 @@ pub(crate) struct RunExecutor {
     databases: CacheFolder,
     layers: CacheFolder,
     layer_fetch: tokio::sync::Mutex<()>,
+    link_checks: link_checks::LinkChecks,
     gpus: GpuPool,
     /// The part of the report that never changes.
     capacity: RunCapacity,
@@ -184,6 +187,7 @@ impl RunExecutor {
             databases: CacheFolder::new(layout.packages().join("databases"))?,
             layers: CacheFolder::new(layout.packages().join("layers"))?,
             layer_fetch: tokio::sync::Mutex::default(),
+            link_checks: link_checks::LinkChecks::default(),
             gpus: GpuPool::new(&programs.resources),
             capacity,
             slurm: programs.slurm.clone(),

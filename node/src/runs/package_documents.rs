@@ -33,7 +33,7 @@ pub(crate) async fn read(
     let package = package.map_err(|error| {
         let (code, reason) = match error {
             AttemptError::Failed(reason, _) => (Code::NotFound, reason),
-            AttemptError::Rejected(reason) => (Code::Unavailable, reason),
+            AttemptError::Rejected(reason) | AttemptError::Mended(reason) => (Code::Unavailable, reason),
             AttemptError::Stopped | AttemptError::Stale | AttemptError::OutputDeleted => {
                 (Code::Unavailable, "the node is stopping".to_owned())
             }

@@ -12,6 +12,7 @@ use super::{
     input::LocalInput,
     input_folder,
     layer_cache::{self, CachedLayer},
+    linked_file::LinkedFile,
     outputs::AttemptOutputs,
     program_api::{RunApi, bind},
     program_description::{ShardOutputs, environment, mounts, pirus_config, run_json},
@@ -118,10 +119,15 @@ pub(super) async fn execute(
         stdout: stdout.clone(),
         stderr: stderr.clone(),
     };
-    let ended = supervise(runs, &sandbox, task, handle).await?;
+    let watched = runs.link_checks.watch(files.links).await.map_err(node_error)?;
+    let (ended, verifying) = watched.beside(Box::pin(supervise(runs, &sandbox, task, handle)), handle).await;
+    let ended = ended?;
     let interrupted_job =
         slurm_job.as_ref().and_then(|job| job.interrupted_id(*ended.as_ref().ok()?)).map(str::to_owned);
     drop((api, proxy, gpus, slurm_job));
+    // Also if the program has failed, because damage may be the cause.
+    let confirming = Box::pin(watched.confirm(verifying, handle, &runs.store.stop));
+    handle.unless_stopped(confirming).await.ok_or(AttemptError::Stopped)??;
     let exit_codes = match job.details.task.as_ref().map(|_| work.clone()) {
         Some(work) => blocking(move || Ok(tes_task::exit_codes(&work))).await.map_err(node_error)?,
         None => Vec::new(),
@@ -163,6 +169,8 @@ struct ProgramFiles {
     databases: Vec<Mount>,
     layer: Option<CachedLayer>,
     task_mounts: Vec<ExtraMount>,
+    /// The files among all these whose bytes have not been verified for this run.
+    links: Vec<LinkedFile>,
 }
 
 impl ProgramFiles {
@@ -170,7 +178,7 @@ impl ProgramFiles {
         runs: &RunExecutor,
         job: &RunJob,
         kind: Kind,
-        inputs: Vec<LocalInput>,
+        mut inputs: Vec<LocalInput>,
         folder: &Path,
         handle: &AttemptHandle,
     ) -> Result<Self, AttemptError> {
@@ -184,7 +192,7 @@ impl ProgramFiles {
             shards.push(created);
         }
         let databases = handle.unless_stopped(Box::pin(database_cache::mounts(runs, job, folder, handle))).await;
-        let databases = databases.ok_or(AttemptError::Stopped)??;
+        let (databases, database_links) = databases.ok_or(AttemptError::Stopped)??;
         let layer = match &job.details.layer {
             Some(id) => handle
                 .unless_stopped(Box::pin(layer_cache::get(runs, id, kind, folder, handle)))
@@ -193,16 +201,24 @@ impl ProgramFiles {
                 .map(Some)?,
             None => None,
         };
-        let (mut inputs, input_folder) = match &job.details.input_folder {
-            Some(source) => (Vec::new(), Some(input_folder::build(runs, source, folder, handle).await?)),
-            None => (inputs, None),
-        };
+        let mut links = Vec::new();
+        let mut input_folder = None;
+        if let Some(source) = &job.details.input_folder {
+            let (mount, folder_links) = input_folder::build(runs, source, folder, handle).await?;
+            input_folder = Some(mount);
+            links = folder_links;
+            inputs.clear();
+        }
         let is_unpacked =
             |input: &LocalInput| job.details.task.is_none() && media_type::is_slide_archive(&input.media_type);
         for (index, input) in inputs.iter_mut().enumerate().filter(|(_, input)| is_unpacked(input)) {
             let target = folder.join("unpacked").join(index.to_string());
             input.unpacked = Some(UnpackedSlide::write(&runs.store, input, target, handle).await?);
         }
+        let shard_outputs = shards.iter().flatten().map(|(_, output)| output);
+        let mounted = inputs.iter().filter(|input| input.unpacked.is_none()).chain(shard_outputs);
+        links.extend(mounted.filter_map(|file| file.linked_at(file.path())));
+        links.extend(database_links);
         let inputs = Arc::new(inputs);
         let task_mounts = match job.details.task.clone() {
             Some(accepted) => {
@@ -211,7 +227,7 @@ impl ProgramFiles {
             }
             None => Vec::new(),
         };
-        Ok(Self { inputs, input_folder, shards, databases, layer, task_mounts })
+        Ok(Self { inputs, input_folder, shards, databases, layer, task_mounts, links })
     }
 }
 

@@ -306,6 +306,9 @@ pub enum RunReport {
         attempt: Generation,
         /// Message for the operator.
         reason: String,
+        /// Whether the cause is gone, so that this node may take the run again at once.
+        #[serde(default)]
+        is_mended: bool,
     },
 }
 

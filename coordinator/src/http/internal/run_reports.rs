@@ -44,11 +44,13 @@ pub(in crate::http) async fn run(
         RunReport::Failed { attempt, reason, logs } => {
             Command::RunFailed { run, attempt, reason: truncate_reason(reason), logs: truncate_logs(logs) }
         }
-        RunReport::Refused { attempt, reason } => {
+        RunReport::Refused { attempt, reason, is_mended } => {
             let reason = truncate_reason(reason);
             tracing::warn!(%run, %node, reason, "a node cannot execute a run");
-            let now_ms = app.control.now_ms();
-            app.control.observe(|observed| observed.run_rejected(&run, &node, now_ms));
+            if !is_mended {
+                let now_ms = app.control.now_ms();
+                app.control.observe(|observed| observed.run_rejected(&run, &node, now_ms));
+            }
             Command::RequeueRun { run, attempt, reason }
         }
     };
