@@ -5,7 +5,7 @@ use crate::{
     control::leader_timer::LeaderTimer,
     core::{
         access::Action,
-        background::records::{Failure, Job, Severity},
+        background::records::{Failure, Job},
         batches::selection::BatchSelection,
         command::Command,
         listing::pagination::PresentError,
@@ -15,8 +15,7 @@ use crate::{
         schedules::{
             due::{due, is_missed, next, prepare, scheduled_action},
             obstacles::{
-                CLOCK_CORRECTED, MISSED, has_lost_its_owner, has_only_failures, is_obstacle, is_too_far_ahead,
-                lacks_node,
+                CLOCK_CORRECTED, MISSED, failing_runs, has_lost_its_owner, is_obstacle, is_too_far_ahead, lacks_node,
             },
             owed::HandledArrivals,
             records::{ScheduleRecord, Schedules},
@@ -102,8 +101,8 @@ fn note(control: &Control, id: &ScheduleId, record: &ScheduleRecord, obstacle: O
     let lack = control.with_snapshot(|snapshot| lacks_node(&snapshot, record)).unwrap_or_default();
     let outcome = if let Some(obstacle) = obstacle.or(lack.as_deref()) {
         Err(Failure::fault(obstacle))
-    } else if let Ok(Some(hint)) = control.group.read(|view| has_only_failures(view, record)) {
-        Err(Failure::new(Severity::Hint, hint))
+    } else if let Ok(Some(failure)) = control.group.read(|view| failing_runs(view, record)) {
+        Err(failure)
     } else {
         Ok(())
     };

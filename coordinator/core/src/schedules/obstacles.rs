@@ -3,6 +3,7 @@
 use super::{due::next, records::ScheduleRecord};
 use crate::{
     accounts::{owners::user_of, records::Users},
+    background::records::{Failure, Severity},
     batches::records::{Batches, RunsByBatch},
     runs::{needs::RunNeeds, records::Runs},
     state::{
@@ -19,6 +20,13 @@ pub(crate) const NO_MATERIALS: &str = "no materials to process";
 pub(super) const STILL_BUSY: &str = "the last batch had not ended";
 pub const MISSED: &str = "no coordinator led at";
 pub const CLOCK_CORRECTED: &str = "its time was computed again, because the clock had been ahead";
+
+/// Begins the failure of a schedule that has not stopped.
+pub(super) const RUNS_FAIL: &str = "none of its latest runs has succeeded";
+/// So many failed runs are a problem even for a schedule that has worked before.
+const FAILURES_IN_A_ROW: u32 = 3;
+/// There is no index of a schedule's batches.
+const SEARCHED_BATCHES_MAX: usize = 1_000;
 
 /// A clock that is set back by less must not repeat an occurrence.
 const CLOCK_STEP_MAX_MS: u64 = 120_000;
@@ -78,13 +86,39 @@ pub fn lacks_node(snapshot: &ClusterSnapshot<'_>, record: &ScheduleRecord) -> Re
         .map(|node| format!("its batch {batch} waits for {node}")))
 }
 
-/// Says so if its last batch has only failed runs. The cause may be its files, so the schedule has not stopped.
-pub fn has_only_failures(view: &dyn StateReader, record: &ScheduleRecord) -> Result<Option<String>, StateError> {
-    let Some(id) = &record.last_batch else { return Ok(None) };
-    let Some(batch) = view.get_record::<Batches>(id)? else { return Ok(None) };
-    if batch.runs.failed == 0 || batch.runs.done > 0 || batch.runs.open() > 0 {
-        return Ok(None);
+/// Says so if none of its latest runs has succeeded. One or two may be the fault of their files, if earlier ones have.
+pub fn failing_runs(view: &dyn StateReader, record: &ScheduleRecord) -> Result<Option<Failure>, StateError> {
+    let Some(last_id) = &record.last_batch else { return Ok(None) };
+    let Some(last) = view.get_record::<Batches>(last_id)? else { return Ok(None) };
+    let schedule = last.schedule.clone();
+    let earlier = view.scan_records::<Batches>(&[], Some(last_id)).take(SEARCHED_BATCHES_MAX);
+    let mut failed = 0;
+    let mut newest_failed = None;
+    let mut has_worked = false;
+    for entry in std::iter::once(Ok((last_id.clone(), last))).chain(earlier) {
+        let (id, batch) = entry?;
+        if batch.created_at < record.created_at {
+            break;
+        }
+        if batch.schedule != schedule {
+            continue;
+        }
+        has_worked = batch.runs.done > 0;
+        if batch.runs.failed > 0 && !has_worked && batch.runs.open() == 0 {
+            failed += batch.runs.failed;
+            newest_failed.get_or_insert(id);
+        }
+        if has_worked || failed >= FAILURES_IN_A_ROW {
+            break;
+        }
     }
-    let name = &record.definition.name;
-    Ok(Some(format!("No run in {id} of the schedule '{name}' has succeeded")))
+    let Some(batch) = newest_failed else { return Ok(None) };
+    if has_worked {
+        let name = &record.definition.name;
+        return Ok(Some(Failure::new(
+            Severity::Hint,
+            format!("No run in {batch} of the schedule '{name}' has succeeded"),
+        )));
+    }
+    Ok(Some(Failure::fault(format!("{RUNS_FAIL}, and 'microtome batches show {batch}' says why"))))
 }

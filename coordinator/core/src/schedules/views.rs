@@ -1,6 +1,9 @@
 //! API representation of schedules.
 
-use super::records::{ScheduleRecord, Schedules};
+use super::{
+    obstacles::RUNS_FAIL,
+    records::{ScheduleRecord, Schedules},
+};
 use crate::{
     access::{Action, Resource, Subject},
     background::records::{Job, JobRecords, Severity},
@@ -38,6 +41,7 @@ impl ClusterSnapshot<'_> {
         let mut stopped = None;
         if let Some(failure) = job.as_ref().and_then(|job| job.failure())
             && failure.severity != Severity::Hint
+            && !failure.reason.starts_with(RUNS_FAIL)
         {
             stopped = Some(failure.reason.clone());
         }
