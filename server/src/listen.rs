@@ -1,13 +1,13 @@
 //! The HTTP server: binding, accepting connections and graceful shutdown.
 
 use crate::{
+    connection_slots::ConnectionSlots,
     connection_threads::{ConnectionThreads, InRuntime},
     direct_body::{SharedStream, StreamHandle},
     forwarded_headers::Proxies,
     header_timer::ReusableTimer,
     http2,
     linger::Lingering,
-    open_file_limit::raise_open_files_max,
     scheme::Scheme,
     tls::{AcceptedStream, Acceptor},
     unread_body::{UnreadRest, WatchedBody},
@@ -42,14 +42,10 @@ use tokio::{
     io::{AsyncRead, AsyncWrite},
     net::{TcpListener, TcpStream},
     runtime::Handle,
-    sync::Semaphore,
     time::timeout,
 };
 use tokio_util::sync::CancellationToken;
 
-/// Maximum concurrent connections. Also capped at half the open file limit, to leave descriptors for other work.
-/// Further connections wait in the kernel's backlog.
-const CONNECTIONS_MAX: usize = 20_000;
 /// Maximum size of a request head, including the URL, in bytes.
 pub(crate) const HEAD_LEN_MAX: usize = 64 << 10;
 /// Timeout for the TLS handshake and for a request's headers. Protects against slow clients.
@@ -149,8 +145,7 @@ async fn serve_unboxed(
     let threads =
         if fast_path.is_some() { ConnectionThreads::start() } else { ConnectionThreads::on_current_runtime() };
     let (router, proxies) = (TowerToHyperService::new(router), Arc::new(proxies));
-    let half = usize::try_from(raise_open_files_max() / 2).unwrap_or(CONNECTIONS_MAX);
-    let slots = Arc::new(Semaphore::new(half.clamp(1, CONNECTIONS_MAX)));
+    let slots = ConnectionSlots::new();
     let graceful = GracefulShutdown::new();
     loop {
         let accepted = tokio::select! {
@@ -185,9 +180,9 @@ async fn serve_unboxed(
 
 async fn accept(
     listener: &TcpListener,
-    slots: &Arc<Semaphore>,
+    slots: &ConnectionSlots,
 ) -> io::Result<(std::net::TcpStream, ClientIp, tokio::sync::OwnedSemaphorePermit)> {
-    let slot = Arc::clone(slots).acquire_owned().await.map_err(io::Error::other)?;
+    let slot = slots.take().await?;
     let (stream, from) = listener.accept().await?;
     let _ = stream.set_nodelay(true);
     let _ = rustix::net::sockopt::set_tcp_user_timeout(&stream, STALL_TIMEOUT_MS);

@@ -9,7 +9,7 @@ use std::{
 };
 
 const FSTAB: &str = "/etc/fstab";
-const MOUNTINFO: &str = "/proc/self/mountinfo";
+pub(crate) const MOUNTINFO: &str = "/proc/self/mountinfo";
 /// Folder of hand-written systemd units. Units generated from fstab are elsewhere.
 const UNITS: &str = "/etc/systemd/system";
 
@@ -130,7 +130,7 @@ fn unit_mount_point(unit: &str) -> Option<PathBuf> {
 }
 
 /// Decodes the octal escapes used for whitespace and backslashes.
-fn unescape(text: &str) -> PathBuf {
+pub(crate) fn unescape(text: &str) -> PathBuf {
     use std::os::unix::ffi::OsStringExt as _;
     let (mut bytes, mut rest) = (Vec::new(), text.as_bytes());
     while let Some((&first, after)) = rest.split_first() {

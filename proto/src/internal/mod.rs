@@ -90,7 +90,9 @@ pub use s3::{
     S3Bucket, S3Call, S3Checksums, S3Condition, S3File, S3ListedPart, S3Listing, S3MultipartUpload, S3Object,
     S3Operation, S3Part, S3Refusal, S3Upload,
 };
-pub use server_health::{Aged, DicomBacklog, DiskHealth, HealthReport, ReplicaHealth, SecretsInUse, ServerHealth};
+pub use server_health::{
+    Aged, ConnectionLimit, DicomBacklog, DiskHealth, HealthReport, ReplicaHealth, SecretsInUse, ServerHealth,
+};
 pub use share_links::{Alias, Representation, SHARE_ROUTE, SharedCase, SharedMaterial, SharedPath, ZarrVersion};
 pub use upload_reservation::{DEFERRED_ROOM, Reserve, SINGLE_REQUEST, SIZE_DEFERRED, UploadContext};
 

@@ -88,6 +88,8 @@ pub struct NodeNews {
     /// Bytes that have to be freed for the work that waits on the node.
     pub room_lacking: u64,
     pub wants_urls: bool,
+    /// Present if callers have just had to wait for a connection. The leader's own calls then fail too.
+    pub connection_limit: Option<super::ConnectionLimit>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub failed_calls: Vec<super::calls::FailedCall>,
 }

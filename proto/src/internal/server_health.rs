@@ -43,6 +43,28 @@ pub struct HealthReport {
     pub failed_calls: Vec<super::calls::FailedCall>,
     /// The names that the server looks up with difficulty.
     pub troubled_names: Vec<super::calls::TroubledName>,
+    /// Present if callers have just had to wait for a connection.
+    pub connection_limit: Option<ConnectionLimit>,
+}
+
+/// The most connections that a server takes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ConnectionLimit {
+    /// Their number.
+    pub connections: u64,
+    /// The limit on open files, if the number follows from that.
+    pub open_files: Option<u64>,
+}
+
+impl std::fmt::Display for ConnectionLimit {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match self.open_files {
+            Some(files) => {
+                write!(f, "all {} connections that its limit of {files} open files allows", self.connections)
+            }
+            None => write!(f, "all {} connections that a server takes", self.connections),
+        }
+    }
 }
 
 /// A node's pending DICOM series and failed transfers.

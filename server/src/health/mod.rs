@@ -29,6 +29,7 @@ pub async fn report(auth: &Auth, tls: &Tls, folder: &Arc<FolderCheck>) -> Health
         folder: Some(folder.path.display().to_string()),
         disk: folder.run().await,
         secrets: auth.secrets_in_use(),
+        connection_limit: crate::reached_connection_limit(),
         ..HealthReport::default()
     }
 }

@@ -25,6 +25,7 @@ static NO_NEWS: NodeNews = NodeNews {
     file_size_max: None,
     room_lacking: 0,
     wants_urls: false,
+    connection_limit: None,
     failed_calls: Vec::new(),
 };
 

@@ -229,6 +229,10 @@ impl DiskSpace {
 
 /// Returns a text that is equal for the folders of this machine that share their free space.
 pub(crate) fn local_file_system_id(folder: &Path) -> io::Result<String> {
+    if let Some(pool) = microtome_server::storage_pool::pool_of(folder) {
+        // The id becomes a label, and so has to be short.
+        return Ok(blake3::hash(pool.as_bytes()).to_hex()[..16].to_owned());
+    }
     let (device, stat) = (rustix::fs::stat(folder)?.st_dev, statfs(folder)?);
     // The size tells project quotas on one device apart. That of a copy-on-write file system keeps changing.
     let blocks = if supports_preallocation(stat.f_type as u64) { stat.f_blocks } else { 0 };
