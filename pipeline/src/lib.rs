@@ -28,7 +28,7 @@ pub use sandbox::{
     gpus::GpuAccess,
     launcher_protocol::CONFINE,
     port_forwarding::{API_PORT, PROXY_PORT},
-    process::cgroup::own_memory_limit,
+    process::cgroup::{ProcessorQuota, own_memory_limit, own_processor_quota},
     safe_file_names::{mount_names, mount_paths},
     slurm::{SlurmJob, SlurmRequest},
 };

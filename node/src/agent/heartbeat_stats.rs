@@ -3,6 +3,7 @@
 use super::{
     disk_reports,
     gauges::{self, LastReport},
+    processor_use::ProcessorUse,
 };
 use crate::{
     node::Node,
@@ -30,7 +31,7 @@ const URLS_INTERVAL: Duration = Duration::from_millis(500);
 /// Samples system statistics. CPU usage is averaged since the previous sample.
 pub(super) struct StatsReporter {
     node: Arc<Node>,
-    system: Arc<Mutex<System>>,
+    processors: Arc<Mutex<ProcessorUse>>,
     last_report: LastReport,
     asked_for_urls: Option<Instant>,
     other_urls: usize,
@@ -40,13 +41,14 @@ impl StatsReporter {
     pub(super) fn new(node: Arc<Node>) -> Self {
         let last_report = LastReport::default();
         gauges::register(&node, Arc::clone(&last_report));
-        Self { node, system: Arc::new(Mutex::new(System::new())), last_report, asked_for_urls: None, other_urls: 0 }
+        Self { node, processors: Arc::default(), last_report, asked_for_urls: None, other_urls: 0 }
     }
 
     pub(super) fn news(&mut self) -> NodeNews {
         let disks = self.node.store.blobs.disks();
         let mut news =
             NodeNews { has_sick_disk: disks.iter().any(|disk| disk.layout.latency.is_sick()), ..NodeNews::default() };
+        news.connection_limit = microtome_server::reached_connection_limit();
         news.failed_calls = self.node.calls.failed_calls();
         news.room_lacking = disks.iter().map(|disk| disk.space.lacking()).fold(0, u64::saturating_add);
         if disks.len() > 1 {
@@ -68,16 +70,17 @@ impl StatsReporter {
     /// Returns the current report. Unavailable values are zero.
     pub(super) async fn report(&self) -> NodeReport {
         join_all(self.node.store.blobs.disks().iter().map(refresh_space)).await;
-        let (node, system) = (Arc::clone(&self.node), Arc::clone(&self.system));
-        let sampling = tokio::task::spawn_blocking(move || sample(&node, &mut system.lock()));
+        let node = Arc::clone(&self.node);
+        let processors = Arc::clone(&self.processors);
+        let sampling = tokio::task::spawn_blocking(move || sample(&node, &mut processors.lock()));
         let report = sampling.await.unwrap_or_default();
         self.last_report.lock().clone_from(&report);
         report
     }
 }
 
-fn sample(node: &Node, system: &mut System) -> NodeReport {
-    system.refresh_cpu_usage();
+fn sample(node: &Node, processors: &mut ProcessorUse) -> NodeReport {
+    let mut system = System::new();
     system.refresh_memory();
     let disks = disk_reports::of_all(&node.store);
     let stored = disks.iter().map(|disk| disk.stored).sum();
@@ -89,7 +92,7 @@ fn sample(node: &Node, system: &mut System) -> NodeReport {
         unknown_copies: node.recovery.unknown_count(),
         mended: node.store.blobs.repair_context().repaired_groups().get(),
         scrub: node.scrub.report(stored),
-        cpu: f64::from(system.global_cpu_usage() / 100.0).clamp(0.0, 1.0),
+        cpu: processors.sample(),
         memory_total: system.total_memory().min(crate::memory_limit::limit()),
         memory_free: system.available_memory().min(crate::memory_limit::unused()),
         load: System::load_average().one,

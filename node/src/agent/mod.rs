@@ -16,6 +16,7 @@ mod gauges;
 mod heartbeat_stats;
 mod inventory;
 mod orders;
+mod processor_use;
 mod restore_witness;
 
 use crate::{error::NodeError, node::Node, spawn_helpers::blocking};

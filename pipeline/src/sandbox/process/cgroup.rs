@@ -168,6 +168,39 @@ fn lowest_memory_limit(group: &Path) -> Option<u64> {
     files.filter_map(|file| fs::read_to_string(file).ok()?.trim().parse().ok()).min()
 }
 
+/// A cgroup's share of the processors.
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub struct ProcessorQuota {
+    /// How many processors it may keep busy.
+    pub processors: f64,
+    /// The processor time that it has used so far.
+    pub used: std::time::Duration,
+}
+
+/// Returns the lowest quota of this process's cgroup and those above it, such as a container's `--cpus`.
+#[must_use]
+pub fn own_processor_quota() -> Option<ProcessorQuota> {
+    lowest_processor_quota(&own("cpu").ok()?)
+}
+
+fn lowest_processor_quota(group: &Path) -> Option<ProcessorQuota> {
+    group.ancestors().filter_map(processor_quota).min_by(|one, other| one.processors.total_cmp(&other.processors))
+}
+
+/// Without a quota, version 2 has `max` in its place, and version 1 has `-1`. Neither parses.
+fn processor_quota(group: &Path) -> Option<ProcessorQuota> {
+    let read = |name: &str| fs::read_to_string(group.join(name)).ok();
+    let number = |text: &str| text.trim().parse::<u64>().ok();
+    if let Some(limit) = read("cpu.max") {
+        let (quota, period) = limit.split_once(' ')?;
+        let processors = number(quota)? as f64 / number(period)? as f64;
+        let used_us = read("cpu.stat")?.lines().find_map(|line| number(line.strip_prefix("usage_usec ")?))?;
+        return Some(ProcessorQuota { processors, used: std::time::Duration::from_micros(used_us) });
+    }
+    let processors = number(&read("cpu.cfs_quota_us")?)? as f64 / number(&read("cpu.cfs_period_us")?)? as f64;
+    Some(ProcessorQuota { processors, used: std::time::Duration::from_nanos(number(&read("cpuacct.usage")?)?) })
+}
+
 fn own(controller: &str) -> io::Result<PathBuf> {
     Ok(parent(&fs::read_to_string("/proc/self/cgroup")?, controller).ok_or(io::ErrorKind::NotFound)?)
 }
@@ -209,6 +242,26 @@ mod tests {
             fs::write(folder.join("memory.max"), limit).unwrap();
         }
         assert_eq!(lowest_memory_limit(&node), Some(4096));
+    }
+
+    #[test]
+    fn the_lowest_processor_quota_is_found_in_both_versions() {
+        let root = tempfile::tempdir().unwrap();
+        let node = root.path().join("container/node");
+        fs::create_dir_all(&node).unwrap();
+        let write =
+            |folder: &str, name: &str, text: &str| fs::write(root.path().join(folder).join(name), text).unwrap();
+        let found = || lowest_processor_quota(&node).map(|quota| (quota.processors, quota.used.as_secs()));
+        write("container/node", "cpu.max", "max 100000\n");
+        write("", "cpu.cfs_quota_us", "-1\n");
+        assert_eq!(found(), None);
+        write("", "cpu.cfs_quota_us", "400000\n");
+        write("", "cpu.cfs_period_us", "100000\n");
+        write("", "cpuacct.usage", "9000000000\n");
+        assert_eq!(found(), Some((4.0, 9)));
+        write("container", "cpu.max", "150000 100000\n");
+        write("container", "cpu.stat", "usage_usec 7000000\nuser_usec 1\n");
+        assert_eq!(found(), Some((1.5, 7)));
     }
 
     #[test]
