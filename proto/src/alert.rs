@@ -23,6 +23,8 @@ pub enum AlertKind {
     LookupsFailing,
     /// A node does not respond and is not in maintenance.
     NodeDown,
+    /// A server has as many connections as it may have.
+    ConnectionsExhausted,
     /// A node has damaged replicas that it could not repair.
     DamagedReplicas,
     /// A node's periodic read of its replicas is overdue.
@@ -47,6 +49,8 @@ pub enum AlertKind {
     DiskUsage,
     /// A server's disk fails or lacks its data.
     DiskFailing,
+    /// A node's disk has returned wrong bytes of several replicas.
+    WrongBytes,
     /// A node's disk will soon be full at the recent rate.
     DiskForecast,
     /// Files that people had deleted have left the trash early, for lack of room.
@@ -61,8 +65,10 @@ pub enum AlertKind {
     UploadCheckFailing,
     /// Messages to a recipient fail.
     RecipientFailing,
-    /// A schedule cannot start its batches.
+    /// A schedule cannot start its batches, or all its runs fail.
     ScheduleFailing,
+    /// Runs wait for a kind of node that the cluster does not have.
+    RunsStuck,
     /// The installation of a pipeline fails.
     InstallationFailing,
     /// A periodic job of the leader fails.

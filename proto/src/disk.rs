@@ -32,8 +32,11 @@ pub struct Disk {
     pub stored: u64,
     /// Number of unfinished uploads and copies.
     pub transfers: u64,
-    /// Number of replicas in which damage was found.
+    /// Number of replicas that it has damaged in the last 30 days, whether or not they are repaired.
     pub damaged: u64,
+    /// When the last of these was found.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub damaged_at: Option<crate::Timestamp>,
     /// Whether it lies on dm-crypt. Absent if that cannot be told.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub is_encrypted: Option<bool>,

@@ -1,9 +1,6 @@
 //! The report on a node's disks, from which `nodes ls`, `status` and the metrics know them. It waits for no disk.
 
-use crate::{
-    replicas::store::ReplicaStore,
-    storage::{blobs::Blob, disk_set::Disk},
-};
+use crate::{replicas::store::ReplicaStore, storage::disk_set::Disk};
 use microtome_proto::disk::{Disk as DiskReport, DiskState};
 use std::{collections::BTreeMap, time::Duration};
 
@@ -35,6 +32,7 @@ pub(super) fn of_all(store: &ReplicaStore) -> Vec<DiskReport> {
 fn of_attached(store: &ReplicaStore, disk: &Disk) -> DiskReport {
     let (state, problem) = condition(store, disk);
     let (replicas, stored) = disk.blobs.totals();
+    let damage_times = disk.blobs.damage_log.recent(microtome_proto::Timestamp::now());
     let usage = disk.space.last_usage();
     let takes_data = matches!(state, DiskState::Working | DiskState::Slow);
     DiskReport {
@@ -48,7 +46,8 @@ fn of_attached(store: &ReplicaStore, disk: &Disk) -> DiskReport {
         replicas,
         stored,
         transfers: disk.space.reservations() as u64,
-        damaged: disk.blobs.matching(Blob::is_damaged).len() as u64,
+        damaged: damage_times.len() as u64,
+        damaged_at: damage_times.last().copied(),
         is_encrypted: disk.drive.is_encrypted,
         ..DiskReport::default()
     }

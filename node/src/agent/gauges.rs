@@ -50,7 +50,7 @@ fn add_each_disk(gauges: &mut Gauges<'_>, disks: &[Disk]) {
     add("data_folder_size_bytes", "Size of the disk", |disk| disk.size);
     add("data_folder_room_bytes", "Bytes of the disk that new replicas can take", |disk| disk.room);
     add("data_folder_stored_bytes", "Bytes of the replicas on the disk", |disk| disk.stored);
-    add("data_folder_damaged_replicas", "Replicas on the disk in which damage was found", |disk| disk.damaged);
+    add("data_folder_damaged_replicas", "Replicas that the disk has damaged in 30 days", |disk| disk.damaged);
 }
 
 fn add_load(gauges: &mut Gauges<'_>, node: &Node) {

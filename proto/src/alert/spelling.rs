@@ -63,13 +63,14 @@ impl BroadKind {
 }
 
 impl AlertKind {
-    const ALL: [Self; 35] = [
+    const ALL: [Self; 38] = [
         Self::NoLeader,
         Self::UnreadableFiles,
         Self::CoordinatorDown,
         Self::LogBehind,
         Self::LookupsFailing,
         Self::NodeDown,
+        Self::ConnectionsExhausted,
         Self::DamagedReplicas,
         Self::ScrubOverdue,
         Self::UnsignedDescriptions,
@@ -82,6 +83,7 @@ impl AlertKind {
         Self::DicomStuck,
         Self::DiskUsage,
         Self::DiskFailing,
+        Self::WrongBytes,
         Self::DiskForecast,
         Self::TrashGaveWay,
         Self::ArchiveFailing,
@@ -90,6 +92,7 @@ impl AlertKind {
         Self::UploadCheckFailing,
         Self::RecipientFailing,
         Self::ScheduleFailing,
+        Self::RunsStuck,
         Self::InstallationFailing,
         Self::UpkeepFailing,
         Self::IdentityProviderUnreachable,
@@ -109,6 +112,7 @@ impl AlertKind {
             Self::LogBehind => ("log", BroadKind::CoordinatorDown),
             Self::LookupsFailing => ("lookups", BroadKind::CoordinatorDown),
             Self::NodeDown => ("node", BroadKind::NodeDown),
+            Self::ConnectionsExhausted => ("connections", BroadKind::NodeDown),
             Self::DamagedReplicas => ("files", BroadKind::DamagedReplicas),
             Self::ScrubOverdue => ("scrub", BroadKind::DamagedReplicas),
             Self::UnsignedDescriptions => ("descriptions", BroadKind::DamagedReplicas),
@@ -121,6 +125,7 @@ impl AlertKind {
             Self::DicomStuck => ("dicom", BroadKind::MissingReplicas),
             Self::DiskUsage => ("room", BroadKind::DiskUsage),
             Self::DiskFailing => ("disk", BroadKind::DiskUsage),
+            Self::WrongBytes => ("wrong_bytes", BroadKind::DiskUsage),
             Self::DiskForecast => ("disk_forecast", BroadKind::DiskForecast),
             Self::TrashGaveWay => ("trash", BroadKind::DiskUsage),
             Self::ArchiveFailing => ("archive", BroadKind::ArchiveFailing),
@@ -129,6 +134,7 @@ impl AlertKind {
             Self::UploadCheckFailing => ("upload_check", BroadKind::UploadCheckFailing),
             Self::RecipientFailing => ("recipient", BroadKind::UploadCheckFailing),
             Self::ScheduleFailing => ("schedule", BroadKind::UploadCheckFailing),
+            Self::RunsStuck => ("runs", BroadKind::UploadCheckFailing),
             Self::InstallationFailing => ("installation", BroadKind::UploadCheckFailing),
             Self::UpkeepFailing => ("upkeep", BroadKind::UploadCheckFailing),
             Self::IdentityProviderUnreachable => ("identity_provider", BroadKind::IdentityProviderUnreachable),

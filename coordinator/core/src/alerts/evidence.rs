@@ -25,6 +25,7 @@ impl AlertInputs<'_> {
         evidence.extend(self.of_outside_copies()?);
         evidence.extend(intake::evidence::evidence(self.snapshot.view, self.at)?);
         evidence.extend(self.of_secret()?);
+        evidence.extend(self.of_waiting_runs(&statuses)?);
         evidence.extend(self.jobs.iter().map(|record| record.evidence(self.at)));
         evidence.extend(crate::admission::evidence::evidence(
             self.snapshot.view,

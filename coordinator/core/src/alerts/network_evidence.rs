@@ -12,7 +12,10 @@ use microtome_proto::{
     NodeId,
     cluster::Coordinator,
     evidence::Evidence,
-    internal::calls::{CallFailure, FailedCall, address_of, host_of},
+    internal::{
+        ConnectionLimit,
+        calls::{CallFailure, FailedCall, address_of, host_of},
+    },
     node::Availability,
 };
 use std::collections::BTreeSet;
@@ -26,6 +29,9 @@ impl AlertInputs<'_> {
         let nothing_known = CoordinatorReach::default();
         let reach = self.snapshot.observations.calls.coordinators.get(&coordinator.id).unwrap_or(&nothing_known);
         if !reach.broken.is_empty() {
+            if server.health().is_some_and(|health| health.report.connection_limit.is_some()) {
+                return check.awaited(format!("{name} runs, but calls to it wait for a connection"));
+            }
             return runs_but(check, &name, &reach.broken);
         }
         match (coordinator.live, server.health().is_some()) {
@@ -44,6 +50,9 @@ impl AlertInputs<'_> {
         let check = server.check("node");
         let name = format!("Node {} ({id})", status.record.name);
         let is_heard = status.heartbeats == Availability::Up;
+        if connection_limit(status).is_some() && (server.health().is_none() || !status.reach.broken.is_empty()) {
+            return check.awaited(format!("{name} runs, but calls to it wait for a connection"));
+        }
         if is_heard && !status.reach.broken.is_empty() {
             return runs_but(check, &name, &status.reach.broken);
         }
@@ -113,6 +122,22 @@ impl AlertInputs<'_> {
                       but only until its restart.";
         Some(Check::new("lookups", "", self.at).failed(summary, remedy))
     }
+}
+
+/// Returns the limit that a node's heartbeats say it has reached.
+pub(super) fn connection_limit(status: &NodeStatus<'_>) -> Option<ConnectionLimit> {
+    if status.heartbeats == Availability::Up { status.news.connection_limit } else { None }
+}
+
+/// There is none unless the server has `reached` its limit.
+pub(super) fn of_connections(server: &CheckedServer<'_>, reached: Option<ConnectionLimit>) -> Option<Evidence> {
+    let limit = reached?;
+    let remedy = if limit.open_files.is_some() {
+        "Raise its hard limit to 65536, with LimitNOFILE in its systemd unit or '--ulimit nofile' for a container, and restart it."
+    } else {
+        "Find the client that opens so many, with 'ss -tn' on that machine."
+    };
+    Some(server.check("connections").failed(format!("Callers wait, because {} has {limit}", server.name), remedy))
 }
 
 fn runs_but(check: Check<'_>, name: &str, links: &[BrokenLink]) -> Evidence {

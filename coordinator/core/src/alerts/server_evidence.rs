@@ -3,8 +3,10 @@
 use super::{
     check::Check,
     conditions::{AlertInputs, LastHealth},
+    damage_evidence::of_wrong_bytes,
     disk_evidence::{of_disks, of_encryption},
     disk_forecast::time_until_full,
+    network_evidence::{connection_limit, of_connections},
     settings::DAY_S,
 };
 use crate::{nodes::status::NodeStatuses, placement::room::Room, state::reader::StateError};
@@ -52,6 +54,7 @@ impl AlertInputs<'_> {
             evidence.extend([self.of_coordinator(&server, coordinator), of_log(&server, is_cut_off)]);
             evidence.extend(of_disks(&server, &[]));
             evidence.extend(self.of_coordinator_room(&server));
+            evidence.extend(of_connections(&server, server.health().and_then(|health| health.report.connection_limit)));
             evidence.extend(of_encryption(&server, &[]));
             evidence.extend(self.of_clock(&server, coordinator.clock_offset_ms.filter(|_| coordinator.live)));
         }
@@ -59,6 +62,7 @@ impl AlertInputs<'_> {
         for node in room.nodes() {
             let server = server(format!("node {}", node.id), format!("node {}", node.status.record.name));
             evidence.push(self.of_node(&server, node.id, node.status));
+            evidence.extend(of_connections(&server, connection_limit(node.status)));
             let disks = node.report().map(|report| report.disks.as_slice()).unwrap_or_default();
             evidence.extend(of_disks(&server, disks));
             evidence.extend(of_encryption(&server, disks));
@@ -72,6 +76,7 @@ impl AlertInputs<'_> {
                 ));
                 evidence.extend(self.of_forecast(&server, time_until_full(self.snapshot.view, node, &room)?));
                 evidence.push(self.of_files(&server, report));
+                evidence.extend(report.disks.iter().filter_map(|disk| of_wrong_bytes(&server, disk, self.at)));
                 evidence.extend(self.of_scrub(&server, report));
                 evidence.extend(self.of_clock(&server, self.snapshot.observations.clock_offset_ms(node.id)));
             }
@@ -118,8 +123,7 @@ impl AlertInputs<'_> {
 /// With `is_cut_off`, the leader's calls to it fail, which has an alert of its own.
 fn of_log(server: &CheckedServer<'_>, is_cut_off: bool) -> Evidence {
     let (check, name) = (server.check("log"), &server.name);
-    let remedy =
-        "If it does not catch up, see its log and check its disk, or replace it with 'microtome coordinators'.";
+    let remedy = "If it does not catch up, see its log, check its disk and its link to the leader, or replace it with 'microtome coordinators'.";
     match server.health().and_then(|health| health.report.entries_behind) {
         None => server.unreported("log"),
         Some(0) => check.good(format!("The newest log entries are applied on {name}")),

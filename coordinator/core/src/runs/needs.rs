@@ -62,10 +62,10 @@ pub struct RunNeeds {
 
 /// Looks up the needs of runs, and reads each pipeline only once.
 #[derive(Default)]
-pub(super) struct NeedsCache(BTreeMap<PipelineId, RunNeeds>);
+pub(crate) struct NeedsCache(BTreeMap<PipelineId, RunNeeds>);
 
 impl NeedsCache {
-    pub(super) fn get(&mut self, view: &dyn StateReader, options: &RunOptions) -> Result<RunNeeds, StateError> {
+    pub(crate) fn get(&mut self, view: &dyn StateReader, options: &RunOptions) -> Result<RunNeeds, StateError> {
         let is_plain = options.task.is_none() && options.large_databases.is_empty() && options.memory_mb.is_none();
         let Some(id) = options.package.as_ref().filter(|_| is_plain) else { return RunNeeds::of(view, options) };
         if let Some(needs) = self.0.get(id) {

@@ -29,6 +29,7 @@ mod invariants;
 mod inventory;
 mod joint_changes;
 mod large_batches;
+mod lasting_faults;
 mod limits;
 mod listing;
 mod many_nodes;
