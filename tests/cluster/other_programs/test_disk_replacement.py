@@ -34,7 +34,9 @@ def test_a_failed_disk_is_shown_replaced_and_named_in_receipts(tmp_path):
 
         (tmp_path / "b").rename(tmp_path / "pulled")
         eventually(lambda: states(cluster) == {"a": "working", "b": "failed"})
-        assert [str(tmp_path / "b"), "failed"] in [line.split()[1:3] for line in cluster.run("nodes", "ls").splitlines()]
+        assert [str(tmp_path / "b"), "failed"] in [
+            line.split()[1:3] for line in cluster.run("nodes", "ls").splitlines()
+        ]
         headers = {"Authorization": f"Bearer {cluster.token}"}
         metrics = requests.get(f"http://127.0.0.1:{cluster.ports[0][0]}/metrics", headers=headers).text
         assert f'data_folder_state{{folder="{tmp_path / "b"}",state="failed"}} 1' in metrics
@@ -61,7 +63,11 @@ def test_a_working_disk_is_drained_into_its_replacement_and_not_named(tmp_path):
     with Disks(tmp_path, "ab") as cluster:
         cluster.fill("ab")
         before = (tmp_path / "disks.toml").read_text()
-        for folders, reason in [(["c"], "not one of the node's"), (["b", "a"], "has been a node's"), (["b", "no/where"], "no parent")]:
+        for folders, reason in [
+            (["c"], "not one of the node's"),
+            (["b", "a"], "has been a node's"),
+            (["b", "no/where"], "no parent"),
+        ]:
             status, printed = replace(cluster, *folders)
             assert status != 0 and reason in printed, printed
         assert (tmp_path / "disks.toml").read_text() == before

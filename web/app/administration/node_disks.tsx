@@ -25,7 +25,13 @@ export function NodeDisks({ node }: { node: StorageNode }): Child {
   if (!report) return null;
   // A node of 0.9.0 reports only the sum.
   if (report.disks.length === 0) return `${bytes(report.disk_free)} free of ${bytes(report.disk_total)}`;
-  return <ul class="disks">{report.disks.map((disk) => <DiskItem key={disk.folder} disk={disk} serial={serialOf(node, disk)} />)}</ul>;
+  return (
+    <ul class="disks">
+      {report.disks.map((disk) => (
+        <DiskItem key={disk.folder} disk={disk} serial={serialOf(node, disk)} />
+      ))}
+    </ul>
+  );
 }
 
 /** For a failed disk, only the cluster's record still has it. */
@@ -42,7 +48,7 @@ function DiskItem({ disk, serial }: { disk: Disk; serial: string | undefined }):
         <span class="disk-folder">{folder}</span>
         <Chip tone={TONES[state]} text={state !== "working" && capitalise(state)} />
         <Chip tone="warn" text={damaged > 0 && plural(damaged, "damaged copy", "damaged copies")} />
-        {size > 0 && <span class="disk-room">{`${bytes(room)} of room in ${bytes(size)}`}</span>}
+        {size > 0 && <span class="disk-room">{`Room: ${bytes(room)} of ${bytes(size)}`}</span>}
       </div>
       <DiskBar disk={disk} />
       {problem && (
@@ -69,12 +75,32 @@ function DiskBar({ disk: { size, stored, room, replicas } }: { disk: Disk }): Ch
   );
 }
 
+export function DiskLegend(): Child {
+  const part = (kind: string, text: string): Child => (
+    <>
+      <span class="disk-bar">
+        <span class={kind} />
+      </span>
+      {text}
+    </>
+  );
+  return (
+    <p class="muted disk-legend">
+      {part("copies", "Copies")}
+      {part("other", "Other data and reserve")}
+      {part("room", "Room")}
+    </p>
+  );
+}
+
 export function IncomingCopies({ copies }: { copies: IncomingCopy[] }): Child {
   if (copies.length === 0) return null;
   const item = ({ size, received, bytes_per_s: rate }: IncomingCopy): Child => (
     <li>
       <ProgressBar value={size > 0 ? received / size : 1} />
-      <p class="muted">{dotted(`${bytes(received)} of ${bytes(size)}`, rate > 0 && duration((size - received) / rate))}</p>
+      <p class="muted">
+        {dotted(`${bytes(received)} of ${bytes(size)}`, rate > 0 && duration((size - received) / rate))}
+      </p>
     </li>
   );
   const largest = [...copies].sort((one, other) => other.size - one.size).slice(0, COPIES_SHOWN_MAX);

@@ -13,7 +13,7 @@ import { addNode, nodesNeedKeys } from "./add_node.tsx";
 import { tableSection, WATCH_EVERY_MS } from "./layout.tsx";
 import { ManualLink } from "./manual_link.tsx";
 import { nodeActions } from "./node_actions.tsx";
-import { IncomingCopies, NodeDisks } from "./node_disks.tsx";
+import { DiskLegend, IncomingCopies, NodeDisks } from "./node_disks.tsx";
 import { currentReport, nodeStatus } from "./node_status.ts";
 import { Placement } from "./placement.tsx";
 import { Rebalancing } from "./rebalance.tsx";
@@ -40,7 +40,7 @@ export function NodesPart(): Child {
   };
   const hint = "Maintenance lets you switch a node off for a while. Drain moves its data to other nodes.";
   const above = [<Repair evidence={alerts?.evidence ?? []} />, <p class="muted">{hint} <ManualLink page="scaling.md#adding-a-node">How to add a node</ManualLink></p>];
-  return [<div class="node-table">{tableSection(table, [nodesNeedKeys() && ["Add a node", addNode]], above)}</div>, <Placement />, <Rebalancing />];
+  return [<div class="node-table">{tableSection(table, [nodesNeedKeys() && ["Add a node", addNode]], above)}<DiskLegend /></div>, <Placement />, <Rebalancing />];
 }
 
 function state(node: StorageNode): Child {

@@ -33,8 +33,15 @@ after(async () => {
 
 test("each disk has a bar, a failed one says so, and a copy shows its progress", async () => {
   const file = await cluster.put("slide.bin", randomBytes(48 << 20));
-  await row(admin, FIRST).getByRole("img", { name: /^1 copy: / }).waitFor();
-  assert.equal(await row(admin, FIRST).getByRole("img", { name: /Room: / }).count(), 3);
+  await row(admin, FIRST)
+    .getByRole("img", { name: /^1 copy: / })
+    .waitFor();
+  assert.equal(
+    await row(admin, FIRST)
+      .getByRole("img", { name: /Room: / })
+      .count(),
+    3,
+  );
 
   const empty = admin.locator(".disks li", { has: admin.getByRole("img", { name: /^0 copies/ }) }).last();
   const folder = await empty.locator(".disk-folder").innerText();
@@ -56,13 +63,17 @@ test("each disk has a bar, a failed one says so, and a copy shows its progress",
 test("a row has one button, and its name and figures stay on one line", async () => {
   assert.equal(await row(admin, FIRST).getByRole("button").count(), 1);
   for (const text of [FIRST, /^\d+\s%$/]) {
-    const lines = await row(admin, FIRST).getByText(text).evaluate((element) => {
-      const range = document.createRange();
-      range.selectNodeContents(element);
-      return range.getClientRects().length;
-    });
+    const lines = await row(admin, FIRST)
+      .getByText(text)
+      .evaluate((element) => {
+        const range = document.createRange();
+        range.selectNodeContents(element);
+        return range.getClientRects().length;
+      });
     assert.equal(lines, 1, String(text));
   }
-  assert.ok(await admin.locator(".node-table .table-scroll").evaluate((table) => table.scrollWidth <= table.clientWidth));
+  assert.ok(
+    await admin.locator(".node-table .table-scroll").evaluate((table) => table.scrollWidth <= table.clientWidth),
+  );
   assert.deepEqual(scriptErrors, []);
 });
