@@ -36,7 +36,7 @@ pub struct Disk {
     pub damaged: u64,
     /// When the last of these was found.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub damaged_at: Option<crate::Timestamp>,
+    pub damaged_at: Option<Timestamp>,
     /// Whether it lies on dm-crypt. Absent if that cannot be told.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub is_encrypted: Option<bool>,
