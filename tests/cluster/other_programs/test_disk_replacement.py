@@ -2,9 +2,9 @@
 
 import json
 import signal
-import tomllib
 
 import requests
+import tomllib
 from ports import free_port
 from servers import Cluster, eventually
 from test_disks import Disks
