@@ -47,7 +47,7 @@ function DiskItem({ disk, serial }: { disk: Disk; serial: string | undefined }):
       <div class="disk-head">
         <span class="disk-folder">{folder}</span>
         <Chip tone={TONES[state]} text={state !== "working" && capitalise(state)} />
-        <Chip tone="warn" text={damaged > 0 && plural(damaged, "damaged copy", "damaged copies")} />
+        <Chip tone="warn" text={damaged > 0 && `${plural(damaged, "copy", "copies")} damaged in 30 days`} />
         {size > 0 && <span class="disk-room">{`Room: ${bytes(room)} of ${bytes(size)}`}</span>}
       </div>
       <DiskBar disk={disk} />

@@ -620,6 +620,7 @@ export interface NodeReport {
 }
 export interface Disk {
   damaged: number;
+  damaged_at?: Timestamp;
   folder: string;
   free: number;
   id?: string;
