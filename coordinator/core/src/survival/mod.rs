@@ -102,7 +102,7 @@ impl ClusterSnapshot<'_> {
         if !totals.is_complete || totals.absences != absences {
             doubts.push(Doubt { node: None, text: "until all materials are checked".to_owned() });
         }
-        let exposures = self.with_sources(&totals.exposures, &statuses, &room, &absences, &mut doubts)?;
+        let exposures = self.with_sources(&totals.exposures, attendance, &statuses, &room, &absences, &mut doubts)?;
         let votes = Votes::of(attendance, &room, &absences);
         let repair_room = RepairRoom::load(self.view, &room, totals.bytes)?;
         let has_zones = room.nodes().iter().any(|node| node.status.record.zone.is_some());
@@ -160,18 +160,20 @@ impl ClusterSnapshot<'_> {
     fn with_sources(
         &self,
         of_replicas: &Amounts<Exposure>,
+        attendance: &Attendance,
         statuses: &NodeStatuses<'_>,
         room: &Room<'_>,
         absences: &Absences,
         doubts: &mut Vec<Doubt>,
     ) -> Result<Amounts<Exposure>, StateError> {
         let mut exposures = of_replicas.clone();
-        for (space, readers, only_there) in self.files_only_in_sources(statuses)? {
+        for (space, mut readers, only_there) in self.files_only_in_sources(statuses)? {
             let mut files = exposures.remove(&Exposure::InSource(space.clone()));
             files.copies += only_there;
             if files.copies == 0 {
                 continue;
             }
+            readers.retain(|node| !attendance.silent_nodes.contains(node));
             // A new leader has yet to hear who reads it.
             if readers.is_empty() && self.observations.leader_for_ms(self.now_ms) < self.timing.unreachable_after_ms {
                 doubts.push(Doubt { node: None, text: format!("until a node reaches the source of '{space}'") });

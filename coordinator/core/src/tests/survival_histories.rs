@@ -6,7 +6,11 @@ use crate::{
     command::Command,
     survival::votes::{Attendance, Attendee},
 };
-use microtome_proto::{MaterialId, node::Scheduling, placement::FailureDomain};
+use microtome_proto::{
+    MaterialId,
+    node::{Availability, Scheduling},
+    placement::FailureDomain,
+};
 use proptest::{collection::vec, prelude::*, sample::Index};
 use std::collections::BTreeSet;
 
@@ -83,6 +87,10 @@ impl Site {
         let mut readable = BTreeSet::new();
         for node in self.cluster.nodes.iter().filter(|node| node.is_alive && !machines.contains(&node.hardware.machine))
         {
+            // One that has only just started may still count as down.
+            if self.cluster.world.availability(&node.id) == Availability::Down {
+                continue;
+            }
             for file in node.intact().filter(|file| self.cluster.acknowledged.contains(*file)) {
                 if self.cluster.world.material(file).verified().any(|replica| replica.node == node.id) {
                     readable.insert(file.clone());

@@ -336,7 +336,15 @@ fn a_failed_read_stays_until_one_succeeds() {
 #[test]
 fn a_lasting_population_reaches_later_files_and_only_readers_count_for_survival() {
     let (mut lab, _) = annotated(Known::Hash);
-    assert!(lab.world.placement().losses.iter().all(|loss| loss.at_risk == 1));
+    assert!(lab.world.placement().summary.starts_with("not known until a node reaches the source"));
+    let keeper = lab.world.snapshot().statuses().unwrap().iter().next().unwrap().0.clone();
+    lab.world.advance(5, &[&keeper]);
+    assert_eq!(lab.world.placement().unreadable, 1);
+    let source = lab.source("one");
+    let reach = microtome_proto::internal::sources::Reach { is_familiar: true, ..Default::default() };
+    lab.world.observations.sources.entry("one".to_owned()).or_default().note(&source, &keeper, Some(reach));
+    let status = lab.world.placement();
+    assert!(status.unreadable == 0 && status.losses.iter().all(|loss| loss.at_risk == 1), "{status:?}");
     let mut settings = lab.source("one").settings;
     settings.population = 2;
     lab.world.accept(Command::Source { space: "one".to_owned(), step: SourceCommand::Attach(settings) });
