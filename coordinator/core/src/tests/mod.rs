@@ -35,6 +35,7 @@ mod listing;
 mod many_nodes;
 mod materials;
 mod model;
+mod multipart_uploads;
 mod numbering_schemes;
 mod orders;
 mod placement;
