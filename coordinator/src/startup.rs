@@ -3,8 +3,8 @@
 use crate::{
     Config, CoordinatorError, certificate_names,
     control::{
-        Control, account_maintenance, alerts::AlertMonitor, archives, audit_log, notifications, protocol_upgrade,
-        schedules, search_index::keep_search_index_current, upload_inspections,
+        Control, account_maintenance, alerts::AlertMonitor, archives, audit_log, member_changes, notifications,
+        protocol_upgrade, schedules, search_index::keep_search_index_current, upload_inspections,
     },
     http::{self, App},
     login::Passwords,
@@ -139,6 +139,7 @@ async fn run_unboxed(
     let keys = tokio::spawn(auth.refresh_keys(serving.clone()));
     let certificates = tokio::spawn(tls.watch_files(serving.clone()));
     let upgrader = tokio::spawn(protocol_upgrade::raise(Arc::clone(&control), leading.clone()));
+    let changing_members = tokio::spawn(member_changes::finish(Arc::clone(&control), leading.clone()));
     tracing::info!(coordinator = id, address = %bound, "listening");
     let _ = ready.send(bound);
 
@@ -165,6 +166,7 @@ async fn run_unboxed(
         feeding,
         inspecting,
         upgrader,
+        changing_members,
         keys,
         certificates,
         first,

@@ -17,6 +17,7 @@ pub(crate) mod intake;
 mod inventory_turns;
 pub(crate) mod job_log;
 pub(crate) mod leader_timer;
+pub(crate) mod member_changes;
 pub(crate) mod node_calls;
 pub(crate) mod notifications;
 mod notify_nodes;

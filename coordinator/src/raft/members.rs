@@ -1,7 +1,8 @@
 //! Online membership changes.
 //!
-//! A new coordinator catches up as a learner before it becomes a voter, so an empty coordinator never votes. Each step
-//! is idempotent, and a retry continues where the last attempt stopped.
+//! A new coordinator catches up as a learner before it becomes a voter, so an empty coordinator never votes. A
+//! request only begins a change and waits for its end. Whoever leads [finishes it](RaftGroup::finish_change), so neither
+//! an interrupted command nor a failed leader leaves it half done.
 //!
 //! A coordinator is removed only while a majority of the others responds. Otherwise the change would stay half done.
 
@@ -21,8 +22,10 @@ use tokio::time::timeout;
 
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(2);
 const LOOKUP_TIMEOUT: Duration = Duration::from_secs(11);
-/// Timeout for a learner to catch up, and for a membership change to commit.
-const CHANGE_TIMEOUT: Duration = Duration::from_secs(15);
+/// Timeout for a learner to catch up, and for a membership change to commit. Clients wait longer, and so hear the reason.
+const CHANGE_TIMEOUT: Duration = Duration::from_secs(10);
+/// How long a round of the leader waits for a learner.
+const CATCH_UP_WAIT: Duration = Duration::from_secs(2);
 
 /// A member as the leader knows it.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -49,59 +52,102 @@ enum LeaveStep {
 }
 
 impl RaftGroup {
-    /// Adds a coordinator that is running at `url` with an empty data folder.
+    /// Begins to add a coordinator that is running at `url` with an empty data folder. Returns whether it did.
     ///
     /// # Errors
-    /// - `conflict` if the id or URL is taken, or if the server is not an empty coordinator with that id.
-    /// - `not_ready` if it has not caught up yet. The request can be retried.
-    pub(crate) async fn add(&self, id: CoordinatorId, url: &str, dry_run: bool) -> Result<(), Problem> {
-        let join = join(&self.members(), id, url)?;
-        if join == JoinStep::LearnAndVote {
-            self.check_candidate(id, url).await?;
+    /// `conflict` if the id or URL is taken, or if the server is not an empty coordinator with that id.
+    pub(crate) async fn add(&self, id: CoordinatorId, url: &str, dry_run: bool) -> Result<bool, Problem> {
+        self.wait_for_one_set_of_voters().await?;
+        if join(&self.members(), id, url)? != JoinStep::LearnAndVote {
+            return Ok(false);
         }
-        if dry_run || join == JoinStep::Nothing {
-            return Ok(());
+        self.check_candidate(id, url).await?;
+        if dry_run {
+            return Ok(false);
         }
-        if join == JoinStep::LearnAndVote {
-            let learning = self.raft().add_learner(id, BasicNode { addr: url.to_owned() }, true);
-            check_change(timeout(CHANGE_TIMEOUT, learning).await)?;
-        }
-        self.wait_for_catch_up(id).await?;
-        let vote = self.raft().change_membership(ChangeMembers::AddVoterIds(BTreeSet::from([id])), false);
-        check_change(timeout(CHANGE_TIMEOUT, vote).await)?;
-        tracing::info!(coordinator = id, %url, "a coordinator has joined");
-        Ok(())
+        let learning = self.raft().add_learner(id, BasicNode { addr: url.to_owned() }, false);
+        check_change(timeout(CHANGE_TIMEOUT, learning).await)?;
+        Ok(true)
     }
 
-    /// Waits until a learner has the entire current log.
+    /// Waits until a coordinator that was added has a vote.
+    ///
+    /// # Errors
+    /// `not_ready` if it has not caught up yet. The request can be retried.
+    pub(crate) async fn wait_until_voter(&self, id: CoordinatorId) -> Result<(), Problem> {
+        let votes = |metrics: &RaftMetrics<TypeConfig>| {
+            has_one_set_of_voters(metrics) && metrics.membership_config.voter_ids().any(|voter| voter == id)
+        };
+        let waited = self.raft().wait(Some(CHANGE_TIMEOUT)).metrics(votes, "a learner has become a voter").await;
+        waited.map(drop).map_err(|_| catching_up(id))
+    }
+
+    /// Waits until the voters that a change has left are the only ones.
+    pub(crate) async fn wait_for_one_set_of_voters(&self) -> Result<(), Problem> {
+        let wait = self.raft().wait(Some(CHANGE_TIMEOUT));
+        wait.metrics(has_one_set_of_voters, "the voters have changed").await.map(drop).map_err(|_| in_progress())
+    }
+
+    /// Takes the next step of a change that has begun. Only the leader can.
+    ///
+    /// # Errors
+    /// Says what the change waits for.
+    pub(crate) async fn finish_change(&self) -> Result<(), Problem> {
+        let metrics = self.raft().metrics().borrow_watched().clone();
+        let members = &metrics.membership_config;
+        if members.log_id() != metrics.committed_membership_config.log_id() {
+            return Ok(());
+        }
+        if members.get_joint_config().len() > 1 {
+            // A change of nothing leaves the newer set of voters.
+            return self.add_voters(BTreeSet::new()).await;
+        }
+        let mut outcome = Ok(());
+        for id in members.membership().learner_ids() {
+            if self.has_caught_up(id).await {
+                self.add_voters(BTreeSet::from([id])).await?;
+                tracing::info!(coordinator = id, "a coordinator has joined");
+            } else {
+                outcome = Err(catching_up(id));
+            }
+        }
+        outcome
+    }
+
+    async fn add_voters(&self, ids: BTreeSet<CoordinatorId>) -> Result<(), Problem> {
+        let change = self.raft().change_membership(ChangeMembers::AddVoterIds(ids), false);
+        check_change(timeout(CHANGE_TIMEOUT, change).await)
+    }
+
+    /// Whether a learner responds, and soon has the entire current log.
     ///
     /// openraft's own wait tolerates a lag as long as the retained log, so in a young group it does not wait at all.
     /// Promoting a learner that accepts no entries would stall a group of one.
-    async fn wait_for_catch_up(&self, id: CoordinatorId) -> Result<(), Problem> {
+    async fn has_caught_up(&self, id: CoordinatorId) -> bool {
         let all = self.raft().metrics().borrow_watched().last_log_index;
         let has_all = |metrics: &RaftMetrics<TypeConfig>| {
             let matched = metrics.replication.as_ref().and_then(|matched| matched.get(&id)).and_then(Option::as_ref);
             matched.map(|matched| matched.index) >= all
         };
-        let waited = self.raft().wait(Some(CHANGE_TIMEOUT)).metrics(has_all, "a learner has all of the log").await;
-        waited.map(drop).map_err(|_| {
-            let detail =
-                format!("coordinator {id} is still catching up and cannot vote yet: retry, or remove it again");
-            Problem::new(Code::NotReady, detail)
-        })
+        let waited = self.raft().wait(Some(CATCH_UP_WAIT)).metrics(has_all, "a learner has all of the log").await;
+        let Some(learner) = self.coordinators().into_iter().find(|coordinator| coordinator.id == id) else {
+            return false;
+        };
+        waited.is_ok() && self.fetch_status(id, &learner.url).await.is_ok()
     }
 
-    /// Removes a coordinator permanently.
+    /// Begins to remove a coordinator permanently. Returns whether it did.
     ///
     /// # Errors
     /// - `conflict` if the others would have no quorum.
     /// - `no_leader` if it is this coordinator, which first transfers leadership. The request can be retried.
-    pub(crate) async fn remove(&self, id: CoordinatorId, dry_run: bool) -> Result<(), Problem> {
+    pub(crate) async fn remove(&self, id: CoordinatorId, dry_run: bool) -> Result<bool, Problem> {
+        self.wait_for_one_set_of_voters().await?;
         let mut members = self.members();
         self.probe_members(&mut members).await;
         let leave = leave(&members, id)?;
         if leave == LeaveStep::Nothing || dry_run {
-            return Ok(());
+            return Ok(false);
         }
         if id == self.id() {
             self.transfer_leadership().await;
@@ -115,9 +161,22 @@ impl RaftGroup {
             LeaveStep::Learner => ChangeMembers::RemoveNodes(leaving),
             _ => ChangeMembers::RemoveVoters(leaving),
         };
-        check_change(timeout(CHANGE_TIMEOUT, self.raft().change_membership(change, false)).await)?;
+        let changed = check_change(timeout(CHANGE_TIMEOUT, self.raft().change_membership(change, false)).await);
+        // The second step fails if the leader's round has taken it first.
+        if !self.is_leaving(id) {
+            changed?;
+        }
         tracing::info!(coordinator = id, "a coordinator was removed");
-        Ok(())
+        Ok(true)
+    }
+
+    /// Whether a coordinator is gone, or only among the older set of voters.
+    fn is_leaving(&self, id: CoordinatorId) -> bool {
+        let members = self.raft().metrics().borrow_watched().membership_config.clone();
+        match &members.get_joint_config()[..] {
+            [older, newer] => older.contains(&id) && !newer.contains(&id),
+            _ => members.get_node(&id).is_none(),
+        }
     }
 
     pub(super) fn members(&self) -> Vec<RaftMember> {
@@ -179,6 +238,23 @@ impl RaftGroup {
     }
 }
 
+fn has_one_set_of_voters(metrics: &RaftMetrics<TypeConfig>) -> bool {
+    metrics.membership_config.get_joint_config().len() == 1
+        && metrics.committed_membership_config.get_joint_config().len() == 1
+}
+
+fn catching_up(id: CoordinatorId) -> Problem {
+    let detail = format!(
+        "coordinator {id} is still catching up and cannot vote yet. It joins by itself once it has. If it does not run, \
+         start it, or run 'microtome coordinators rm {id}'"
+    );
+    Problem::new(Code::NotReady, detail)
+}
+
+fn in_progress() -> Problem {
+    Problem::new(Code::NotReady, "a change of the coordinators is still in progress: retry")
+}
+
 fn join(members: &[RaftMember], id: CoordinatorId, url: &str) -> Result<JoinStep, Problem> {
     let conflict = |detail: String| Err(Problem::new(Code::Conflict, detail));
     if let Some(other) = members.iter().find(|member| member.coordinator.id != id && member.coordinator.url == url) {
@@ -223,7 +299,7 @@ fn check_change<T>(written: WriteResult<T>) -> Result<(), Problem> {
     let failure = match written {
         Ok(Ok(_)) => return Ok(()),
         Ok(Err(error)) => error,
-        Err(_) => return Err(Problem::new(Code::NotReady, "the membership change is still in progress: retry")),
+        Err(_) => return Err(in_progress()),
     };
     Err(match failure {
         RaftError::APIError(ClientWriteError::ChangeMembershipError(ChangeMembershipError::InProgress(_))) => {

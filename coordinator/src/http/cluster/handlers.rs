@@ -105,8 +105,18 @@ pub(crate) async fn add_coordinator(
         return Err(Problem::new(Code::BadRequest, "coordinators are numbered from 1"));
     }
     app.group.linearize().await?;
-    app.group.add(new.id, &new.url, options.dry_run).await?;
-    app.audit(by.filter(|_| !options.dry_run), "add_coordinator", format!("{} at {}", new.id, new.url)).await;
+    let id = new.id;
+    let own = std::sync::Arc::clone(&app);
+    despite_interruption(async move {
+        if own.group.add(id, &new.url, options.dry_run).await? {
+            own.audit(by, "add_coordinator", format!("{id} at {}", new.url)).await;
+        }
+        Ok(())
+    })
+    .await?;
+    if !options.dry_run {
+        app.group.wait_until_voter(id).await?;
+    }
     Ok(json_for(&client, app.group.coordinators()))
 }
 
@@ -119,9 +129,23 @@ pub(crate) async fn remove_coordinator(
     RequestActor(by): RequestActor,
 ) -> Result<axum::Json<Vec<Coordinator>>, Problem> {
     app.group.linearize().await?;
-    app.group.remove(id, options.dry_run).await?;
-    app.audit(by.filter(|_| !options.dry_run), "remove_coordinator", id.to_string()).await;
+    let own = std::sync::Arc::clone(&app);
+    despite_interruption(async move {
+        if own.group.remove(id, options.dry_run).await? {
+            own.audit(by, "remove_coordinator", id.to_string()).await;
+        }
+        Ok(())
+    })
+    .await?;
+    app.group.wait_for_one_set_of_voters().await?;
     Ok(json_for(&client, app.group.coordinators()))
+}
+
+/// A change that has begun is finished without its caller, so it must reach the audit log without it too.
+async fn despite_interruption(
+    change: impl Future<Output = Result<(), Problem>> + Send + 'static,
+) -> Result<(), Problem> {
+    tokio::spawn(change).await.map_err(|error| Problem::new(Code::Internal, error.to_string()))?
 }
 
 /// `POST /v1/cluster/rebalance`. Rebalancing stops automatically when it is done.
