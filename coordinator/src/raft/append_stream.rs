@@ -30,13 +30,18 @@ fn frames(body: impl Stream<Item = io::Result<Bytes>>) -> impl Stream<Item = io:
     LengthDelimitedCodec::builder().max_frame_length(MESSAGE_LEN_MAX).new_read(StreamReader::new(body))
 }
 
-fn frame(message: &impl Serialize) -> io::Result<Bytes> {
+pub(super) fn frame(message: &impl Serialize) -> io::Result<Bytes> {
     let mut bytes = Vec::with_capacity(1000);
     bytes.extend_from_slice(EMPTY_FRAME);
     serde_json::to_writer(&mut bytes, message)?;
     let len = u32::try_from(bytes.len() - EMPTY_FRAME.len()).map_err(io::Error::other)?;
     bytes[..EMPTY_FRAME.len()].copy_from_slice(&len.to_be_bytes());
     Ok(bytes.into())
+}
+
+/// Returns the JSON in a frame.
+pub(super) fn unframed(frame: &Bytes) -> Bytes {
+    frame.slice(EMPTY_FRAME.len()..)
 }
 
 /// The follower's side. The stream ends at the first error, which the leader then gets with a single request.
@@ -76,8 +81,8 @@ impl AppendStream {
     }
 
     /// Returns the stream with the answer. After a failure or a timeout, it would be out of step.
-    pub(super) async fn exchange<A: DeserializeOwned>(mut self, message: &impl Serialize) -> Option<(Self, A)> {
-        self.messages.send(frame(message).ok()?).await.ok()?;
+    pub(super) async fn exchange<A: DeserializeOwned>(mut self, frame: Bytes) -> Option<(Self, A)> {
+        self.messages.send(frame).await.ok()?;
         let answer = serde_json::from_slice(&self.answers.next().await?.ok()?).ok()?;
         Some((self, answer))
     }
@@ -147,10 +152,10 @@ mod tests {
         let mut stream = AppendStream::open(request("stream")).await.unwrap();
         for number in 1..100 {
             let answer: u32;
-            (stream, answer) = stream.exchange(&number).await.unwrap();
+            (stream, answer) = stream.exchange(frame(&number).unwrap()).await.unwrap();
             assert_eq!(answer, 2 * number);
         }
-        assert!(stream.exchange::<u32>(&0).await.is_none());
+        assert!(stream.exchange::<u32>(frame(&0).unwrap()).await.is_none());
         let mut stream = AppendStream::open(request("stream")).await.unwrap();
         stopped.cancel();
         assert!(stream.answers.next().await.is_none_or(|frame| frame.is_err()));

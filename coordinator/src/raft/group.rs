@@ -4,6 +4,7 @@ use super::{
     Leader, RaftSettings,
     catch_up::CatchUp,
     group_startup::OpenStore,
+    heartbeat_answers::Confirmed,
     leader_failure::LEASE,
     log::RaftLog,
     network::Peers,
@@ -118,6 +119,7 @@ pub(crate) struct RaftGroup {
     pub(crate) migration: Migration,
     /// Time of the last message from a leader.
     last_leader_contact: Mutex<Option<Instant>>,
+    pub(super) confirmed: Mutex<Option<Confirmed>>,
     pub(super) silence: Mutex<SilenceDetector>,
     pub(super) peer_calls: Mutex<PeerCalls>,
     /// Signalled when the leader may have failed.
@@ -153,6 +155,7 @@ impl RaftGroup {
             migration: Migration::default(),
             last_leader_contact: Mutex::default(),
             leader_suspected: Notify::new(),
+            confirmed: Mutex::default(),
             silence: Mutex::default(),
             peer_calls: Mutex::default(),
             settings,
@@ -347,7 +350,7 @@ impl RaftGroup {
         *self.last_leader_contact.lock() = Some(Instant::now());
         self.silence.lock().message(message.vote.leader_id.term);
         let response =
-            self.raft.append_entries(message).await.map_err(|error| RaftUnavailable::Stopped(error.to_string()))?;
+            self.answer_append(message).await.map_err(|error| RaftUnavailable::Stopped(error.to_string()))?;
         if matches!(response, AppendEntriesResponse::Conflict) || self.is_behind() {
             self.update_candidacy();
         }

@@ -20,7 +20,7 @@ use std::{
 };
 
 /// Maximum bytes of entries per message to a follower. A larger entry is sent alone.
-const MESSAGE_LEN_MAX: usize = 4 << 20;
+const MESSAGE_LEN_MAX: usize = 1 << 20;
 
 /// openraft's log storage. Clones share their state.
 #[derive(Clone)]
@@ -66,7 +66,7 @@ impl RaftLog {
 
     /// The entries of a range, or as many of them as fit into `len_max` bytes, at least one.
     pub(super) fn entries(&self, range: Range<u64>, len_max: usize) -> io::Result<Vec<Entry>> {
-        // The whole cache is smaller than any caller's `len_max`.
+        // The whole cache is no larger than any caller's `len_max`.
         if let Some(entries) = self.recent.lock().get(&range) {
             return Ok(entries);
         }

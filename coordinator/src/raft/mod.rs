@@ -10,6 +10,7 @@ mod call_reports;
 mod catch_up;
 mod group;
 mod group_startup;
+mod heartbeat_answers;
 pub(crate) mod initial_snapshot;
 mod leader;
 mod leader_failure;

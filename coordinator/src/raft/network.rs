@@ -4,7 +4,7 @@
 
 use super::{
     addresses::Addresses,
-    append_stream::StreamSlot,
+    append_stream::{StreamSlot, frame, unframed},
     types::{TypeConfig, Vote},
 };
 use crate::store::snapshot_format::Snapshot;
@@ -51,6 +51,8 @@ pub(crate) const VOTE: &str = "microtome-vote";
 
 /// Entries have to reach the follower's disk, which takes longer than a heartbeat may.
 const APPEND_TIMEOUT_MIN: Duration = Duration::from_secs(2);
+/// Bytes per second of the slowest link on which a follower still catches up: 1 Mbit/s.
+const LINK_RATE_MIN: f64 = 125_000.0;
 /// How long the notice of a commit waits for further entries. Only followers wait for it, and no client.
 const COMMIT_NOTICE_DELAY: Duration = Duration::from_millis(5);
 const CONNECT_TIMEOUT: Duration = Duration::from_millis(500);
@@ -281,9 +283,11 @@ impl PeerConnection {
         message: &impl Serialize,
         timeout: Duration,
     ) -> Result<T, RpcFailure> {
-        let url = format!("{}/internal/v1/raft/{path}", self.url());
-        let request = self.peers.request(reqwest::Method::POST, &url, self.target).json(message);
-        self.send(action, request, timeout).await
+        self.send(action, self.post(path).json(message), timeout).await
+    }
+
+    fn post(&self, path: &str) -> reqwest::RequestBuilder {
+        self.peers.request(reqwest::Method::POST, &format!("{}/internal/v1/raft/{path}", self.url()), self.target)
     }
 
     async fn send<T: DeserializeOwned>(
@@ -322,8 +326,11 @@ impl RaftNetworkV2<TypeConfig> for PeerConnection {
         message: AppendEntriesRequest<TypeConfig>,
         option: RPCOption,
     ) -> Result<AppendEntriesResponse<TypeConfig>, RpcFailure> {
-        let is_heartbeat = message.entries.is_empty();
-        let timeout = if is_heartbeat { option.soft_ttl() } else { option.soft_ttl().max(APPEND_TIMEOUT_MIN) };
+        let frame = frame(&message).map_err(|error| NetworkError::<TypeConfig>::new(&error))?;
+        let mut timeout = option.soft_ttl();
+        if !message.entries.is_empty() {
+            timeout = timeout.max(APPEND_TIMEOUT_MIN) + Duration::from_secs_f64(frame.len() as f64 / LINK_RATE_MIN);
+        }
         let (action, target) = (RPCTypes::AppendEntries, self.target);
         let requests = || {
             let peers = Arc::clone(&self.peers);
@@ -334,14 +341,15 @@ impl RaftNetworkV2<TypeConfig> for PeerConnection {
             }
         };
         if let Some(stream) = self.stream.take(requests) {
-            let exchanged = tokio::time::timeout(timeout, stream.exchange(&message)).await;
+            let exchanged = tokio::time::timeout(timeout, stream.exchange(frame.clone())).await;
             let timed_out = |_| Timeout::<TypeConfig> { action, id: self.peers.id, target, timeout };
             if let Some((stream, response)) = exchanged.map_err(timed_out)? {
                 self.stream.put_back(stream);
                 return Ok(response);
             }
         }
-        Box::pin(self.call(action, "append", &message, timeout)).await
+        let request = self.post("append").header(reqwest::header::CONTENT_TYPE, "application/json");
+        Box::pin(self.send(action, request.body(unframed(&frame)), timeout)).await
     }
 
     fn stream_append<'s, S>(

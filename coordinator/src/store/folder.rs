@@ -15,7 +15,7 @@ use super::{StoreError, log::Log, log_segments::SegmentWriter};
 use crate::old_data::redb_log;
 use microtome_proto::{ClusterId, CoordinatorId};
 use microtome_server::{durable_fs, private_folders};
-use parking_lot::Mutex;
+use parking_lot::{RwLock, RwLockUpgradableReadGuard};
 use serde::{Deserialize, Serialize};
 use std::{
     collections::BTreeMap,
@@ -80,7 +80,7 @@ pub(crate) type Lock = File;
 #[derive(Debug)]
 pub(crate) struct DataFolder {
     path: PathBuf,
-    identity: Mutex<FolderIdentity>,
+    identity: RwLock<FolderIdentity>,
 }
 
 impl DataFolder {
@@ -112,7 +112,7 @@ impl DataFolder {
             }
             Some(found) => found,
         };
-        Ok((Self { path: path.to_owned(), identity: Mutex::new(identity) }, lock))
+        Ok((Self { path: path.to_owned(), identity: RwLock::new(identity) }, lock))
     }
 
     /// Initialises an empty folder for coordinator `id`. `fill` writes the snapshots into the path it is given. The
@@ -137,13 +137,13 @@ impl DataFolder {
     /// contents. The caller must hold the lock and reopen the folder afterwards.
     pub(crate) fn replace(&self, fill: impl FnOnce(&Path) -> Result<(), StoreError>) -> Result<PathBuf, StoreError> {
         let identity =
-            FolderIdentity { cluster: None, is_restored: true, peers: BTreeMap::new(), ..self.identity.lock().clone() };
+            FolderIdentity { cluster: None, is_restored: true, peers: BTreeMap::new(), ..self.identity.read().clone() };
         self.replace_with(identity, fill)
     }
 
     /// Moves a damaged store to a subfolder, so that the other coordinators can refill this one.
     pub(crate) fn begin_refill(&self, damage: &StoreError) -> Result<(), StoreError> {
-        let identity = FolderIdentity { is_refilling: true, ..self.identity.lock().clone() };
+        let identity = FolderIdentity { is_refilling: true, ..self.identity.read().clone() };
         let kept = self.replace_with(identity, |snapshots| {
             fs::create_dir(snapshots).map_err(|error| StoreError::io(snapshots, error))
         })?;
@@ -162,7 +162,7 @@ impl DataFolder {
         let opened = Self::open(path, id, cluster_name);
         let Err(damage @ StoreError::Damaged { .. }) = &opened else { return opened };
         let lock = lock(path)?;
-        let folder = Self { path: path.to_owned(), identity: Mutex::new(FolderIdentity::new(id, cluster_name)) };
+        let folder = Self { path: path.to_owned(), identity: RwLock::new(FolderIdentity::new(id, cluster_name)) };
         folder.begin_refill(damage)?;
         Ok((folder, lock))
     }
@@ -173,11 +173,11 @@ impl DataFolder {
     }
 
     pub(crate) fn is_refilling(&self) -> bool {
-        self.identity.lock().is_refilling
+        self.identity.read().is_refilling
     }
 
     pub(crate) fn peers(&self) -> BTreeMap<CoordinatorId, String> {
-        self.identity.lock().peers.clone()
+        self.identity.read().peers.clone()
     }
 
     /// Stores the other members, and ends a refill.
@@ -187,7 +187,7 @@ impl DataFolder {
 
     /// Whether an empty store would mean that data was lost.
     pub(crate) fn must_have_state(&self) -> bool {
-        let identity = self.identity.lock();
+        let identity = self.identity.read();
         (identity.cluster.is_some() || identity.is_restored) && !identity.is_refilling
     }
 
@@ -208,14 +208,14 @@ impl DataFolder {
         write_identity(&prepared, &identity)?;
         durable_fs::rename(&prepared, &self.path.join(format!("{REPLACEMENT}{time}"))).map_err(io)?;
         finish_replacement(&self.path).map_err(io)?;
-        *self.identity.lock() = identity;
+        *self.identity.write() = identity;
         Ok(kept(time))
     }
 
     /// Opens the log. Creates it in a new folder, and converts that of an earlier version.
     pub(crate) fn open_log(&self) -> Result<Log, StoreError> {
         let (database, journal) = (self.path.join(REDB_LOG), self.path.join(JOURNAL));
-        let identity = self.identity.lock().clone();
+        let identity = self.identity.read().clone();
         if identity.version == FIRST_VERSION {
             if database.exists() || (identity.cluster.is_some() && !identity.is_refilling) {
                 SegmentWriter::create(&self.log(), |log| redb_log::import(&database, &journal, log))?;
@@ -232,19 +232,20 @@ impl DataFolder {
     }
 
     fn update(&self, change: impl FnOnce(&mut FolderIdentity)) -> Result<(), StoreError> {
-        let mut identity = self.identity.lock();
+        // Raft's messages read it, and must not wait for the disk.
+        let identity = self.identity.upgradable_read();
         let mut updated = identity.clone();
         change(&mut updated);
         if updated != *identity {
             write_identity(&self.path, &updated)?;
-            *identity = updated;
+            *RwLockUpgradableReadGuard::upgrade(identity) = updated;
         }
         Ok(())
     }
 
     /// The cluster that the folder belongs to, once that is known.
     pub(crate) fn cluster(&self) -> Option<ClusterId> {
-        self.identity.lock().cluster.clone()
+        self.identity.read().cluster.clone()
     }
 
     /// Stores the cluster id permanently. Messages from other clusters are rejected from then on.
