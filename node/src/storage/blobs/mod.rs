@@ -32,6 +32,7 @@ mod read_ahead;
 mod read_tracking;
 mod received_ranges;
 mod repair;
+mod repair_context;
 mod replica_spec;
 mod small_read_cache;
 mod startup_scan;
@@ -48,7 +49,7 @@ pub(crate) use manifest::{MANIFEST_VERSION, Manifest, format_hash, parse_hash};
 pub(crate) use open_files::OpenFiles;
 pub(crate) use read_tracking::ReadTracker;
 pub(crate) use received_ranges::ReceivedRanges;
-pub(crate) use repair::{RepairContext, RepairPiece, RepairSource};
+pub(crate) use repair_context::{RepairContext, RepairPiece, RepairSource};
 pub(crate) use replica_spec::ReplicaSpec;
 pub(crate) use uncached_reader::UncachedReader;
 

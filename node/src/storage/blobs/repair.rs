@@ -3,36 +3,29 @@
 //! A group is restored from the page cache if it is still intact there, otherwise from another replica. Only data that
 //! matches the group's leaf is written. Writing in place is safe, because a crash can only tear a group that was
 //! already damaged. A damaged hash tree is fetched from another replica, or recomputed if the file is intact. A
-//! [`RepairSource`] provides access to other replicas.
+//! [`RepairSource`](super::RepairSource) provides access to other replicas.
 //!
 //! Damage seldom comes alone, so from the first that is found, a replica counts as damaged until all of it is verified.
 //! That is recorded on disk, like the groups that cannot be repaired immediately, and so outlasts a restart.
 
 use super::{
-    Blob, DamageLog, FILE, LEAVES, SPINE,
+    Blob, FILE, LEAVES, RepairPiece, SPINE,
     hash_tree::{self, GROUP_LEN, LEAF_LEN, Leaf, SpineBuilder},
     leaf_verification::{Proof, damaged, is_damage},
 };
-use crate::storage::disk;
-use microtome_proto::{MaterialId, Timestamp};
+use crate::storage::disk::{self, aligned_buffer::AlignedBuffer, direct};
 use parking_lot::Mutex;
-use prometheus_client::metrics::counter::Counter;
 use serde::{Deserialize, Serialize};
 use std::{
     collections::BTreeSet,
-    fmt,
     fs::{self, File},
     io,
     ops::Range,
     os::unix::fs::FileExt as _,
     path::Path,
-    sync::{
-        Arc, OnceLock,
-        atomic::{AtomicBool, Ordering},
-    },
+    sync::atomic::{AtomicBool, Ordering},
     time::{Duration, Instant},
 };
-use tokio::sync::Notify;
 
 /// File that lists a replica's damaged groups. It exists only while there are any.
 const DAMAGED: &str = "damaged.json";
@@ -45,96 +38,6 @@ const REPAIR_COOLDOWN: Duration = Duration::from_secs(5);
 /// Cooldown after a failed hash tree repair. It also applies to the scrub, which would otherwise read the whole file
 /// once per group.
 const TREE_REPAIR_COOLDOWN: Duration = Duration::from_secs(60);
-
-/// Data to fetch from another replica.
-#[derive(Debug, Clone)]
-pub(crate) enum RepairPiece {
-    /// A byte range of the file.
-    Bytes(Range<u64>),
-    /// All leaves of the hash tree, with their total size in bytes.
-    Leaves(u64),
-}
-
-/// Fetches data from other replicas.
-pub(crate) trait RepairSource: Send + Sync {
-    /// Fetches `piece` from the first replica whose data passes `is_valid`. Blocks.
-    ///
-    /// # Errors
-    /// Returns the reason, worded to be appended to another message.
-    fn fetch(
-        &self,
-        material: &MaterialId,
-        piece: RepairPiece,
-        is_valid: &(dyn Fn(&[u8]) -> bool + Sync),
-    ) -> Result<Vec<u8>, String>;
-}
-
-/// What a replica needs for its repair.
-#[derive(Clone, Default)]
-pub(crate) struct RepairContext {
-    /// Shared by all replicas of a node.
-    node: Arc<RepairContextInner>,
-    disk: Option<Arc<DamageLog>>,
-}
-
-#[derive(Default)]
-struct RepairContextInner {
-    damaged_reads: Counter,
-    repaired_groups: Counter,
-    source: OnceLock<Box<dyn RepairSource>>,
-    damage_recorded: Notify,
-}
-
-impl fmt::Debug for RepairContext {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("RepairContext").finish_non_exhaustive()
-    }
-}
-
-impl RepairContext {
-    /// Returns the context for the replicas on one disk.
-    pub(super) fn on_disk(self, log: Arc<DamageLog>) -> Self {
-        Self { disk: Some(log), ..self }
-    }
-
-    pub(crate) fn repair_source(&self, repair_source: impl RepairSource + 'static) {
-        let _ = self.node.source.set(Box::new(repair_source));
-    }
-
-    /// Counter of reads that found damage.
-    pub(crate) fn damaged_reads(&self) -> Counter {
-        self.node.damaged_reads.clone()
-    }
-
-    /// Counter of repaired groups.
-    pub(crate) fn repaired_groups(&self) -> Counter {
-        self.node.repaired_groups.clone()
-    }
-
-    /// Waits until damage is recorded that could not be repaired immediately.
-    pub(crate) async fn damage_recorded(&self) {
-        self.node.damage_recorded.notified().await;
-    }
-
-    /// Wakes the background repair task.
-    pub(crate) fn notify_damage(&self) {
-        self.node.damage_recorded.notify_one();
-    }
-
-    fn fetch(
-        &self,
-        material: &MaterialId,
-        piece: RepairPiece,
-        is_valid: &(dyn Fn(&[u8]) -> bool + Sync),
-    ) -> FetchResult {
-        match self.node.source.get() {
-            Some(source) => source.fetch(material, piece, is_valid),
-            None => Err("no other replica is reachable".to_owned()),
-        }
-    }
-}
-
-type FetchResult = Result<Vec<u8>, String>;
 
 /// Contents of `damaged.json`. An empty or invalid file means that unknown groups are damaged.
 #[derive(Serialize, Deserialize)]
@@ -297,11 +200,8 @@ impl Blob {
 
     /// Counts the replica once, however many of its groups are damaged. Blocks.
     pub(crate) fn count_against_disk(&self) {
-        if !self.damage_list.is_counted.swap(true, Ordering::Relaxed)
-            && !self.is_imported()
-            && let Some(log) = &self.repair_context.disk
-        {
-            log.add(Timestamp::now());
+        if !self.damage_list.is_counted.swap(true, Ordering::Relaxed) && !self.is_imported() {
+            self.repair_context.count_against_disk();
         }
     }
 
@@ -363,7 +263,7 @@ impl Blob {
             failed.start <= groups.start && groups.end <= failed.end && when.elapsed() < REPAIR_COOLDOWN
         };
         if failures.groups.as_ref().is_some_and(failed_recently) {
-            return Err(damaged("a recent repair attempt failed"));
+            return Err(damaged("its repair from another replica has just failed"));
         }
         self.repair_locked(&mut failures, groups, false)
     }
@@ -404,7 +304,8 @@ impl Blob {
         let mut bytes = vec![0; (range.end - range.start) as usize];
         let is_read = file.read_exact_at(&mut bytes, range.start).is_ok();
         let was_valid = is_read && is_valid(&bytes);
-        if was_valid && !rewrite {
+        // A scan and a reader can meet the same damage, and the other may have repaired it since.
+        if was_valid && (!rewrite || self.disk_returns(&bytes, range.start)) {
             return Ok(());
         }
         if !was_valid {
@@ -416,9 +317,17 @@ impl Blob {
         }
         file.write_all_at(&bytes, index * GROUP_LEN)?;
         file.sync_data()?;
-        self.repair_context.node.repaired_groups.inc();
+        self.repair_context.repaired_groups().inc();
         tracing::warn!(material = %self.manifest.replica.material, group = index, "repaired a damaged group of a replica");
         Ok(())
+    }
+
+    /// Whether the disk itself has these bytes of a group. Without direct I/O, that is not known.
+    fn disk_returns(&self, bytes: &[u8], offset: u64) -> bool {
+        let Some(file) = direct::open(File::options().read(true), &self.folder.join(FILE)) else { return false };
+        let mut memory = AlignedBuffer::default();
+        let found = memory.prefix_mut(GROUP_LEN as usize);
+        file.read_at(found, offset).is_ok_and(|len| found[..len].starts_with(bytes))
     }
 
     /// Verifies and returns the leaves of `groups`, repairing the hash tree if necessary.
@@ -456,7 +365,7 @@ impl Blob {
             disk::write(&self.folder.join(SPINE), &hash_tree::to_bytes(&spine))?;
         }
         self.close();
-        self.repair_context.node.repaired_groups.inc();
+        self.repair_context.repaired_groups().inc();
         tracing::warn!(material = %self.manifest.replica.material, "repaired the damaged hash tree of a replica");
         Ok(())
     }

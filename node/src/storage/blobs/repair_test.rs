@@ -1,6 +1,6 @@
 use super::{
     hash_tree::{GROUP_LEN, LEAF_LEN},
-    repair::{RECORDED_GROUPS_MAX, RepairPiece},
+    repair::RECORDED_GROUPS_MAX,
     tests::{LEN, blobs, data, flip, id, incoming, publish},
     *,
 };
