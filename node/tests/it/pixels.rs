@@ -457,7 +457,8 @@ async fn a_damaged_tile_is_never_served() {
         }
     };
     let response = tokio::time::timeout(crate::support::TEST_TIMEOUT, located).await.unwrap();
-    assert_eq!(response.headers()["location"], format!("http://127.0.0.1:9{path}"));
+    let location = response.headers()["location"].to_str().unwrap();
+    assert!(location.starts_with(&format!("http://127.0.0.1:9{path}?failed=")), "{location}");
 }
 
 #[tokio::test]

@@ -164,11 +164,13 @@ def test_a_schedule_whose_runs_no_node_takes_has_stopped(office):
     office.start_node(0, MICROTOME_NODE_RUNS_MAX="0")
     office.run("schedules", "add", "arrival", "tissue", "--space", "study")
     eventually(lambda: "runs_max above 0" in office.evidence("schedule"))
+    eventually(lambda: "Runs that no node can take: 1" in str(office.mail.texts(OPS)))
 
 
-def test_a_schedule_whose_runs_all_fail_is_not_said_to_work(office):
+def test_a_schedule_whose_runs_all_fail_is_a_problem(office):
     (office.folder / "a.svs").write_text("no slide")
     office.put("a.svs", "--space", "study")
     office.run("schedules", "add", "arrival", "tissue", "--space", "study")
-    eventually(lambda: "No run in batch-1" in office.run("status", check=False))
+    eventually(lambda: "batches show batch-1" in str(office.mail.texts(OPS)))
+    assert office.says("status")[0] == 1
     assert "stopped" not in office.run("schedules", "ls")
