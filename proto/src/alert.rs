@@ -53,6 +53,8 @@ pub enum AlertKind {
     WrongBytes,
     /// A node's disk will soon be full at the recent rate.
     DiskForecast,
+    /// Uploads were acknowledged with one copy, because no other node could take them.
+    AcceptedWithOneCopy,
     /// Files that people had deleted have left the trash early, for lack of room.
     TrashGaveWay,
     /// Copying to or from an archive fails.

@@ -38,6 +38,9 @@ pub struct ArrivedFile {
     pub blake3: String,
     /// Whether it has a verified copy. If not, send it again.
     pub is_present: bool,
+    /// Whether it should have two copies, and has one. A sender should then keep its own.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub lacks_second_copy: bool,
     /// Whether it has left the space.
     pub has_left: bool,
     /// Whether the caller has sent it.
@@ -57,6 +60,7 @@ impl ArrivedFile {
             size,
             blake3,
             is_present: false,
+            lacks_second_copy: false,
             has_left: false,
             is_own: false,
             is_settling: false,

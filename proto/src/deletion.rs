@@ -93,6 +93,8 @@ pub enum DeletionKind {
     Expired,
     /// This cluster is or was a standby, and the first site no longer has them.
     FirstSite,
+    /// They had arrived whole, and then a precondition or a quota refused them.
+    Refused,
 }
 
 /// What one command has deleted, as far as it is still in the trash and the caller may bring it back.

@@ -18,7 +18,7 @@ use std::{collections::BTreeMap, ops::Not};
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum MaterialState {
-    /// The upload is in progress.
+    /// The upload is in progress, or waits for its second copy.
     Receiving,
     /// It has as many live, verified replicas as its population, or one in a cluster that has only ever had one node.
     Ready,
@@ -265,6 +265,15 @@ pub struct Material {
     /// Whether it has no expiry of its own. Its `expires_at` and `idle_s` then follow from its case or space.
     #[serde(default, skip_serializing_if = "Not::not")]
     pub follows_place: bool,
+    /// Whether it is an upload that is acknowledged only once two nodes have it.
+    #[serde(default, skip_serializing_if = "Not::not")]
+    pub awaits_second_copy: bool,
+    /// Whether one node has all of such an upload. It can be viewed by its id, but is not stored yet.
+    #[serde(default, skip_serializing_if = "Not::not")]
+    pub has_arrived: bool,
+    /// Whether it was acknowledged with one copy, because no other node could take it. This ends with its second copy.
+    #[serde(default, skip_serializing_if = "Not::not")]
+    pub accepted_with_one_copy: bool,
 }
 
 impl Material {

@@ -10,6 +10,8 @@ pub const OLDEST_SUPPORTED: u32 = 10;
 pub const PROTOCOL: u32 = 11;
 /// Every way to remove a file leads into one trash, and a file follows the period of its place.
 pub const ONE_TRASH: u32 = 11;
+/// A second node takes an upload while it arrives, and the upload is acknowledged once both have it.
+pub const TWO_COPIES: u32 = 11;
 
 /// What version 0.9.0 calls its protocol in raft's messages and in the answer to a registration. So do older versions:
 /// only a coordinator's status, a node's report and `GET /v1/cluster` tell them apart.

@@ -167,6 +167,9 @@ pub struct SpaceSettings {
     /// If set, those who may read and write can install pipelines into the space, within these limits.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub pipelines: Option<PipelineLimits>,
+    /// Whether an upload is acknowledged as soon as one node has it. It is lost if that node fails before it is copied.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub acknowledges_first_copy: bool,
 }
 
 /// `PATCH /v1/spaces/{space}`: omitted fields are unchanged, and `null` clears a field. With `PUT`, omitted fields are
@@ -216,6 +219,9 @@ pub struct PatchSpace {
     /// Whether its deleted and overwritten files bypass the trash. Even `PUT` keeps this if it is omitted.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub skips_trash: Option<bool>,
+    /// Whether an upload is acknowledged as soon as one node has it, for slow links between zones.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub acknowledges_first_copy: Option<bool>,
 }
 
 impl PatchSpace {
@@ -243,6 +249,9 @@ impl PatchSpace {
             description.former_addresses.clone_from(addresses);
         }
         description.pipelines = self.pipelines.unwrap_or(description.pipelines);
+        if let Some(acknowledges) = self.acknowledges_first_copy {
+            description.acknowledges_first_copy = acknowledges;
+        }
         description.hide = self.hide.unwrap_or(description.hide);
         description.hide_from.extend(self.hide_from.clone());
         description.hide_from.retain(|_, hide| !hide.is_nothing());

@@ -44,8 +44,8 @@ pub const CHECKSUM_ALGORITHM: &str = "tus-checksum-algorithm";
 pub const CHECKSUM: &str = "upload-checksum";
 /// The header with the real method, for clients behind proxies that block it.
 pub const METHOD_OVERRIDE: &str = "x-http-method-override";
-/// Not part of tus. In the response to the last PATCH, it says that the coordinators already list the file as stored.
-pub const RECORDED: &str = "microtome-recorded";
+/// Not part of tus. The answer that acknowledges an upload says with it whether the file has `1` or `2` copies.
+pub const COPIES: &str = "microtome-copies";
 
 /// Returns the headers of an OPTIONS response.
 pub fn abilities() -> [(&'static str, String); 4] {

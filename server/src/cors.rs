@@ -14,7 +14,7 @@ const EXPOSED: HeaderValue = HeaderValue::from_static(
     "content-digest, content-range, accept-ranges, etag, link, location, microtome-tile, microtome-width, \
      microtome-height, microtome-samples, retry-after, tus-resumable, tus-version, tus-extension, tus-max-size, \
      tus-checksum-algorithm, upload-offset, upload-length, upload-defer-length, upload-metadata, upload-expires, \
-     upload-concat, microtome-deletion",
+     upload-concat, microtome-deletion, microtome-copies",
 );
 /// Present only in tile responses.
 const TILE: HeaderName = HeaderName::from_static("microtome-tile");

@@ -63,7 +63,7 @@ impl BroadKind {
 }
 
 impl AlertKind {
-    const ALL: [Self; 38] = [
+    const ALL: [Self; 39] = [
         Self::NoLeader,
         Self::UnreadableFiles,
         Self::CoordinatorDown,
@@ -85,6 +85,7 @@ impl AlertKind {
         Self::DiskFailing,
         Self::WrongBytes,
         Self::DiskForecast,
+        Self::AcceptedWithOneCopy,
         Self::TrashGaveWay,
         Self::ArchiveFailing,
         Self::SourceFailing,
@@ -117,6 +118,7 @@ impl AlertKind {
             Self::ScrubOverdue => ("scrub", BroadKind::DamagedReplicas),
             Self::UnsignedDescriptions => ("descriptions", BroadKind::DamagedReplicas),
             Self::MissingReplicas => ("replicas", BroadKind::MissingReplicas),
+            Self::AcceptedWithOneCopy => ("one_copy", BroadKind::MissingReplicas),
             Self::Misplaced => ("placement", BroadKind::MissingReplicas),
             Self::UnknownFiles => ("unknown_files", BroadKind::MissingReplicas),
             Self::ReviewOpen => ("review", BroadKind::MissingReplicas),

@@ -55,8 +55,16 @@ pub enum TokenPurpose {
     Upload,
 }
 
+/// The query of a request for [`Located`].
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct LocateQuery {
+    /// Waits a few seconds for an upload to be stored. The request fails if the cluster has refused or lost it.
+    pub until_stored: bool,
+}
+
 /// Current locations of a material.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Located {
     /// Base URLs of live nodes with a verified replica, the least loaded first.
     pub holders: Vec<String>,
@@ -72,7 +80,24 @@ pub struct Located {
     /// Whether it is in the trash, so that only other nodes may read it.
     #[serde(default, skip_serializing_if = "Not::not")]
     pub is_removed: bool,
+    /// With [`LocateQuery::until_stored`], whether the wait has ended without the upload being stored.
+    #[serde(default, skip_serializing_if = "Not::not")]
+    pub is_awaited: bool,
+    /// With [`LocateQuery::until_stored`], whether two nodes have it.
+    #[serde(default, skip_serializing_if = "Not::not")]
+    pub has_two_copies: bool,
     /// Public URLs of these servers, keyed by internal URL.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub public: BTreeMap<String, String>,
+}
+
+impl Located {
+    /// For the answer to [`LocateQuery::until_stored`], the number for [`COPIES`](crate::tus::COPIES). `None` while the
+    /// upload must not be acknowledged.
+    pub const fn stored_copies(&self) -> Option<u32> {
+        if self.is_awaited || self.joining || self.receiving.is_some() {
+            return None;
+        }
+        Some(if self.has_two_copies { 2 } else { 1 })
+    }
 }

@@ -19,7 +19,7 @@
 //! | coordinator `POST /internal/v1/nodes/{id}/replicas/{material}` | [`ReplicaReport`] | 204 |
 //! | coordinator `POST /internal/v1/nodes/{id}/replicas` | [`CombinedCalls`] of a material id and a [`ReplicaReport`] | a result for each |
 //! | coordinator `POST /internal/v1/nodes/{id}/runs/{run}` | [`RunReport`] | 204 |
-//! | coordinator `GET /internal/v1/materials/{id}` | – | [`Located`] |
+//! | coordinator `GET /internal/v1/materials/{id}` | [`LocateQuery`] | [`Located`] |
 //! | coordinator `POST /internal/v1/materials/{id}/reader` | [`Reader`] | 204, or an error |
 //! | coordinator `POST /internal/v1/accesses` | [`DetailedAccessReport`] | 204 |
 //! | coordinator `POST /internal/v1/s3` | [`S3Call`] | see [`S3Operation`] |
@@ -41,6 +41,7 @@
 //! | node `GET /internal/v1/blobs/{id}/files` | – | the byte range of each file in a slide's archive |
 //! | node `GET /internal/v1/blobs/{id}/leaves` | – | the leaves of the hash tree, 32 bytes per group |
 //! | node `GET /internal/v1/blobs/{id}/data` with `Range` | – | bytes of the file |
+//! | node `GET /internal/v1/blobs/{id}/arriving` | [`ArrivingRange`] | bytes of an upload, once they are there |
 
 mod access_and_location;
 mod access_reports;
@@ -68,7 +69,7 @@ pub mod sources;
 pub mod timer;
 mod upload_reservation;
 
-pub use access_and_location::{ASKED_BY, Located, Reader, TokenPurpose, TokenUse};
+pub use access_and_location::{ASKED_BY, LocateQuery, Located, Reader, TokenPurpose, TokenUse};
 pub use access_reports::{
     ACCESS_WINDOW_MS, ACCESSES_PER_REPORT_MAX, AccessKind, DetailedAccess, DetailedAccessReport, MaterialAccess,
     RecentAccesses, SlidePart,
@@ -94,7 +95,9 @@ pub use server_health::{
     Aged, ConnectionLimit, DicomBacklog, DiskHealth, HealthReport, ReplicaHealth, SecretsInUse, ServerHealth,
 };
 pub use share_links::{Alias, Representation, SHARE_ROUTE, SharedCase, SharedMaterial, SharedPath, ZarrVersion};
-pub use upload_reservation::{DEFERRED_ROOM, Reserve, SINGLE_REQUEST, SIZE_DEFERRED, UploadContext};
+pub use upload_reservation::{
+    ArrivingRange, DEFERRED_ROOM, Reserve, SINGLE_REQUEST, SIZE_DEFERRED, UploadContext, refused_upload,
+};
 
 #[cfg(test)]
 mod tests {
@@ -123,6 +126,7 @@ mod tests {
             metadata: None,
             belonging: UploadContext::default(),
             gives_back: false,
+            follows: None,
             description: None,
         };
         assert!(wanted.is_final());

@@ -44,6 +44,13 @@ pub enum Order {
         #[serde(default, skip_serializing_if = "Option::is_none")]
         description: Option<MaterialDescription>,
     },
+    /// Take the second copy of an upload from the node that it [follows](Reserve::follows), then report
+    /// [`ReplicaReport::Verified`].
+    Follow {
+        /// The reservation for the copy. The node creates it if it does not exist.
+        #[serde(flatten)]
+        wanted: Reserve,
+    },
     /// Concatenate local upload parts, then report [`ReplicaReport::Verified`].
     Join {
         /// The reservation for the result. The node creates it if it does not exist.

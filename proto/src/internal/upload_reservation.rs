@@ -1,6 +1,6 @@
 //! Disk space reservations for uploads.
 
-use crate::{CaseId, Generation, MaterialId, material::Owner, recovery::MaterialDescription};
+use crate::{CaseId, Code, Generation, MaterialId, Problem, material::Owner, recovery::MaterialDescription};
 use serde::{Deserialize, Serialize};
 use std::ops::Not;
 
@@ -47,6 +47,21 @@ pub struct Reserve {
     /// The description to store with the replica.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub description: Option<MaterialDescription>,
+    /// Set for the second copy of an upload: the base URL of the node from which to take the bytes as they arrive.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub follows: Option<String>,
+}
+
+/// `GET /internal/v1/blobs/{id}/arriving`: bytes of an upload, as soon as the node has them.
+///
+/// The answer has the file's hash as its `ETag` once the node's own copy is complete. An empty range waits for that.
+/// After a few seconds without the bytes, the answer is `locked` if the upload goes on, and otherwise `upload_idle`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ArrivingRange {
+    /// Offset of the first byte.
+    pub start: u64,
+    /// Offset after the last byte.
+    pub end: u64,
 }
 
 /// Origin and destination of an upload.
@@ -65,6 +80,9 @@ pub struct UploadContext {
     /// Whether its bytes come in one request that nobody can resume, as those of a PUT do.
     #[serde(skip_serializing_if = "Not::not")]
     pub is_single_request: bool,
+    /// Whether the node's own copy is not enough to acknowledge it.
+    #[serde(skip_serializing_if = "Not::not")]
+    pub wants_two_copies: bool,
 }
 
 impl UploadContext {
@@ -79,4 +97,13 @@ impl Reserve {
     pub fn is_final(&self) -> bool {
         self.concat.as_deref().is_some_and(crate::tus::is_final)
     }
+}
+
+/// What the sender hears of a whole upload that its precondition or a quota has refused.
+pub fn refused_upload(id: &MaterialId, code: Code) -> Problem {
+    let reason = match code {
+        Code::QuotaExceeded => "it exceeds the quota of its space",
+        _ => "the file under its key does not match the precondition",
+    };
+    Problem::new(code, format!("{id} was uploaded but then deleted: {reason}"))
 }

@@ -54,6 +54,9 @@ impl Material {
             // They are the state of one cluster's copy.
             id: _,
             size_unknown: _,
+            awaits_second_copy: _,
+            has_arrived: _,
+            accepted_with_one_copy: _,
             state: _,
             population_live: _,
             replicas: _,

@@ -89,7 +89,7 @@ impl Transfer {
     /// Returns the material that a request names, if the request belongs to such a transfer.
     fn material_of<'a>(self, method: &Method, path: &'a str) -> Option<&'a str> {
         match (self, method.as_str(), &segments(path)[..]) {
-            (Self::Fetch, "GET", ["internal", "v1", "blobs", id, "data" | "leaves"])
+            (Self::Fetch, "GET", ["internal", "v1", "blobs", id, "data" | "leaves" | "arriving"])
             | (Self::Fetch, "GET", ["v1", "materials", id, "file" | "files"])
             | (Self::Fetch, "POST", ["internal", "v1", "blobs", id, "verify"])
             | (Self::FetchHashes, "GET", ["internal", "v1", "blobs", id, "hashes"])
