@@ -105,6 +105,7 @@ fn dispatch(txn: &mut StateTransaction<'_>, proposal: &Proposal, command: &Comma
         Command::ReplicaVerified { material, node, generation, size, blake3 } => {
             replicas::apply::mark_verified(txn, at, material, node, *generation, *size, blake3)
         }
+        Command::SecondCopy(command) => crate::second_copies::apply::apply(txn, at, command),
         Command::ReplicaDamaged { material, node, generation } => {
             replicas::apply::mark_damaged(txn, at, material, node, *generation)
         }

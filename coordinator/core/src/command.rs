@@ -17,6 +17,7 @@ use super::{
     retention::commands::RetentionCommand,
     runs::commands::NewRun,
     s3::commands::S3Command,
+    second_copies::commands::SecondCopyCommand,
     second_sites::commands::SiteCommand,
     shares::commands::ShareCommand,
     spaces::commands::SpaceCommand,
@@ -252,8 +253,8 @@ pub enum Command {
     /// These are the only rejections that change the state:
     /// - `hash_mismatch`: the replica differs from the expected hash or from the other replicas. It is removed unless
     ///   it was complete before. A concatenated material is deleted.
-    /// - `precondition_failed`, `quota_exceeded`: the first replica violates the key's condition or the space's quota.
-    ///   The material is deleted.
+    /// - `precondition_failed`, `quota_exceeded`: the upload violates the key's condition or the space's quota. It goes
+    ///   to the trash.
     ReplicaVerified {
         material: MaterialId,
         node: NodeId,
@@ -263,6 +264,7 @@ pub enum Command {
         /// BLAKE3 in hexadecimal.
         blake3: String,
     },
+    SecondCopy(SecondCopyCommand),
     /// Marks a verified replica as damaged. It does not count until it is verified again.
     ReplicaDamaged {
         material: MaterialId,
@@ -384,6 +386,7 @@ impl Command {
         match self {
             Self::AddReplica { node, .. }
             | Self::MoveReplica { node, .. }
+            | Self::SecondCopy(SecondCopyCommand::Assign { node, .. })
             | Self::MoveUpload { node, .. }
             | Self::DropReplica { node, .. }
             | Self::ReplicaGone { node, .. }

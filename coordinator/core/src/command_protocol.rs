@@ -4,9 +4,9 @@
 
 use crate::{
     command::Command, deletions::commands::DeletionCommand, pipelines::commands::PipelineCommand,
-    retention::commands::RetentionCommand,
+    retention::commands::RetentionCommand, s3::commands::S3Command, spaces::commands::SpaceCommand,
 };
-use microtome_proto::protocol::{OLDEST_SUPPORTED, ONE_TRASH};
+use microtome_proto::protocol::{OLDEST_SUPPORTED, ONE_TRASH, TWO_COPIES};
 
 impl Command {
     /// Returns the protocol version that all coordinators must support before this command is proposed. Otherwise their
@@ -16,16 +16,18 @@ impl Command {
             Self::Once { command, .. } => command.protocol(),
             Self::Together { commands } => commands.iter().map(Self::protocol).fold(OLDEST_SUPPORTED, u32::max),
             Self::Pipeline(PipelineCommand::Schedule { definition, .. }) if definition.batch.whole_names => ONE_TRASH,
-            Self::Deletion(DeletionCommand::EndConcatenation { .. }) => ONE_TRASH,
-            Self::S3(crate::s3::commands::S3Command::BeginMultipart { record, .. }) if !record.nodes.is_empty() => {
-                ONE_TRASH
-            }
+            Self::Deletion(DeletionCommand::EndConcatenation { .. }) => TWO_COPIES,
+            Self::S3(S3Command::BeginMultipart { record, .. }) if !record.nodes.is_empty() => TWO_COPIES,
             Self::Retention(RetentionCommand::FollowPlace { .. } | RetentionCommand::IndexPeriods { .. }) => ONE_TRASH,
             Self::Deletion(
                 DeletionCommand::TakeKeysBack { .. }
                 | DeletionCommand::DropStandIns { .. }
                 | DeletionCommand::EndCutUpload { .. },
             ) => ONE_TRASH,
+            Self::SecondCopy(_) => TWO_COPIES,
+            Self::CreateMaterial(upload) if upload.awaits_second_copy => TWO_COPIES,
+            Self::ConcatenateParts(whole) if whole.awaits_second_copy => TWO_COPIES,
+            Self::Space(SpaceCommand::Configure { patch, .. }) if patch.acknowledges_first_copy.is_some() => TWO_COPIES,
             Self::CreateMaterial(upload) if upload.is_single_request => ONE_TRASH,
             Self::RecordDisk { .. } => ONE_TRASH,
             Self::FoundCluster { .. }

@@ -62,6 +62,7 @@ pub mod runs;
 pub mod s3;
 pub mod schedules;
 pub mod search;
+pub mod second_copies;
 pub mod second_sites;
 pub mod selection;
 pub mod shares;

@@ -237,7 +237,7 @@ impl Rules<'_> {
 
     fn material(&self, action: Action, id: &MaterialId, record: &MaterialRecord) -> Answer {
         let is_there = match record.state.last() {
-            FileState::Receiving | FileState::Live | FileState::Gone { .. } => true,
+            FileState::Receiving | FileState::Arrived { .. } | FileState::Live | FileState::Gone { .. } => true,
             // The right to delete it is the right to see it in the trash, and to bring it back.
             FileState::Removed(_) => {
                 action == Delete && !record.is_deleted_for_good() && self.sees_in_trash(id, record)?

@@ -64,6 +64,7 @@ pub(super) fn coverage<'a>(command: &'a Command, outcome: &Outcome) -> Coverage<
         | Command::AddReplica { .. }
         | Command::MoveReplica { .. }
         | Command::ReplicaVerified { .. }
+        | Command::SecondCopy(_)
         | Command::ReplicaDamaged { .. }
         | Command::DropReplica { .. }
         | Command::ReplicaGone { .. } => Exempt("places, verifies or repairs replicas within the cluster"),

@@ -16,7 +16,7 @@ use crate::{
     old_data::since,
     outcome::Outcome,
     replicas::records::ReplicaRecord,
-    runs, spaces,
+    runs, second_copies, spaces,
     state::{
         reader::{StateError, TableReader as _},
         transaction::StateTransaction,
@@ -60,6 +60,7 @@ pub(crate) fn create(txn: &mut StateTransaction<'_>, at: Timestamp, params: &New
         size: if params.size_deferred { 0 } else { params.size },
         size_deferred: params.size_deferred,
         is_single_request: params.is_single_request,
+        awaits_second_copy: params.awaits_second_copy,
         expected_blake3: params.expected_blake3.clone(),
         origin: params.origin.clone(),
         concat: params.partial.then_some(ConcatRole::Partial { taken_by: None }),
@@ -68,6 +69,9 @@ pub(crate) fn create(txn: &mut StateTransaction<'_>, at: Timestamp, params: &New
         ..MaterialRecord::new(spec, sequence, at, ReplicaRecord::new(node, ReplicaState::Receiving, generation))
     };
     store_material(txn, at, &id, None, record)?;
+    if let Some(second) = &params.second_node {
+        second_copies::apply::assign(txn, at, &id, second)?;
+    }
     Ok(Outcome::Material { material: id, generation, existed: false })
 }
 
@@ -85,7 +89,7 @@ fn repeated_outcome(txn: &StateTransaction<'_>, earlier: &RequestRecord, params:
         return key_reused();
     }
     // A complete material has no upload assignment, so use any replica's generation.
-    let replica = record.receiving().or_else(|| record.replicas.first());
+    let replica = record.uploaded_to().or_else(|| record.replicas.first());
     let generation = replica.map_or(Generation(0), |replica| replica.generation);
     Ok(Outcome::Material { material: id.clone(), generation, existed: true })
 }
@@ -99,14 +103,18 @@ pub(crate) fn move_upload(
 ) -> ApplyResult {
     let before = require_material(txn, material)?;
     nodes::apply::require_member(txn, node)?;
-    let Some(current) = before.receiving().filter(|replica| replica.generation == generation) else {
+    let Some(current) = before.uploaded_to().filter(|replica| replica.generation == generation) else {
         return reject(Code::StaleGeneration, format!("the upload of {material} is not at generation {generation}"));
     };
-    if current.node != *node && before.replica(node).is_some() {
+    let mut after = before.clone();
+    // The sender begins again, so no copy of its earlier bytes may count.
+    if before.awaits_second_copy {
+        after.replicas.retain(|replica| replica.state == ReplicaState::Dropping);
+    }
+    if current.node != *node && after.replica(node).is_some() {
         return reject(Code::Conflict, format!("node {node} already has a replica of {material}"));
     }
     let generation = next_generation(txn)?;
-    let mut after = before.clone();
     after.replicas.retain(|replica| replica.state != ReplicaState::Receiving);
     after.replicas.push(ReplicaRecord::new(node, ReplicaState::Receiving, generation));
     store_material(txn, at, material, Some(&before), after)?;

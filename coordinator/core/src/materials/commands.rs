@@ -32,6 +32,12 @@ pub struct NewUpload {
     pub partial: bool,
     /// The node that receives the upload.
     pub node: NodeId,
+    /// Whether it becomes live only with its [second copy](crate::second_copies).
+    #[serde(default, skip_serializing_if = "Not::not")]
+    pub awaits_second_copy: bool,
+    /// The node that takes that copy. Without one, the planner looks for one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub second_node: Option<NodeId>,
     /// Those of an S3 object that a node has already received.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub s3_checksums: Option<Box<S3Checksums>>,
@@ -56,4 +62,7 @@ pub struct NewConcatenation {
     pub upload_concat_header: String,
     /// The node that concatenates the parts.
     pub node: NodeId,
+    /// See [`NewUpload::awaits_second_copy`].
+    #[serde(default, skip_serializing_if = "Not::not")]
+    pub awaits_second_copy: bool,
 }

@@ -8,6 +8,7 @@ pub(crate) mod moving;
 pub mod pending_inspections;
 pub mod portable;
 pub mod records;
+mod reservation;
 pub(crate) mod same_bytes;
 pub mod spec;
 pub mod state;

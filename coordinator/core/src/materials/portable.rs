@@ -120,6 +120,9 @@ impl MaterialRecord {
             // The rest is about an upload, or about one cluster's disks.
             size_deferred: false,
             is_single_request: false,
+            awaits_second_copy: false,
+            accepted_with_one_copy: false,
+            refused_for: None,
             expected_blake3: None,
             concat: None,
             request: None,

@@ -12,9 +12,9 @@ use crate::{
     time_in_words::time,
 };
 use microtome_proto::{
-    MaterialId, NodeId, PipelineId, Timestamp,
+    Code, MaterialId, NodeId, PipelineId, Timestamp,
     hold::Hold,
-    internal::{DicomSeries, S3Checksums, UploadContext},
+    internal::{DicomSeries, S3Checksums},
     limits::MATERIAL_SIZE_MAX,
     material::{CheckResult, Content, Origin, ReplicaState, StorageOptions},
     recovery::{MaterialDescription, PartVersions, VersionedDescription},
@@ -84,11 +84,20 @@ pub struct MaterialRecord {
     /// See [`UploadContext::is_single_request`](microtome_proto::internal::UploadContext::is_single_request).
     #[serde(default, skip_serializing_if = "Not::not")]
     pub is_single_request: bool,
+    /// Whether it is an upload that becomes live only with its [second copy](crate::second_copies).
+    #[serde(default, skip_serializing_if = "Not::not")]
+    pub awaits_second_copy: bool,
+    /// Whether it became live without that copy, and has not got one since.
+    #[serde(default, skip_serializing_if = "Not::not")]
+    pub accepted_with_one_copy: bool,
+    /// Why it went to the trash when it had arrived. Its sender may yet ask.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub refused_for: Option<Code>,
     /// The hash declared by the uploader.
     #[serde(default)]
     #[serde(rename = "announced")]
     pub expected_blake3: Option<String>,
-    /// Set when the first replica is verified.
+    /// Set when the upload is complete, and has the copies that it waits for.
     #[serde(default)]
     pub blake3: Option<String>,
     /// The run attempt that created it.
@@ -177,6 +186,9 @@ impl MaterialRecord {
             size: 0,
             size_deferred: false,
             is_single_request: false,
+            awaits_second_copy: false,
+            accepted_with_one_copy: false,
+            refused_for: None,
             expected_blake3: None,
             blake3: None,
             origin: None,
@@ -219,7 +231,7 @@ impl MaterialRecord {
 
     /// Returns whether the size is still unknown. The first verified replica sets it.
     pub fn lacks_size(&self) -> bool {
-        self.size_deferred && self.blake3.is_none()
+        self.size_deferred && self.blake3.is_none() && self.arrived_blake3().is_none()
     }
 
     /// Returns whether a replica of this size can belong to the material.
@@ -245,6 +257,14 @@ impl MaterialRecord {
     /// Returns the replica that receives the upload.
     pub fn receiving(&self) -> Option<&ReplicaRecord> {
         self.replicas.iter().find(|replica| replica.state == ReplicaState::Receiving)
+    }
+
+    /// Returns the replica with which the sender of an unfinished upload deals.
+    pub fn uploaded_to(&self) -> Option<&ReplicaRecord> {
+        match self.state {
+            FileState::Arrived { .. } => self.receiving().or_else(|| self.verified().next()),
+            _ => self.receiving(),
+        }
     }
 
     /// Whether another upload has taken its key while it was held. It is removed when the hold ends.
@@ -358,13 +378,6 @@ impl MaterialRecord {
             left_key_at: self.left_key_at,
             detached: self.detached,
         }
-    }
-
-    /// Returns the context that the receiving node passes to the upload check.
-    pub fn upload_context(&self) -> UploadContext {
-        let StorageOptions { space, case, .. } = self.spec.terms.clone();
-        let is_single_request = self.is_single_request && self.blake3.is_none();
-        UploadContext { space, case, is_output: self.origin.is_some(), is_single_request }
     }
 
     /// Returns the `Upload-Concat` header for upload responses.

@@ -1,4 +1,4 @@
-//! The state of a file: being received, live, removed, or gone.
+//! The state of a file: being received, arrived, live, removed, or gone.
 
 use super::records::MaterialRecord;
 use crate::{
@@ -12,6 +12,12 @@ use microtome_proto::Timestamp;
 pub enum FileState {
     /// Its bytes are still arriving.
     Receiving,
+    /// One node has all its bytes, so it can be read by its id. It waits for its [second copy](crate::second_copies).
+    Arrived {
+        blake3: String,
+        /// When the wait for its present second node began.
+        since: Timestamp,
+    },
     Live,
     /// It is in the trash. For programs it does not exist, but its copies are looked after.
     Removed(Box<Removal>),
@@ -29,7 +35,7 @@ impl FileState {
     pub(crate) fn last(&self) -> &Self {
         match self {
             Self::Gone { was, .. } => was,
-            Self::Receiving | Self::Live | Self::Removed(_) | Self::Hidden(_) => self,
+            Self::Receiving | Self::Arrived { .. } | Self::Live | Self::Removed(_) | Self::Hidden(_) => self,
         }
     }
 }
@@ -39,7 +45,7 @@ impl MaterialRecord {
     pub const fn is_deleted(&self) -> bool {
         match self.state {
             FileState::Removed(_) | FileState::Gone { .. } => true,
-            FileState::Receiving | FileState::Live | FileState::Hidden(_) => false,
+            FileState::Receiving | FileState::Arrived { .. } | FileState::Live | FileState::Hidden(_) => false,
         }
     }
 
@@ -52,7 +58,11 @@ impl MaterialRecord {
     pub fn removal(&self) -> Option<&Removal> {
         match &self.state {
             FileState::Removed(removal) => Some(removal),
-            FileState::Receiving | FileState::Live | FileState::Gone { .. } | FileState::Hidden(_) => None,
+            FileState::Receiving
+            | FileState::Arrived { .. }
+            | FileState::Live
+            | FileState::Gone { .. }
+            | FileState::Hidden(_) => None,
         }
     }
 
@@ -66,7 +76,7 @@ impl MaterialRecord {
         match self.state.last() {
             FileState::Removed(removal) => Some(removal.until),
             FileState::Hidden(hidden) => hidden.until,
-            FileState::Receiving | FileState::Live | FileState::Gone { .. } => None,
+            FileState::Receiving | FileState::Arrived { .. } | FileState::Live | FileState::Gone { .. } => None,
         }
     }
 
@@ -79,7 +89,7 @@ impl MaterialRecord {
         match self.state.last() {
             FileState::Removed(removal) => removal.former_place.as_ref(),
             FileState::Hidden(hidden) => hidden.former_place.as_ref(),
-            FileState::Receiving | FileState::Live | FileState::Gone { .. } => None,
+            FileState::Receiving | FileState::Arrived { .. } | FileState::Live | FileState::Gone { .. } => None,
         }
     }
 
@@ -99,13 +109,25 @@ impl MaterialRecord {
         ended
     }
 
+    /// Returns the hash of its first copy, while it waits for the second.
+    pub fn arrived_blake3(&self) -> Option<&str> {
+        match &self.state {
+            FileState::Arrived { blake3, .. } => Some(blake3),
+            _ => None,
+        }
+    }
+
     /// Has a file that was neither removed nor ended be received or live, as its bytes say.
     pub(crate) fn follow_bytes(&mut self) {
-        let by_bytes = if self.is_complete() { FileState::Live } else { FileState::Receiving };
-        match &mut self.state {
-            FileState::Receiving | FileState::Live => self.state = by_bytes,
-            FileState::Gone { was, .. } if matches!(**was, FileState::Receiving | FileState::Live) => **was = by_bytes,
-            FileState::Removed(_) | FileState::Gone { .. } | FileState::Hidden(_) => {}
+        let is_complete = self.is_complete();
+        let state = match &mut self.state {
+            FileState::Gone { was, .. } => &mut **was,
+            state => state,
+        };
+        match state {
+            FileState::Receiving | FileState::Arrived { .. } if is_complete => *state = FileState::Live,
+            FileState::Live if !is_complete => *state = FileState::Receiving,
+            _ => {}
         }
     }
 }

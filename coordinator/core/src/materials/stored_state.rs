@@ -12,6 +12,8 @@ use std::ops::Not;
 #[derive(Default, Serialize, Deserialize)]
 pub(crate) struct StoredState {
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) arrived: Option<(String, Timestamp)>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) trashed_until: Option<Timestamp>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) kept: Option<StoredRemoval>,
@@ -38,11 +40,12 @@ impl From<&FileState> for StoredState {
     fn from(state: &FileState) -> Self {
         match state {
             FileState::Receiving | FileState::Live => Self::default(),
+            FileState::Arrived { blake3, since } => Self { arrived: Some((blake3.clone(), *since)), ..Self::default() },
             FileState::Removed(removal) => {
                 let Removal { deletion, at, until, kind, follows_input, openness, former_place, was_hidden } =
                     Removal::clone(removal);
                 let kept = StoredRemoval { deletion, at, kind, follows_input, was_trashed: was_hidden, openness };
-                Self { trashed_until: Some(until), kept: Some(kept), set_aside: former_place, deleted_at: None }
+                Self { trashed_until: Some(until), kept: Some(kept), set_aside: former_place, ..Self::default() }
             }
             FileState::Gone { at, was } => Self { deleted_at: Some(*at), ..Self::from(&**was) },
             FileState::Hidden(hidden) => {
@@ -54,7 +57,7 @@ impl From<&FileState> for StoredState {
 
 impl From<StoredState> for FileState {
     /// Only the whole record tells whether a file is still being received.
-    fn from(StoredState { trashed_until, kept, set_aside: former_place, deleted_at }: StoredState) -> Self {
+    fn from(StoredState { arrived, trashed_until, kept, set_aside: former_place, deleted_at }: StoredState) -> Self {
         let state = match kept {
             Some(StoredRemoval { deletion, at, kind, follows_input, was_trashed, openness }) => {
                 Self::Removed(Box::new(Removal {
@@ -68,7 +71,10 @@ impl From<StoredState> for FileState {
                     was_hidden: was_trashed,
                 }))
             }
-            None if trashed_until.is_none() && former_place.is_none() => Self::Live,
+            None if trashed_until.is_none() && former_place.is_none() => match arrived {
+                Some((blake3, since)) => Self::Arrived { blake3, since },
+                None => Self::Live,
+            },
             None => Self::Hidden(Box::new(Hidden { until: trashed_until, former_place })),
         };
         match deleted_at {

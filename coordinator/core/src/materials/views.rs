@@ -217,7 +217,7 @@ impl ClusterSnapshot<'_> {
             joining: record.pending_parts().is_some(),
             archived: record.is_only_in_archive(),
             is_removed: record.removal().is_some() && self.material(id)?.is_none(),
-            public: Default::default(),
+            ..Located::default()
         }))
     }
 
@@ -275,7 +275,7 @@ fn present(
     let has_readers = source.as_ref().is_some_and(|source| !source.readers.is_empty());
     let state = if record.is_deleted_for_good() {
         MaterialState::Deleting
-    } else if is_concatenating && !record.receiving().is_some_and(|replica| is_up(&replica.node)) {
+    } else if is_concatenating && !record.uploaded_to().is_some_and(|replica| is_up(&replica.node)) {
         // The parts were acknowledged, but no reachable node is concatenating them.
         MaterialState::Unavailable
     } else if !record.is_complete() {
@@ -289,7 +289,7 @@ fn present(
     } else {
         MaterialState::Unavailable
     };
-    let upload_url = record.receiving().filter(|_| !is_concatenating);
+    let upload_url = record.uploaded_to().filter(|_| !is_concatenating);
     let upload_url = upload_url.map(|replica| format!("{}/v1/uploads/{id}", url(&replica.node)));
     let arrival = |replica: &ReplicaRecord| {
         let arrival = statuses.get(&replica.node)?.observation?.incoming.get(&id)?;
@@ -334,6 +334,9 @@ fn present(
         view: format!("/view/{id}"),
         id,
         size_unknown: record.lacks_size(),
+        awaits_second_copy: record.awaits_second_copy && !record.is_deleted(),
+        has_arrived: record.arrived_blake3().is_some(),
+        accepted_with_one_copy: record.accepted_with_one_copy,
         name: record.spec.name,
         size: record.size,
         media_type: record.spec.media_type,

@@ -24,7 +24,7 @@ use crate::{
     results,
     retention::{place_periods, records::MaterialsByExpiry},
     runs::records::Runs,
-    sources,
+    second_copies, sources,
     spaces::{
         self,
         records::{FilesByKey, MaterialsByHash, MaterialsBySpace},
@@ -86,7 +86,8 @@ pub(crate) fn store_material_alone(
     mut after: MaterialRecord,
 ) -> Result<(), ApplyError> {
     after.follow_bytes();
-    let is_lost = !after.is_complete() && after.receiving().is_none() && after.pending_parts().is_none();
+    second_copies::apply::follow_replicas(&mut after);
+    let is_lost = !after.is_complete() && after.uploaded_to().is_none() && after.pending_parts().is_none();
     if is_lost && !after.is_deleted_for_good() {
         after.end(at);
     }
@@ -256,6 +257,7 @@ pub(crate) fn material_index(
         index.add::<ClaimedFiles>(&(claim.place.clone(), id.clone()), &())?;
     }
     intake::records::add_to_index(&mut index, id, record)?;
+    second_copies::records::add_to_index(&mut index, id, record)?;
     sources::index::add_to_index(&mut index, id, record)?;
     if !record.is_partial() {
         index.add::<MaterialsByAge>(&record.sequence, id)?;
@@ -290,7 +292,12 @@ pub(crate) fn material_index(
     for replica in &record.replicas {
         let key = (replica.node.clone(), id.clone());
         index.add::<ReplicasByNode>(&key, &())?;
-        let arriving = |copying| IncomingReplicaRecord { generation: replica.generation, size: record.size, copying };
+        let arriving = |copying| IncomingReplicaRecord {
+            generation: replica.generation,
+            size: record.size,
+            copying,
+            is_second_copy: copying && record.awaits_second_copy,
+        };
         match replica.state {
             ReplicaState::Receiving => index.add::<IncomingReplicas>(&key, &arriving(false))?,
             ReplicaState::Copying => index.add::<IncomingReplicas>(&key, &arriving(true))?,

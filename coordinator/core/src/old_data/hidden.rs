@@ -65,7 +65,7 @@ pub(crate) fn move_over(txn: &mut StateTransaction<'_>, at: Timestamp, id: &Mate
     let is_hidden = match &file.state {
         FileState::Hidden(_) => true,
         FileState::Removed(removal) => removal.was_hidden,
-        FileState::Receiving | FileState::Live | FileState::Gone { .. } => false,
+        FileState::Receiving | FileState::Arrived { .. } | FileState::Live | FileState::Gone { .. } => false,
     };
     // A standby hears from its first site when that has moved the file over.
     if !is_hidden || !since::has_one_trash(txn)? || (file.is_mirrored() && is_standby(txn)?) {

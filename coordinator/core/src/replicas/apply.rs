@@ -11,7 +11,7 @@ use crate::{
     nodes,
     old_data::since,
     outcome::Outcome,
-    spaces,
+    second_copies::apply::take_verified,
     state::{reader::TableReader as _, transaction::StateTransaction},
 };
 use microtome_proto::{
@@ -41,6 +41,9 @@ pub(crate) fn add(
     if before.pending_parts().is_some() {
         return assign_concatenation(txn, at, material, &before, node);
     }
+    if before.awaits_second_copy {
+        return reject(Code::Conflict, format!("{material} is still being uploaded"));
+    }
     if before.is_archived() {
         return reject(Code::Conflict, format!("{material} is archived"));
     }
@@ -68,7 +71,7 @@ fn assign_concatenation(
     before: &MaterialRecord,
     node: &NodeId,
 ) -> ApplyResult {
-    if let Some(current) = before.receiving() {
+    if let Some(current) = before.uploaded_to() {
         return reject(Code::Conflict, format!("{material} is being concatenated on node {}", current.node));
     }
     let generation = next_generation(txn)?;
@@ -92,19 +95,18 @@ pub(crate) fn mark_verified(
     if state == ReplicaState::Dropping {
         return reject(Code::StaleGeneration, format!("the replica of {material} on {node} is marked for deletion"));
     }
-    let is_match = before.accepts_size(size)
-        && before.blake3.as_deref().or(before.expected_blake3.as_deref()).is_none_or(|expected| expected == blake3);
+    let is_match = before.accepts_size(size) && expected_on(&before, node).is_none_or(|expected| expected == blake3);
     let mut after = before.clone();
     if is_match {
         after.blake3 = Some(blake3.to_owned());
         after.size = size;
         set_state(&mut after, node, ReplicaState::Verified);
-        if let Some((code, detail)) =
-            spaces::admit_and_publish::complete_upload(txn, at, material, &before, &mut after)?
-        {
+        if let Some(refusal) = take_verified(txn, at, material, node, &before, &mut after)? {
             store_material(txn, at, material, Some(&before), after)?;
-            return Ok(Outcome::Rejected { code, detail });
+            return Ok(refusal.into());
         }
+    } else if before.second_copy().is_some_and(|second| second.node == *node) {
+        set_state(&mut after, node, ReplicaState::Dropping);
     } else if before.pending_parts().is_some() {
         // These parts can never produce the expected hash.
         after.end(at);
@@ -121,6 +123,14 @@ pub(crate) fn mark_verified(
              and hash"
     );
     Ok(Outcome::Rejected { code: Code::HashMismatch, detail })
+}
+
+/// Returns the hash that a new replica on this node must have, if that is known.
+fn expected_on<'m>(record: &'m MaterialRecord, node: &NodeId) -> Option<&'m str> {
+    // The node that the sender has written to need not agree with a second copy that was reported before its own.
+    let is_senders_node = record.receiving().is_some_and(|replica| replica.node == *node);
+    let of_other_copy = if is_senders_node { None } else { record.arrived_blake3() };
+    record.blake3.as_deref().or(record.expected_blake3.as_deref()).or(of_other_copy)
 }
 
 pub(crate) fn mark_damaged(
@@ -209,8 +219,8 @@ pub(crate) fn reconcile_inventory(
             if let Some(copy) = after.archive.as_mut().filter(|_| meta.awaits_review() && before.is_archived()) {
                 copy.stage = ArchiveStage::OnNodes;
             }
-            // A rejection deletes the material silently: an inventory has no uploader to respond to.
-            spaces::admit_and_publish::complete_upload(txn, at, &held.material, &before, &mut after)?;
+            // An inventory has no sender to tell of a refusal.
+            take_verified(txn, at, &held.material, node, &before, &mut after)?;
             store_material(txn, at, &held.material, Some(&before), after)?;
         }
     }
@@ -239,7 +249,7 @@ pub(crate) fn with_inventory_entry(
     let is_match = match &before.blake3 {
         Some(blake3) => *blake3 == held.blake3,
         None => {
-            before.expected_blake3.as_ref().is_none_or(|expected| *expected == held.blake3)
+            expected_on(before, node).is_none_or(|expected| expected == held.blake3)
                 && (replica.is_some_and(|replica| replica.generation == held.generation) || is_newer())
         }
     };

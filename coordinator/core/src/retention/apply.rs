@@ -110,7 +110,7 @@ fn end_state(
             AuditEvent::new("delete_material", id).with("for good, at the end of its time in the trash")
         }
         FileState::Hidden(_) => return Ok(hidden::move_over(txn, at, id)?),
-        FileState::Receiving | FileState::Gone { .. } => return Ok(()),
+        FileState::Receiving | FileState::Arrived { .. } | FileState::Gone { .. } => return Ok(()),
     };
     Ok(append_automatic(txn, at, event)?)
 }

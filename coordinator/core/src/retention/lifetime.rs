@@ -90,7 +90,7 @@ impl MaterialRecord {
     pub(super) fn expiry_by(&self, lifetime: Lifetime) -> Option<Timestamp> {
         let end = match &self.state {
             // The node ends an upload that stalls.
-            FileState::Receiving | FileState::Gone { .. } => None,
+            FileState::Receiving | FileState::Arrived { .. } | FileState::Gone { .. } => None,
             FileState::Live => lifetime.end(),
             FileState::Removed(removal) => Some(removal.until),
             FileState::Hidden(hidden) => hidden.until.or(lifetime.end()),

@@ -1,6 +1,6 @@
 //! Admits new files to a space and publishes them under their keys.
 //!
-//! A key switches atomically, in the log entry that verifies the new material's first replica. The old material is kept
+//! A key switches atomically, in the log entry that makes the new material live. The old material is kept
 //! briefly for clients that were already redirected to it.
 
 use super::{quotas::check_quota, records::FilesByKey};
@@ -13,7 +13,7 @@ use crate::{
     },
     cluster::id_allocation::meta,
     command::Actor,
-    deletions::removing::{Deleter, remove},
+    deletions::removing::{Deleter, remove, remove_refused},
     materials::spec::MaterialSpec,
     materials::{
         records::{MaterialRecord, Materials},
@@ -22,6 +22,7 @@ use crate::{
     notifications,
     notifications::NotificationSubject,
     old_data::{since, two_trashes},
+    outcome::Outcome,
     schedules,
     state::{reader::TableReader as _, transaction::StateTransaction},
 };
@@ -63,36 +64,63 @@ fn check_precondition(txn: &StateTransaction<'_>, terms: &StorageOptions) -> Res
     reject(Code::PreconditionFailed, format!("{problem} under '{key}' in the space '{space}'"))
 }
 
-/// Handles a material's first verified replica by publishing it under its key. If its deferred size exceeds a quota or
-/// the key's precondition fails, marks it deleted and returns the rejection. The caller stores the material.
+/// Why an upload that has arrived is not admitted.
+pub(crate) struct Refusal {
+    code: Code,
+    detail: String,
+}
+
+impl From<Refusal> for Outcome {
+    fn from(Refusal { code, detail }: Refusal) -> Self {
+        Self::Rejected { code, detail }
+    }
+}
+
+/// Refuses an upload whose size has just become known, if it exceeds a quota. The caller stores the material.
+pub(crate) fn admit_size(
+    txn: &mut StateTransaction<'_>,
+    at: Timestamp,
+    id: &MaterialId,
+    upload: &mut MaterialRecord,
+) -> Result<Option<Refusal>, ApplyError> {
+    let fits = check_quota(txn, &upload.spec.terms, upload.spec.owner.as_ref(), upload.size);
+    refuse_unless(txn, at, id, upload, fits)
+}
+
+fn refuse_unless(
+    txn: &mut StateTransaction<'_>,
+    at: Timestamp,
+    id: &MaterialId,
+    upload: &mut MaterialRecord,
+    admitted: Result<(), ApplyError>,
+) -> Result<Option<Refusal>, ApplyError> {
+    let Err(ApplyError::Rejected(code, detail)) = admitted else { return admitted.map(|()| None) };
+    if since::has_one_trash(txn)? {
+        upload.refused_for = Some(code);
+        remove_refused(txn, at, id, upload)?;
+    } else {
+        upload.end(at);
+    }
+    Ok(Some(Refusal { code, detail }))
+}
+
+/// Makes an upload that has its hash live, and publishes it under its key. Refuses it if the key's precondition fails.
+/// The caller stores the material.
 pub(crate) fn complete_upload(
     txn: &mut StateTransaction<'_>,
     at: Timestamp,
     id: &MaterialId,
-    before: &MaterialRecord,
     after: &mut MaterialRecord,
-) -> Result<Option<(Code, String)>, ApplyError> {
-    if before.blake3.is_some() {
-        return Ok(None);
-    }
+) -> Result<Option<Refusal>, ApplyError> {
     if since::has_one_trash(txn)? {
         after.restart_own_period(at);
     }
-    let fits = if before.lacks_size() {
-        check_quota(txn, &after.spec.terms, after.spec.owner.as_ref(), after.size)
-    } else {
-        Ok(())
-    };
-    let mut admitted = fits.and_then(|()| check_precondition(txn, &after.spec.terms));
+    let mut admitted = check_precondition(txn, &after.spec.terms);
     if admitted.is_ok() && after.is_complete_upload() && meta(txn)?.protocol() >= since::LINEAGES {
         admitted = repeats::take_in(txn, at, id, after);
     }
-    match admitted {
-        Err(ApplyError::Rejected(code, detail)) => {
-            after.end(at);
-            return Ok(Some((code, detail)));
-        }
-        other => other?,
+    if let Some(refusal) = refuse_unless(txn, at, id, after, admitted)? {
+        return Ok(Some(refusal));
     }
     if let Some(to) = after.spec.notify.take() {
         let subject = NotificationSubject::File { name: after.spec.name.clone(), size: after.size, refused: None };

@@ -69,6 +69,7 @@ catalog! {
     s3::records { MultipartUploads, MultipartParts, FolderMarkers }
     schedules::owed { OwedArrivals }
     schedules::records { Schedules, DueSchedules, TriggeredSchedules }
+    second_copies::records { AwaitedCopies, SingleCopies }
     second_sites::conflicts { Conflicts }
     second_sites::records { Sites, Ties }
     shares::records { Shares }
