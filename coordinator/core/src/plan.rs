@@ -20,7 +20,7 @@ use super::{
     plan_context::{PlanContext, PlannerLimits},
     rebalancing, replicas,
     replicas::{damage, planner_cache::PlannerCache},
-    retention, runs,
+    retention, runs, second_copies,
     state::reader::{StateError, StateReader, TableReader as _},
 };
 use crate::{holds, placement::room::Room, recovery::described_cases, standby::records::is_standby};
@@ -75,7 +75,10 @@ pub fn plan(
 fn plan_all(ctx: &PlanContext<'_>, cache: &mut PlannerCache) -> Result<Vec<Command>, StateError> {
     let mut commands = damage::plan(ctx)?;
     let mut room = Room::load(ctx.view, ctx.statuses)?;
-    let mut copies = replicas::plan::plan(ctx, &mut room, cache)?;
+    // Before the clones, so that uploads get the room.
+    let second_copies = second_copies::plan::plan(ctx, &mut room)?;
+    commands.extend(second_copies.commands);
+    let mut copies = replicas::plan::plan(ctx, &mut room, cache, second_copies.lacking_room)?;
     // Newly reported damage changes the replica count, so delete no replica of that material in this round.
     let damaged: BTreeSet<_> = commands.iter().filter_map(damaged).collect();
     copies.retain(|command| !matches!(command, Command::DropReplica { material, .. } if damaged.contains(material)));

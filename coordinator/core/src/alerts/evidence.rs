@@ -16,6 +16,7 @@ impl AlertInputs<'_> {
         let mut evidence = vec![
             self.of_review()?,
             self.of_replicas(&statuses),
+            crate::second_copies::evidence::evidence(self.snapshot.view, self.at)?,
             self.of_placement(&statuses),
             self.of_unknown_files(&statuses),
             crate::deletions::evidence::evidence(self.snapshot.view, self.at)?,

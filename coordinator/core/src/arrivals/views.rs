@@ -79,6 +79,7 @@ impl ClusterSnapshot<'_> {
         let key = record.arrival().key.unwrap_or_default();
         let mut file = ArrivedFile::new(key, id, record.size, record.blake3.clone().unwrap_or_default());
         file.is_present = self.is_present(&file.material, &record)?;
+        file.lacks_second_copy = self.lacks_second_copy(&record)?;
         file.has_left = record.spec.lineage.departed_from.is_some();
         file.is_own = record.spec.owner.as_ref() == caller;
         file.is_settling = record.spec.lineage.continues.is_some();

@@ -21,7 +21,7 @@ use microtome_proto::{
     Code, Generation, MaterialId, Timestamp,
     limits::{MATERIAL_SIZE_MAX, S3_PARTS_MAX},
     material::ReplicaState,
-    protocol::ONE_TRASH,
+    protocol::TWO_COPIES,
 };
 use std::collections::BTreeSet;
 
@@ -80,8 +80,9 @@ pub(crate) fn concatenate(txn: &mut StateTransaction<'_>, at: Timestamp, params:
         concat: Some(ConcatRole::Final {
             parts: params.parts.clone(),
             upload_concat_header: params.upload_concat_header.clone(),
-            is_awaited: txn.meta()?.protocol() >= ONE_TRASH,
+            is_awaited: txn.meta()?.protocol() >= TWO_COPIES,
         }),
+        awaits_second_copy: params.awaits_second_copy,
         request: params.request.clone(),
         expected_blake3: params.expected_blake3.clone(),
         ..MaterialRecord::new(
@@ -131,6 +132,7 @@ fn set_taken_by(
 pub(crate) fn end(txn: &mut StateTransaction<'_>, at: Timestamp, material: &MaterialId) -> Result<(), ApplyError> {
     if let Some(record) = txn.get_record::<Materials>(material)?
         && record.pending_parts().is_some()
+        && record.arrived_blake3().is_none()
     {
         discard(txn, at, material)?;
     }

@@ -29,6 +29,10 @@ pub(crate) fn plan(ctx: &PlanContext<'_>, room: &mut Room<'_>) -> Result<Vec<Com
             break;
         }
         let Some(record) = ctx.view.get_record::<Materials>(&id)? else { continue };
+        // It is joined, and waits only for its second copy.
+        if record.arrived_blake3().is_some() {
+            continue;
+        }
         let Some(parts) = record.pending_parts().map(|parts| UploadParts::read(ctx.view, parts)).transpose()?.flatten()
         else {
             continue;
@@ -123,7 +127,10 @@ fn assign_node(
     record: &MaterialRecord,
     parts: &UploadParts,
 ) -> Option<Command> {
-    let is_free = |node: &NodeId| record.replica(node).is_none() && !ctx.observations.failed_recently(id, node);
+    let is_free = |node: &NodeId| {
+        let is_second = record.second_copy().is_some_and(|second| second.node == *node);
+        (is_second || record.replica(node).is_none()) && !ctx.observations.failed_recently(id, node)
+    };
     let node = parts.nodes(room, ctx.statuses).into_iter().map(|it| it.node).find(is_free)?;
     let missing: u64 = parts.missing_at(&node).map(|(_, part)| part.size).sum();
     room.take(&node, parts.size().saturating_add(missing));

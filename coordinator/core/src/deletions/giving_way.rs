@@ -35,7 +35,7 @@ pub enum Turn {
 impl Turn {
     pub const fn of(kind: DeletionKind) -> Self {
         match kind {
-            DeletionKind::Expired => Self::Expired,
+            DeletionKind::Expired | DeletionKind::Refused => Self::Expired,
             DeletionKind::Overwritten => Self::Overwritten,
             DeletionKind::Files | DeletionKind::Case | DeletionKind::FirstSite => Self::Deleted,
         }

@@ -99,7 +99,11 @@ impl MaterialRecord {
             DeletionKind::Overwritten if at < end_of_grace => end_of_grace,
             // A standby takes no undo, so a download is the only way to get it. Only administrators read it.
             DeletionKind::FirstSite => removal.until,
-            DeletionKind::Files | DeletionKind::Overwritten | DeletionKind::Case | DeletionKind::Expired => {
+            DeletionKind::Files
+            | DeletionKind::Overwritten
+            | DeletionKind::Case
+            | DeletionKind::Expired
+            | DeletionKind::Refused => {
                 return self;
             }
         };

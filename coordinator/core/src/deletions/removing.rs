@@ -79,6 +79,28 @@ pub(crate) fn remove(
     Ok(Some(removal.deletion))
 }
 
+/// Puts an upload that has arrived whole and is refused into the trash, or ends it. People may have viewed it already.
+/// The caller stores it.
+pub(crate) fn remove_refused(
+    txn: &mut StateTransaction<'_>,
+    at: Timestamp,
+    id: &MaterialId,
+    upload: &mut MaterialRecord,
+) -> Result<(), StateError> {
+    let sender = upload.spec.owner.as_ref().map(|owner| owner.name.clone()).unwrap_or_default();
+    let deleter = Deleter { by: &sender, ..Deleter::automatic(at) };
+    if is_worth_keeping(txn, upload)?
+        && let Some(removal) = begin_removal(txn, deleter, DeletionKind::Refused, id, upload)?
+    {
+        *upload = as_removed(txn, upload, removal)?;
+        // If it is brought back, it is a file of its own.
+        upload.spec.lineage.continues = None;
+    } else {
+        upload.end(at);
+    }
+    Ok(())
+}
+
 /// Whether deleting a file, and not for good, may put it into the trash.
 pub fn may_enter_trash(view: &dyn StateReader, id: &MaterialId, file: &MaterialRecord) -> Result<bool, StateError> {
     let txn = StateTransaction::new(view);
@@ -205,7 +227,7 @@ pub(crate) fn join(
     until: Timestamp,
 ) -> Result<DeletionId, StateError> {
     // One upload overwrites in one space, and each space has its own period. Removing a user deletes in many.
-    let is_of_one_space = matches!(kind, DeletionKind::Overwritten | DeletionKind::Expired);
+    let is_of_one_space = matches!(kind, DeletionKind::Overwritten | DeletionKind::Expired | DeletionKind::Refused);
     let mut record = DeletionRecord {
         kind,
         by: deleter.by.to_owned(),
@@ -252,6 +274,8 @@ fn earlier_deletion(
 fn goes_on(earlier: &DeletionRecord, at: Timestamp) -> bool {
     match earlier.kind {
         DeletionKind::Expired | DeletionKind::FirstSite => earlier.at.as_millis() / DAY_MS == at.as_millis() / DAY_MS,
-        DeletionKind::Files | DeletionKind::Overwritten | DeletionKind::Case => at.millis_since(earlier.at) < PAUSE_MS,
+        DeletionKind::Files | DeletionKind::Overwritten | DeletionKind::Case | DeletionKind::Refused => {
+            at.millis_since(earlier.at) < PAUSE_MS
+        }
     }
 }

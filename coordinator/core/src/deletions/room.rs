@@ -40,12 +40,16 @@ pub struct Demand<'a> {
     pub preference: &'a NodePreference,
     /// The parts that it is joined from. Its node needs room for those that it lacks, too.
     pub parts: &'a [MaterialId],
+    /// Whether another node needs room for it as well.
+    pub has_second_copy: bool,
 }
 
 /// A node that has room once the commands are applied, and it has deleted and reported what it is told to.
 #[derive(Debug, PartialEq)]
 pub struct Relief {
     pub node: NodeId,
+    /// The same for the second copy.
+    pub second: Option<NodeId>,
     pub commands: Vec<Command>,
 }
 
@@ -88,8 +92,15 @@ pub fn for_upload(
         let anywhere: Vec<_> = room.accepting_work().map(|node| (node, *size)).collect();
         search.claim(&anywhere)?;
     }
-    let found = search.make_room(&needs)?;
-    Ok(found.map(|node| Relief { node: node.clone(), commands: search.commands() }))
+    let Some(first) = search.make_room(&needs)? else { return Ok(None) };
+    let mut second = None;
+    let others = room.accepting_work().filter(|node| node.id != first && !node.status.lacks_second_copies());
+    let others: Vec<_> = others.map(|node| (node, demand.size)).collect();
+    if demand.has_second_copy && !others.is_empty() {
+        let Some(node) = search.make_room(&others)? else { return Ok(None) };
+        second = Some(node.clone());
+    }
+    Ok(Some(Relief { node: first.clone(), second, commands: search.commands() }))
 }
 
 /// Whether the trash has files that may give way now.

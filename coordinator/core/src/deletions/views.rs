@@ -302,7 +302,7 @@ pub fn choose(view: &dyn StateReader, caller: &Subject, ids: Vec<MaterialId>) ->
         match state {
             FileState::Removed(_) => chosen.removed.push(id),
             FileState::Hidden(_) => chosen.hidden.push(id),
-            FileState::Receiving | FileState::Live | FileState::Gone { .. } => {}
+            FileState::Receiving | FileState::Arrived { .. } | FileState::Live | FileState::Gone { .. } => {}
         }
     }
     Ok(chosen)

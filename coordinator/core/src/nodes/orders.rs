@@ -14,6 +14,7 @@ use crate::{
         tombstones::DeletedMaterials,
     },
     pipelines::records::Pipelines,
+    placement::room::IDLE_AFTER_MS,
     replicas::{
         classification::is_last_replica,
         records::{IncomingReplicas, ReplicasToDelete},
@@ -27,7 +28,7 @@ use crate::{
 };
 use microtome_proto::{
     Generation, MaterialId, NodeId, RunId, Timestamp,
-    internal::{ARCHIVE_SOURCE_PREFIX, Order, OrderedParameters, Package, Reserve, RunDetails},
+    internal::{ARCHIVE_SOURCE_PREFIX, Order, OrderedParameters, Package, RunDetails},
     limits::ORDERS_MAX,
     run::RunState,
 };
@@ -56,10 +57,12 @@ pub fn orders(snapshot: &ClusterSnapshot<'_>, node: &NodeId) -> Result<NodeOrder
         if orders.len() >= ORDERS_MAX {
             break;
         }
-        orders.extend(if arriving.copying {
+        orders.extend(if arriving.is_second_copy {
+            follow_order(snapshot, node, &material, arriving.generation)?
+        } else if arriving.copying {
             clone_order(snapshot, node, material, arriving.generation)?
         } else {
-            concat_order(view, node, material, arriving.generation)?
+            concat_order(view, node, &material, arriving.generation)?
         });
     }
     let mut holds_last_replica = false;
@@ -191,37 +194,37 @@ fn clone_order(
     Ok(matches!(&order, Order::Copy { sources, .. } if !sources.is_empty()).then_some(order))
 }
 
+/// Returns `None` while the upload stands still, so that abandoned uploads cost the two nodes nothing.
+fn follow_order(
+    snapshot: &ClusterSnapshot<'_>,
+    node: &NodeId,
+    material: &MaterialId,
+    generation: Generation,
+) -> Result<Option<Order>, StateError> {
+    let ClusterSnapshot { view, observations, now_ms, .. } = *snapshot;
+    let Some(record) = view.get_record::<Materials>(material)? else { return Ok(None) };
+    let upload = record.receiving().and_then(|first| observations.arrival(material, &first.node, first.generation));
+    let is_idle = upload.is_some_and(|upload| now_ms.saturating_sub(upload.advanced_ms) >= IDLE_AFTER_MS);
+    let has_begun = observations.arrival(material, node, generation).is_some();
+    if is_idle && has_begun {
+        return Ok(None);
+    }
+    Ok(Some(Order::Follow { wanted: record.reservation(view, material, generation)? }))
+}
+
 /// Returns `None` for a client upload, and while the node lacks a part.
 fn concat_order(
     view: &dyn StateReader,
     node: &NodeId,
-    material: MaterialId,
+    material: &MaterialId,
     generation: Generation,
 ) -> Result<Option<Order>, StateError> {
-    let Some(record) = view.get_record::<Materials>(&material)? else { return Ok(None) };
+    let Some(record) = view.get_record::<Materials>(material)? else { return Ok(None) };
     let Some(ids) = record.pending_parts() else { return Ok(None) };
     if UploadParts::read(view, ids)?.is_none_or(|parts| parts.missing_at(node).next().is_some()) {
         return Ok(None);
     }
-    let (parts, concat, belonging) = (ids.to_vec(), record.concat_header(), record.upload_context());
-    let description = Some(record.first_description(view)?);
-    let MaterialRecord { size, spec: MaterialSpec { name, media_type, owner, .. }, expected_blake3: blake3, .. } =
-        record;
-    let wanted = Reserve {
-        material,
-        generation,
-        size,
-        name,
-        media_type,
-        blake3,
-        concat,
-        owner,
-        metadata: None,
-        belonging,
-        gives_back: false,
-        description,
-    };
-    Ok(Some(Order::Join { wanted, parts }))
+    Ok(Some(Order::Join { wanted: record.reservation(view, material, generation)?, parts: ids.to_vec() }))
 }
 
 /// Orders the deletion of incomplete replicas that are no longer assigned.

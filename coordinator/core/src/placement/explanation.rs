@@ -59,6 +59,7 @@ impl Explainer<'_> {
             _ if self.record.source.is_some() && self.record.blake3.is_none() => {
                 return "It is cloned once it is hashed.".to_owned();
             }
+            _ if self.record.awaits_second_copy => return "It is stored once two nodes have all of it.".to_owned(),
             _ if self.record.blake3.is_none() => return "It is cloned once its upload is complete.".to_owned(),
             (Some(request), _) => match self.room.choose(request, self.conditions) {
                 Ok(target) => format!("It is in the queue for a clone to {}", statuses.name_and_id(target.node.id)),

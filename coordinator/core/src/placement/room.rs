@@ -24,7 +24,7 @@ use std::{collections::BTreeMap, sync::Arc};
 /// A disk is nearly full if it has room for less than 1/N of its size.
 const NEARLY_FULL_DIVISOR: u64 = 10;
 /// An upload that has received nothing for this long is no load.
-const IDLE_AFTER_MS: u64 = 10_000;
+pub(crate) const IDLE_AFTER_MS: u64 = 10_000;
 /// A sick disk counts as this many transfers, so that its node comes last among equally safe ones.
 const SICK_DISK_LOAD: f64 = 1_000.0;
 
@@ -74,8 +74,10 @@ impl NodeRoom<'_> {
             let transfer = observation.incoming.get(material).filter(|it| it.generation == record.generation)?;
             Some(observation.beat_ms.saturating_sub(transfer.advanced_ms))
         });
-        self.transfers += usize::from(record.copying || idle_ms.is_none_or(|idle_ms| idle_ms < IDLE_AFTER_MS));
-        self.clones += usize::from(record.copying);
+        // A second copy lasts as long as its upload, which may be days.
+        let is_clone = record.copying && !record.is_second_copy;
+        self.transfers += usize::from(is_clone || idle_ms.is_none_or(|idle_ms| idle_ms < IDLE_AFTER_MS));
+        self.clones += usize::from(is_clone);
         self.assigned += record.size;
         self.unreported += if idle_ms.is_none() { record.size } else { 0 };
     }
@@ -280,10 +282,15 @@ impl<'a> Room<'a> {
         disk.used_eventually = disk.used_eventually.saturating_add(bytes);
     }
 
-    pub(crate) fn start_clone(&mut self, node: &NodeId, bytes: u64) {
+    pub(crate) fn start_transfer(&mut self, node: &NodeId, bytes: u64) {
         self.take(node, bytes);
         let Some(index) = self.index(node) else { return };
         self.nodes[index].transfers += 1;
+    }
+
+    pub(crate) fn start_clone(&mut self, node: &NodeId, bytes: u64) {
+        self.start_transfer(node, bytes);
+        let Some(index) = self.index(node) else { return };
         self.nodes[index].clones += 1;
     }
 

@@ -99,7 +99,9 @@ struct Ranked<'a> {
 impl Ranked<'_> {
     /// The better one is less.
     fn compare(&self, other: &Self) -> Ordering {
-        self.unmet.cmp(&other.unmet).then(other.score.total_cmp(&self.score)).then(self.position.cmp(&other.position))
+        // A node of version 0.9.0 answers its sender with one copy.
+        let rank = |ranked: &Self| (ranked.unmet, ranked.node.status.lacks_second_copies());
+        rank(self).cmp(&rank(other)).then(other.score.total_cmp(&self.score)).then(self.position.cmp(&other.position))
     }
 }
 

@@ -85,7 +85,7 @@ impl ClusterSnapshot<'_> {
         let (prefix, work) = (key_encoding::node(node), PlacementWork::Drain(node.clone()));
         let mut causes = Vec::new();
         for entry in self.view.scan_records::<IncomingReplicas>(&prefix, None).take(NAMED_MAX) {
-            let ((_, id), IncomingReplicaRecord { generation, size, copying: false }) = entry? else { continue };
+            let ((_, id), IncomingReplicaRecord { generation, size, copying: false, .. }) = entry? else { continue };
             let name = self.view.get_record::<Materials>(&id)?.map(|record| record.spec.name).unwrap_or_default();
             let arrived = self.observations.arrival(&id, node, generation).map_or(0, |arrival| arrival.offset);
             causes.push(format!(

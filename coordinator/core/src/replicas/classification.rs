@@ -148,5 +148,6 @@ pub(crate) fn is_last_replica(snapshot: &ClusterSnapshot<'_>, record: &MaterialR
     let ClusterSnapshot { view, observations, now_ms, timing, .. } = *snapshot;
     let statuses =
         NodeStatuses::of(view, observations, now_ms, timing, record.verified().map(|replica| &replica.node))?;
-    Ok(!record.is_deleted_for_good() && !record.is_archived() && !statuses.iter().any(|(_, status)| status.counts()))
+    let is_needed = !record.is_deleted_for_good() && !record.is_archived() && !record.awaits_second_copy;
+    Ok(is_needed && !statuses.iter().any(|(_, status)| status.counts()))
 }

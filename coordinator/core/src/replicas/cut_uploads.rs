@@ -26,7 +26,10 @@ pub(crate) fn plan(ctx: &PlanContext<'_>) -> Result<Vec<Command>, StateError> {
         for entry in ctx.view.scan_records::<IncomingReplicas>(&key_encoding::node(node), None) {
             let ((_, material), incoming) = entry?;
             let is_cut = !incoming.copying
-                && ctx.view.get_record::<Materials>(&material)?.is_some_and(|file| file.is_single_request);
+                && ctx.view.get_record::<Materials>(&material)?.is_some_and(|file| {
+                    // A second node that has it all can still complete it.
+                    file.is_single_request && file.arrived_blake3().is_none()
+                });
             if is_cut && commands.len() < ctx.limits.commands_max {
                 let generation = incoming.generation;
                 commands.push(Command::Deletion(DeletionCommand::EndCutUpload { material, generation }));
@@ -45,7 +48,7 @@ pub(crate) fn end(
 ) -> Result<(), ApplyError> {
     if let Some(file) = txn.get_record::<Materials>(material)?
         && file.blake3.is_none()
-        && file.receiving().is_some_and(|replica| replica.generation == generation)
+        && file.uploaded_to().is_some_and(|replica| replica.generation == generation)
     {
         discard(txn, at, material)?;
     }

@@ -29,16 +29,19 @@ const WAITING_GROUPS_MAX: usize = 1_000;
 /// Number of waiting clones for which a round asks the trash for room.
 const LACKING_ROOM_MAX: usize = 32;
 
+/// `lacking_room` has the second copies of uploads, for which the trash gives way first.
 pub(crate) fn plan(
     ctx: &PlanContext<'_>,
     room: &mut Room<'_>,
     cache: &mut PlannerCache,
+    mut lacking_room: Vec<LackOfRoom>,
 ) -> Result<Vec<Command>, StateError> {
     let copying = cache.refresh(ctx, room)?;
     let mut commands = gather(ctx, room, cache.due(RevisitReason::LostAssignments), |found| found.lost)?;
     let mut drops = gather(ctx, room, cache.due(RevisitReason::Drops), |found| found.drops)?;
-    let CloneRound { commands: mut clones, waits, given_up, lacking_room, .. } =
+    let CloneRound { commands: mut clones, waits, given_up, lacking_room: for_clones, .. } =
         start_clones(ctx, room, cache, copying);
+    lacking_room.extend(for_clones);
     if cache.backlog.is_empty() {
         drops.extend(gather(ctx, room, given_up.into_iter(), |found| found.postponed_drops)?);
     } else {

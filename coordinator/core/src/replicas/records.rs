@@ -34,6 +34,9 @@ pub struct IncomingReplicaRecord {
     pub size: u64,
     /// True for a clone, false for an upload.
     pub copying: bool,
+    /// Whether the clone is the [second copy](crate::second_copies) of an upload.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_second_copy: bool,
 }
 table!(
     /// Index: replicas by node, in any state.

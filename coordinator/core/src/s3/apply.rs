@@ -14,7 +14,7 @@ use crate::{
     outcome::Outcome,
     state::{key_encoding, reader::TableReader as _, transaction::StateTransaction},
 };
-use microtome_proto::{Code, MaterialId, Timestamp, limits::S3_MULTIPART_UPLOADS_MAX, protocol::ONE_TRASH};
+use microtome_proto::{Code, MaterialId, Timestamp, limits::S3_MULTIPART_UPLOADS_MAX, protocol::TWO_COPIES};
 
 /// Nodes delete unused parts earlier, unless they are configured otherwise.
 const MULTIPART_LIFE_MS: u64 = 7 * 86_400_000;
@@ -46,7 +46,7 @@ pub(crate) fn apply(txn: &mut StateTransaction<'_>, at: Timestamp, command: &S3C
             let Some(record) = txn.get_record::<MultipartUploads>(upload)? else {
                 return reject(Code::Gone, "the multipart upload has ended".to_owned());
             };
-            if txn.meta()?.protocol() >= ONE_TRASH {
+            if txn.meta()?.protocol() >= TWO_COPIES {
                 note_node(txn, upload, record, &part.material)?;
             }
             let key = (upload.clone(), part.number);
@@ -97,7 +97,7 @@ fn note_node(
 }
 
 fn end_multipart(txn: &mut StateTransaction<'_>, at: Timestamp, upload: &String) -> Result<(), ApplyError> {
-    if txn.meta()?.protocol() >= ONE_TRASH {
+    if txn.meta()?.protocol() >= TWO_COPIES {
         end_concatenation(txn, at, upload)?;
         end_parts_under_way(txn, at, upload)?;
     }
