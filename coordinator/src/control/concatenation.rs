@@ -16,6 +16,7 @@ use crate::core::{
     nodes::records::Nodes,
     outcome::Outcome,
     placement::{node_preference::NodePreference, upload_target::NoCandidate},
+    second_copies::choice::Wanted,
     state::reader::{StateError, TableReader as _},
 };
 use microtome_proto::{Code, Generation, MaterialId, NodeId, Problem, Timestamp};
@@ -37,7 +38,7 @@ pub(crate) struct ConcatenationRequest {
 }
 
 impl ConcatenationRequest {
-    fn command(&self, node: NodeId) -> Command {
+    fn command(&self, node: NodeId, wanted: Wanted) -> Command {
         let Self { request, spec, expected_blake3, parts, upload_concat_header, .. } = self.clone();
         Command::ConcatenateParts(NewConcatenation {
             id: Some(super::placement::new_material_id()),
@@ -47,6 +48,7 @@ impl ConcatenationRequest {
             parts,
             upload_concat_header,
             node,
+            awaits_second_copy: wanted == Wanted::TwoCopies,
         })
     }
 }
@@ -55,15 +57,17 @@ impl Control {
     /// Claims the parts and reserves space for the result. Releases the parts if no node has enough space.
     pub(crate) async fn concatenate(&self, new: ConcatenationRequest) -> Result<MaterialId, Problem> {
         let size = self.size_of(&new.parts)?;
-        let demand = Demand { size, preference: &new.preference, parts: &new.parts };
-        let is_needed = |node: &NodeId| self.would_create(new.by.as_ref(), new.command(node.clone()));
+        let wanted = self.wanted(&new.spec)?;
+        let has_second_copy = wanted != Wanted::OneCopy;
+        let demand = Demand { size, preference: &new.preference, parts: &new.parts, has_second_copy };
+        let is_needed = |node: &NodeId| self.would_create(new.by.as_ref(), new.command(node.clone(), wanted));
         let (choice, place) = self.with_room(demand, deadline(), || self.concat_candidates(demand), is_needed).await?;
         let mut best = match choice {
             Ok(best) => best.into_iter(),
             Err(reason) => return self.existing_or_error(&new, reason),
         };
         let first = best.next().ok_or_else(unexpected)?;
-        let result = self.group.propose_by(new.by.clone(), new.command(first.node)).await?.into_result()?;
+        let result = self.group.propose_by(new.by.clone(), new.command(first.node, wanted)).await?.into_result()?;
         drop(place);
         let Outcome::Material { material, existed, .. } = result else { return Err(unexpected()) };
         if existed {
@@ -114,7 +118,7 @@ impl Control {
         let no_nodes = || placement_error(NoCandidate::NoNodeUp, 0);
         let dry_run = self.group.read(|view| {
             let Some(node) = view.scan_keys::<Nodes>(&[], None).next().transpose()? else { return Ok(None) };
-            let proposal = Proposal { at: Timestamp::now(), by: None, command: new.command(node) };
+            let proposal = Proposal { at: Timestamp::now(), by: None, command: new.command(node, Wanted::OneCopy) };
             apply(view, &proposal).map(|(_, outcome)| Some(outcome))
         });
         let dry_run = dry_run.map_err(|error: StateError| unreadable(&error))?.ok_or_else(no_nodes)?;

@@ -30,6 +30,7 @@ mod reservations;
 mod room_from_trash;
 pub(crate) mod schedules;
 pub(crate) mod search_index;
+mod second_copies;
 mod signed_descriptions;
 pub(crate) mod unknown_replicas;
 pub(crate) mod upload_inspections;

@@ -26,7 +26,8 @@ use crate::core::{
         node_preference::NodePreference,
         upload_target::{NoCandidate, best_candidates},
     },
-    replicas::records::IncomingReplicas,
+    replicas::records::{IncomingReplicas, ReplicaRecord},
+    second_copies::choice::Wanted,
     state::{
         key_encoding,
         reader::{StateError, TableReader as _},
@@ -81,12 +82,12 @@ pub(super) struct UploadRequirements<'a> {
 
 impl<'a> UploadRequirements<'a> {
     fn demand(self) -> Demand<'a> {
-        Demand { size: self.size, preference: self.preference, parts: &[] }
+        Demand { size: self.size, preference: self.preference, parts: &[], has_second_copy: false }
     }
 }
 
 impl NewMaterial {
-    fn command(&self, node: NodeId) -> Command {
+    fn command(&self, node: NodeId, wanted: Wanted, second_node: Option<NodeId>) -> Command {
         Command::CreateMaterial(NewUpload {
             id: Some(new_material_id()),
             request: self.request.clone(),
@@ -98,6 +99,8 @@ impl NewMaterial {
             origin: self.origin.clone(),
             partial: self.part_from.is_some(),
             node,
+            awaits_second_copy: wanted == Wanted::TwoCopies,
+            second_node,
             s3_checksums: self.s3_checksums.clone(),
         })
     }
@@ -141,9 +144,11 @@ impl Control {
         let needs = UploadRequirements { size, part_from: new.part_from.as_deref(), preference: &new.preference };
         let metadata = new.metadata.as_deref();
         let deadline = deadline();
-        let is_needed = |node: &NodeId| self.would_create(new.by.as_ref(), new.command(node.clone()));
-        let (choice, place) = self.with_room(needs.demand(), deadline, || self.candidates(needs), is_needed).await?;
-        let (first, mut others) = match choice {
+        let wanted = if new.part_from.is_some() { Wanted::OneCopy } else { self.wanted(&new.spec)? };
+        let demand = Demand { has_second_copy: wanted != Wanted::OneCopy, ..needs.demand() };
+        let is_needed = |node: &NodeId| self.would_create(new.by.as_ref(), new.command(node.clone(), wanted, None));
+        let (choice, place) = self.with_room(demand, deadline, || self.candidates(needs), is_needed).await?;
+        let (first, others) = match choice {
             Ok(mut best) => (best.remove(0).node, best),
             // A retry needs no real candidate, only a node id for the command.
             Err(reason) => match self.earlier_node(new.request.as_ref())? {
@@ -151,12 +156,35 @@ impl Control {
                 None => return Err(reason),
             },
         };
-        let outcome = self.group.propose_by(new.by.clone(), new.command(first)).await?.into_result()?;
+        let mut second = None;
+        if wanted == Wanted::TwoCopies && !new.size_deferred {
+            second = self.second_node_of_new(&first, size)?;
+        }
+        let outcome = self.group.propose_by(new.by.clone(), new.command(first, wanted, second)).await?.into_result()?;
         drop(place);
         let Outcome::Material { material, existed, .. } = outcome else { return Err(unexpected()) };
         if existed {
             return self.reserve_again(material, needs, metadata).await;
         }
+        let reserving = Box::pin(self.reserve_first_copy(material.clone(), needs, metadata, others, deadline));
+        let (created, second) = tokio::join!(reserving, Box::pin(self.reserve_second_copy(&material)));
+        let created = created?;
+        match second {
+            Err(refusal) if self.abort_upload(&material).await? => Err(self.unless_passing(refusal)),
+            _ => Ok(created),
+        }
+    }
+
+    /// Has the assigned node reserve the room, or else one of `others`. Aborts the upload if none does.
+    async fn reserve_first_copy(
+        &self,
+        material: MaterialId,
+        needs: UploadRequirements<'_>,
+        metadata: Option<&str>,
+        mut others: Vec<Candidate>,
+        deadline: Instant,
+    ) -> Result<CreatedMaterial, Problem> {
+        let size = needs.size;
         let mut refusals = Vec::new();
         while let Some(assigned) = self.assigned(&material)? {
             let rejection = match self.reserve(&material, &assigned, metadata).await {
@@ -234,10 +262,11 @@ impl Control {
         self.observe(|observed| observed.upload_moved(material, now_ms));
         let command = Command::MoveUpload { material: material.clone(), generation, node };
         match self.group.propose(command).await? {
-            // The upload has ended or moved in the meantime.
-            Outcome::Rejected { code: Code::StaleGeneration | Code::Gone | Code::NotFound, detail } => {
-                Err(Problem::new(Code::NotReady, detail))
-            }
+            // The upload has ended or moved in the meantime, or the node has yet to delete a second copy of it.
+            Outcome::Rejected {
+                code: Code::StaleGeneration | Code::Gone | Code::NotFound | Code::Conflict,
+                detail,
+            } => Err(Problem::new(Code::NotReady, detail)),
             outcome => outcome.into_result().map(|_| ()),
         }
     }
@@ -302,9 +331,13 @@ impl Control {
 
     /// Returns the node that receives the upload, or `None` if no upload is in progress.
     pub(super) fn assigned(&self, material: &MaterialId) -> Result<Option<UploadAssignment>, Problem> {
+        let record = self.look(|state| state.view.get_record::<Materials>(material))?;
+        self.assignment_of(record.as_ref().and_then(MaterialRecord::uploaded_to))
+    }
+
+    pub(super) fn assignment_of(&self, replica: Option<&ReplicaRecord>) -> Result<Option<UploadAssignment>, Problem> {
+        let Some(replica) = replica else { return Ok(None) };
         let found = self.group.read(|view| {
-            let Some(record) = view.get_record::<Materials>(material)? else { return Ok(None) };
-            let Some(replica) = record.receiving() else { return Ok(None) };
             let (node, generation) = (replica.node.clone(), replica.generation);
             let Some(record) = view.get_record::<Nodes>(&node)? else { return Ok(None) };
             let is_member = record.lifecycle == Lifecycle::Member;
@@ -399,11 +432,13 @@ impl Control {
         if absence < Duration::from_millis(self.timing().unreachable_after_ms) {
             return Ok(UploadPlace::Unchanged);
         }
-        if absence < absent_receiver::patience(received) {
+        // The second node has all of it, and completes it.
+        let file = self.record(material)?;
+        let is_elsewhere = file.arrived_blake3().is_some() && file.receiving().is_some();
+        if is_elsewhere || absence < absent_receiver::patience(received) {
             return Ok(UploadPlace::Awaited);
         }
-        let size = self.record(material)?.size.max(1);
-        let needs = UploadRequirements { size, part_from: None, preference };
+        let needs = UploadRequirements { size: file.size.max(1), part_from: None, preference };
         let choice = self.candidates_with_room(needs, deadline()).await?.0;
         let mut others = match choice {
             // Only the absent node meets the sender's demands.

@@ -13,6 +13,7 @@ use crate::core::{
     command::Command,
     materials::records::{MaterialRecord, Materials},
     nodes::records::Nodes,
+    second_copies::standing::Standing,
     spaces::records::MaterialsByHash,
     standby::records::is_standby,
     state::{
@@ -154,6 +155,10 @@ impl Control {
             {
                 // The next round verifies the result.
                 return self.return_bytes(id, &upload, earlier_id, &original).await;
+            }
+            // Its sender asks by its id, until the original has two copies.
+            if matches!(self.look(|state| state.standing(id))?, Ok(Standing::Waiting)) {
+                return Ok(());
             }
             Comparison::Equal
         } else if self.look(|state| is_standby(state.view))? {

@@ -5,7 +5,7 @@ use axum::http::{HeaderValue, StatusCode};
 use microtome_calls::diagnose;
 use microtome_proto::{
     Code, MaterialId, NodeId, Problem,
-    internal::{CombinedCalls, Reserve, SIZE_DEFERRED},
+    internal::{CombinedCalls, Reserve},
     limits::SMALL_UPLOAD_MAX,
     tus,
 };
@@ -63,23 +63,9 @@ impl Control {
         gives_back: bool,
     ) -> ReserveResult {
         let record = self.record(material).map_err(ReserveError::Rejected)?;
-        let (concat, belonging) = (record.concat_header(), record.upload_context());
-        let description = self.group.read(|view| record.first_description(view));
-        let description = Some(description.map_err(|error| ReserveError::Rejected(super::unreadable(&error)))?);
-        let reserve = Reserve {
-            concat,
-            material: material.clone(),
-            generation: assigned.generation,
-            size: if record.lacks_size() { SIZE_DEFERRED } else { record.size },
-            name: record.spec.name,
-            media_type: record.spec.media_type,
-            blake3: record.blake3.or(record.expected_blake3),
-            owner: record.spec.owner,
-            metadata: metadata.map(str::to_owned),
-            belonging,
-            gives_back,
-            description,
-        };
+        let reserve = self.group.read(|view| record.reservation(view, material, assigned.generation));
+        let reserve = reserve.map_err(|error| ReserveError::Rejected(super::unreadable(&error)))?;
+        let reserve = Reserve { metadata: metadata.map(str::to_owned), gives_back, ..reserve };
         let alone = Box::pin(self.reserve_alone(assigned, &reserve));
         // Other reservations wait for the disk, or complete the upload.
         if gives_back || reserve.is_final() || !(1..=SMALL_UPLOAD_MAX).contains(&reserve.size) {

@@ -70,7 +70,11 @@ impl Control {
         loop {
             let ahead = place.ahead();
             let is_late = Instant::now() > deadline;
-            let reason = match choose()? {
+            let mut choice = choose()?;
+            if demand.has_second_copy {
+                choice = self.with_second_copy(choice, demand.size)?;
+            }
+            let reason = match choice {
                 Ok(best) => {
                     let wanted = ahead.iter().copied().fold(demand.size, u64::saturating_add);
                     if is_late || best.first().is_none_or(|first| first.room >= wanted) {
@@ -97,7 +101,7 @@ impl Control {
                 self.group.propose(command).await?.into_result()?;
             }
             // Its heartbeat fetches the orders to delete, and the next one reports the room.
-            self.notify_nodes([&relief.node]);
+            self.notify_nodes([&relief.node].into_iter().chain(&relief.second));
             sleep(POLL_INTERVAL).await;
         }
     }

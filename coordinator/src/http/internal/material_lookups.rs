@@ -11,15 +11,19 @@ use crate::{
 use axum::{extract::State, http::StatusCode};
 use microtome_proto::{
     Code, MaterialId, Problem, Timestamp,
-    internal::{Located, Reader, TokenPurpose, TokenUse},
+    internal::{LocateQuery, Located, Reader, TokenPurpose, TokenUse},
 };
-use microtome_server::extract::{Json, Path};
+use microtome_server::extract::{Json, Path, Query};
 
 /// `GET /internal/v1/materials/{id}`.
 pub(in crate::http) async fn locate(
     State(app): Shared,
     Path(id): Path<MaterialId>,
+    Query(query): Query<LocateQuery>,
 ) -> Result<axum::Json<Located>, Problem> {
+    if query.until_stored {
+        return app.located_when_stored(&id).await.map(axum::Json);
+    }
     let mut located = app.located(&id).await?;
     located.public = app.public_urls_of(located.holders.iter().chain(&located.receiving));
     Ok(axum::Json(located))

@@ -56,6 +56,7 @@ async fn record(app: &App, node: NodeId, material: MaterialId, report: ReplicaRe
                 }
                 return Err(refusal);
             }
+            app.control.accept_from_old_node(&material, &node).await?;
             if let Err(problem) = app.control.return_bytes_of_repeat(&material).await {
                 tracing::warn!(%material, %problem, "cannot give the bytes of a repeat to its original; will retry");
             }
@@ -95,10 +96,10 @@ async fn record(app: &App, node: NodeId, material: MaterialId, report: ReplicaRe
     app.group.propose(command).await?.into_result().map(drop)
 }
 
-/// Whether the node will get the order to delete this replica of a complete file.
+/// Whether the node will get the order to delete this replica of a file that has arrived.
 fn is_to_be_deleted(app: &App, material: &MaterialId, node: &NodeId, generation: Generation) -> Result<bool, Problem> {
     let Some(file) = app.read_state(|view| view.get_record::<Materials>(material))? else { return Ok(false) };
     let is_ordered =
         file.replica(node).is_some_and(|it| it.generation == generation && it.state == ReplicaState::Dropping);
-    Ok(file.blake3.is_some() && is_ordered)
+    Ok((file.blake3.is_some() || file.awaits_second_copy) && is_ordered)
 }

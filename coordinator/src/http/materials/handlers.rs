@@ -14,6 +14,7 @@ use crate::{
         },
         placement::node_preference::NodePreference,
         retention::commands::RetentionCommand,
+        second_copies::standing::Standing,
         selection::{Among, Selector, filter::Filter},
         spaces::records::FilesByKey,
         state::reader::TableReader as _,
@@ -177,14 +178,13 @@ pub(crate) async fn create(
     let is_conditional = headers.contains_key(header::IF_MATCH) || headers.contains_key(header::IF_NONE_MATCH);
     if let Some(id) = app.find_existing(&subject, &params, is_conditional, &mut details).await? {
         let location = [(header::LOCATION, format!("/v1/materials/{id}"))];
-        return Ok(
-            (StatusCode::OK, location, json_for(&client, app.material_for_sender(&subject, &id)?)).into_response()
-        );
+        let material = app.stored_material(&subject, &id).await?;
+        return Ok((StatusCode::OK, location, json_for(&client, material)).into_response());
     }
     let (mut material, created) = app.create(&headers, params, details).await?;
     // An empty file, or that of a retried request, is complete and may be a repeat.
     if material.upload_url.is_none() {
-        material = app.material_for_sender(&subject, &material.id)?;
+        material = app.stored_material(&subject, &material.id).await?;
     }
     let status = if created.existed { StatusCode::OK } else { StatusCode::CREATED };
     let location = [(header::LOCATION, format!("/v1/materials/{}", material.id))];
@@ -243,10 +243,13 @@ impl App {
         found.ok_or_else(|| Problem::new(Code::NotFound, format!("there is no material {id}")))
     }
 
-    fn material_for_sender(&self, sender: &Subject, id: &MaterialId) -> Result<Material, Problem> {
+    /// Returns a file for an answer that acknowledges it.
+    async fn stored_material(&self, sender: &Subject, id: &MaterialId) -> Result<Material, Problem> {
+        let standing = self.control.require_stored(id).await?;
         let found =
             self.read_local(|snapshot| snapshot.material_for_sender(sender, &original_id(snapshot.view, id)?))?;
-        found.ok_or_else(|| Problem::new(Code::NotFound, format!("there is no material {id}")))
+        let material = found.ok_or_else(|| Problem::new(Code::NotFound, format!("there is no material {id}")))?;
+        Ok(Material { accepted_with_one_copy: standing == Standing::StoredAlone, ..material })
     }
 
     /// Reports partial uploads as not found.
@@ -293,7 +296,12 @@ impl App {
         };
         let _lock = self.lock_key(new.request.as_deref()).await;
         self.group.linearize().await?;
+        let is_empty = new.size == 0 && !new.size_deferred;
         let created = self.control.create(new).await?;
+        // No bytes follow, so this answer acknowledges it.
+        if is_empty {
+            self.control.require_stored(&created.id).await?;
+        }
         Ok((self.local_material(&created.id)?, created))
     }
 

@@ -20,7 +20,7 @@ use microtome_proto::{
     MaterialId, NodeId, Timestamp,
     internal::{S3Condition, S3File, S3ListedPart, S3MultipartUpload, S3Part, S3Refusal, S3Upload},
     material::CreateMaterial,
-    protocol::ONE_TRASH,
+    protocol::TWO_COPIES,
 };
 use std::collections::HashMap;
 
@@ -31,7 +31,7 @@ impl Bucket<'_> {
         let created_at = Timestamp::now();
         let upload = format!("{:012x}{:032x}", created_at.as_millis(), rand::random::<u128>());
         let mut nodes = Vec::new();
-        if self.app.group.protocol() >= ONE_TRASH {
+        if self.app.group.protocol() >= TWO_COPIES {
             nodes.extend(self.preferred_node(asked, 0)?);
         }
         let record =

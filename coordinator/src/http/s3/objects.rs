@@ -2,6 +2,7 @@
 
 use super::{Bucket, S3Result};
 use crate::{
+    core::second_copies::standing::Standing,
     core::{
         audit::reads::place_of,
         command::{Actor, Command},
@@ -28,11 +29,10 @@ use microtome_proto::{
     redaction::Redaction,
 };
 use microtome_server::redacted_errors;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 /// How long one request waits for an upload to be complete.
 const WAIT_MAX: Duration = Duration::from_secs(5);
-const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// The first `count` names with `prefix` that come after `after`.
 #[derive(Clone, Copy)]
@@ -247,20 +247,12 @@ impl Bucket<'_> {
     }
 
     pub(super) async fn wait(&self, material: &MaterialId) -> S3Result<Option<String>> {
-        let start = Instant::now();
-        while start.elapsed() < WAIT_MAX {
-            match self.app.read_state(|view| view.get_record::<Materials>(material))? {
-                Some(record) if record.blake3.is_some() && !record.is_deleted() => {
-                    return Ok(Some(stored_etag(&record)));
-                }
-                Some(record) if !record.is_deleted() => tokio::time::sleep(POLL_INTERVAL).await,
-                _ => {
-                    let detail = "the upload was deleted, or rejected by its precondition, a quota or the upload check";
-                    return Err(Problem::new(Code::Gone, detail).into());
-                }
-            }
+        if self.app.control.until_stored(material, WAIT_MAX).await? == Standing::Waiting {
+            return Ok(None);
         }
-        Ok(None)
+        let record = self.app.read_state(|view| view.get_record::<Materials>(material))?;
+        let gone = || Problem::new(Code::Gone, format!("{material} was deleted meanwhile"));
+        Ok(Some(stored_etag(&record.ok_or_else(gone)?)))
     }
 }
 

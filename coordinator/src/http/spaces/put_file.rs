@@ -165,10 +165,11 @@ async fn receive(app: &Arc<App>, request: Request, next: Next) -> Result<Respons
         ProxiedUpload { app: Arc::clone(app), url: format!("{upload}{query}"), token, id: id.clone(), length };
     // Spawned so that the upload is completed or aborted even if the client disconnects.
     let sent = tokio::spawn(transfer.run(body.into_data_stream()).in_current_span());
-    let etag = sent.await.map_err(|_| Problem::new(Code::Internal, "forwarding the upload failed"))??;
+    let stored = sent.await.map_err(|_| Problem::new(Code::Internal, "forwarding the upload failed"))??;
     let mut response = if is_new { StatusCode::CREATED } else { StatusCode::NO_CONTENT }.into_response();
     let headers = response.headers_mut();
-    headers.extend(etag.map(|etag| (header::ETAG, etag)));
+    headers.extend(stored.etag.map(|etag| (header::ETAG, etag)));
+    headers.insert(tus::COPIES, HeaderValue::from(stored.copies));
     headers.extend(HeaderValue::try_from(id.as_str()).map(|id| (MATERIAL, id)));
     if is_new {
         headers.extend(HeaderValue::try_from(path.path()).map(|path| (header::LOCATION, path)));

@@ -12,6 +12,7 @@ use crate::{
             handler_types::SchemaRef,
             route_declaration::{ApiTag, Link, Operation, Parameter},
         },
+        uploads::routes::copies,
     },
 };
 use microtome_proto::{
@@ -168,10 +169,10 @@ fn write_file() -> Operation {
         .takes_bytes("application/octet-stream", false)
         .returns_empty(201, "The file was created.")
         .required_headers([material(), location])
-        .optional_headers([etag()])
+        .optional_headers([etag(), copies()])
         .returns_empty(204, "The file replaced an existing one.")
         .required_headers([material()])
-        .optional_headers([etag()])
+        .optional_headers([etag(), copies()])
         .errors(&[
             Code::NotFound,
             Code::Conflict,

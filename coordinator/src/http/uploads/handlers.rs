@@ -114,7 +114,7 @@ async fn forward_body(app: &App, mut parts: Parts, body: Body, next: Next) -> Re
             peers.proxy_request(Method::HEAD, &url).headers(base_headers).timeout(RESPONSE_TIMEOUT).send().await
         }
     };
-    for name in [tus::OFFSET, tus::EXPIRES] {
+    for name in [tus::OFFSET, tus::EXPIRES, tus::COPIES] {
         if let Some(value) = result.as_ref().ok().and_then(|response| response.headers().get(name)) {
             created.headers_mut().insert(name, value.clone());
         }
@@ -172,7 +172,9 @@ pub(crate) async fn create(State(app): Shared, request: Parts) -> Result<Respons
             let material = app.concatenate(headers, params, parts, concat_header.to_owned(), details).await?;
             // If no node is assigned yet, any coordinator redirects from this path once there is one.
             let location = upload_url(&material).unwrap_or_else(|_| format!("/v1/uploads/{}", material.id));
-            return Ok((StatusCode::CREATED, [(header::LOCATION, location)]).into_response());
+            // Clients take this answer for the end of the whole upload.
+            let copies = [(tus::COPIES, app.wait_until_stored(&material.id).await?.to_string())];
+            return Ok((StatusCode::CREATED, [(header::LOCATION, location)], copies).into_response());
         }
         Some((_, Err(invalid))) => return Err(bad_request(InvalidConcat::to_string(&invalid))),
     };

@@ -18,9 +18,18 @@ use std::{
 
 /// Timeout for requests without upload data.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
-/// How long to wait for a completed upload to appear in the cluster state.
-const COMMIT_TIMEOUT: Duration = Duration::from_secs(30);
-const POLL_INTERVAL: Duration = Duration::from_millis(100);
+/// How long an upload waits for a leader that says whether it is stored.
+const LEADER_PATIENCE: Duration = Duration::from_secs(30);
+const RETRY_PAUSE: Duration = Duration::from_millis(100);
+/// How long one question about an upload waits. A node's answer to HEAD must come before its client gives up.
+const STORED_PATIENCE: Duration = Duration::from_secs(3);
+
+/// A file that its sender may be told is stored.
+pub(crate) struct StoredUpload {
+    pub(crate) etag: Option<HeaderValue>,
+    /// See [`tus::COPIES`].
+    pub(crate) copies: u32,
+}
 
 pub(crate) struct ProxiedUpload {
     pub(crate) app: Arc<App>,
@@ -32,8 +41,8 @@ pub(crate) struct ProxiedUpload {
 }
 
 impl ProxiedUpload {
-    /// Sends the body and waits until the file is visible under its key. Returns its ETag.
-    pub(crate) async fn run<S, E>(self, body: S) -> Result<Option<HeaderValue>, Problem>
+    /// Sends the body and waits until the file is stored, and so visible under its key.
+    pub(crate) async fn run<S, E>(self, body: S) -> Result<StoredUpload, Problem>
     where
         S: Stream<Item = Result<Bytes, E>> + Send + 'static,
         E: Into<Box<dyn std::error::Error + Send + Sync>> + Send + 'static,
@@ -62,11 +71,11 @@ impl ProxiedUpload {
                 self.abort().await;
                 return Err(problem);
             }
+            // Only the answer may be lost.
             Err(problem) if problem.code == Code::Unavailable => None,
             Err(problem) => return Err(problem),
         };
-        self.wait_for_commit().await?;
-        Ok(etag)
+        Ok(StoredUpload { etag, copies: self.app.wait_until_stored(&self.id).await? })
     }
 
     fn base_headers(&self) -> HeaderMap {
@@ -115,33 +124,45 @@ impl ProxiedUpload {
             tracing::debug!(%error, material = %self.id, "cannot abort an interrupted upload; its node or the leader ends it");
         }
     }
-
-    /// Waits until the cluster state has the replica. From then on, readers of the key get this file.
-    async fn wait_for_commit(&self) -> Result<(), Problem> {
-        let until = Instant::now() + COMMIT_TIMEOUT;
-        loop {
-            match self.app.locate_via_leader(&self.id).await {
-                Ok(located) if located.receiving.is_none() => return Ok(()),
-                Err(problem) if problem.code == Code::NotFound => {
-                    return Err(Problem::new(Code::Gone, format!("{} was deleted meanwhile", self.id)));
-                }
-                _ if Instant::now() >= until => {
-                    let detail =
-                        format!("the file has arrived as {}, but the coordinators have not confirmed it yet", self.id);
-                    return Err(Problem::new(Code::Unavailable, detail));
-                }
-                _ => tokio::time::sleep(POLL_INTERVAL).await,
-            }
-        }
-    }
 }
 
 impl App {
-    /// Locates a material through the current leader.
-    async fn locate_via_leader(&self, id: &MaterialId) -> Result<Located, Problem> {
-        let crate::raft::Leader::Other(_, url) = self.group.leader() else { return self.located(id).await };
+    /// Waits for as long as the upload may still be stored, and returns its number of copies.
+    pub(crate) async fn wait_until_stored(&self, id: &MaterialId) -> Result<u32, Problem> {
+        let mut answered_at = Instant::now();
+        loop {
+            match self.ask_leader_until_stored(id).await {
+                Ok(located) => match located.stored_copies() {
+                    Some(copies) => return Ok(copies),
+                    None => answered_at = Instant::now(),
+                },
+                Err(problem) if problem.code == Code::NotFound => {
+                    return Err(Problem::new(Code::Gone, format!("{id} was deleted meanwhile")));
+                }
+                Err(problem) if problem.code == Code::Unavailable || !problem.is_retryable() => return Err(problem),
+                Err(_) if answered_at.elapsed() >= LEADER_PATIENCE => {
+                    let detail =
+                        format!("the file has arrived as {id}, but the coordinators have not confirmed it yet");
+                    return Err(Problem::new(Code::Unavailable, detail));
+                }
+                Err(_) => {}
+            }
+            tokio::time::sleep(RETRY_PAUSE).await;
+        }
+    }
+
+    /// Answers [`LocateQuery::until_stored`](microtome_proto::internal::LocateQuery::until_stored) on the leader.
+    pub(crate) async fn located_when_stored(&self, id: &MaterialId) -> Result<Located, Problem> {
+        self.group.linearize_by_lease().await?;
+        let copies = self.control.until_stored(id, STORED_PATIENCE).await?.copies();
+        Ok(Located { is_awaited: copies.is_none(), has_two_copies: copies == Some(2), ..Located::default() })
+    }
+
+    async fn ask_leader_until_stored(&self, id: &MaterialId) -> Result<Located, Problem> {
+        let crate::raft::Leader::Other(_, url) = self.group.leader() else { return self.located_when_stored(id).await };
         let peers = self.group.peers();
-        let request = peers.call_coordinator(Method::GET, &format!("{url}/internal/v1/materials/{id}"));
+        let request =
+            peers.call_coordinator(Method::GET, &format!("{url}/internal/v1/materials/{id}?until_stored=true"));
         let no_leader = |error: reqwest::Error| Problem::new(Code::NoLeader, error.without_url().to_string());
         let response = request.timeout(RESPONSE_TIMEOUT).send().await.map_err(no_leader)?;
         if response.status().is_success() {

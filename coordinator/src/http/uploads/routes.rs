@@ -73,6 +73,10 @@ fn expires() -> ResponseHeader {
     ("Upload-Expires", "When the upload expires if no more data arrives (RFC 9110).", text())
 }
 
+pub(crate) fn copies() -> ResponseHeader {
+    ("Microtome-Copies", "In the answer that acknowledges the file, whether one node has it or two.", count())
+}
+
 fn version_parameter() -> Parameter {
     let schema = SchemaRef::Inline(json!({ "const": tus::VERSION, "type": "string" }));
     Parameter::header("Tus-Resumable", "The client's tus version.", schema).required(tus::VERSION)
@@ -132,7 +136,7 @@ fn create(path: &'static str, id: &'static str, summary: &'static str) -> Operat
         .takes_bytes(tus::PATCH_TYPE, false)
         .returns_empty(201, "The upload was created. If data was sent, the offset shows how much is stored durably.")
         .required_headers([location("The upload URL."), version_header()])
-        .optional_headers([offset(), expires()])
+        .optional_headers([offset(), expires(), copies()])
         .errors(&[
             Code::FinalUpload,
             Code::NotFound,
@@ -163,18 +167,25 @@ fn head() -> Operation {
     let operation = Operation::head("/v1/uploads/{id}", "showUpload", "Returns the status of an upload")
         .handler(Requires::Cluster(Action::Upload), Gives::Names, redirects::upload)
         .forwarding(Forwarding::WithoutBody)
+        .text("An upload that has all its bytes, and waits for its check or its second copy, is `locked`.")
         .with([material()])
         .returns_empty(200, "The status, in the headers.")
         .required_headers([version_header(), ("Cache-Control", "The response must not be cached.", text())])
         .optional_headers([
             offset(),
             expires(),
+            copies(),
             ("Upload-Length", "Upload size in bytes.", count()),
             ("Upload-Defer-Length", "1 if the size is not known yet.", json!({ "const": 1 })),
             ("Upload-Metadata", "The metadata sent by the client.", text()),
             ("Upload-Concat", "Whether the upload is a part or a concatenation.", text()),
         ]);
-    on_upload_node(operation).errors(&[Code::RefusedByCheck, Code::Locked])
+    on_upload_node(operation).errors(&[
+        Code::RefusedByCheck,
+        Code::Locked,
+        Code::PreconditionFailed,
+        Code::QuotaExceeded,
+    ])
 }
 
 fn download() -> Operation {
@@ -194,8 +205,8 @@ fn patch() -> Operation {
         .handler(Requires::Cluster(Action::Upload), Gives::Nothing, redirects::upload)
         .forwarding(Forwarding::WithoutBody)
         .text(
-            "The data is durable once the request succeeds. A newer request takes over the upload, and the \
-             older one fails with `locked`.",
+            "The data is durable once the request succeeds. The last request is answered when two nodes have the file. \
+             A newer request takes over the upload, and the older one fails with `locked`.",
         )
         .with([
             material(),
@@ -207,7 +218,11 @@ fn patch() -> Operation {
         .takes_bytes(tus::PATCH_TYPE, true)
         .returns_empty(204, "The data is stored durably.")
         .required_headers([version_header(), offset()])
-        .optional_headers([expires(), ("ETag", "Identifies the content, once the upload is complete.", text())]);
+        .optional_headers([
+            expires(),
+            copies(),
+            ("ETag", "Identifies the content, once the upload is complete.", text()),
+        ]);
     on_upload_node(operation).errors(PATCH_ERRORS)
 }
 
