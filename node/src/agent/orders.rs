@@ -79,11 +79,16 @@ impl OrderDispatcher {
                     belonging: UploadContext::default(),
                     gives_back: false,
                     description,
+                    follows: None,
                 };
                 let node = Arc::clone(&self.node);
                 let cloning =
                     async move { Clones::execute(&node.transfers, TransferSpec::clone_of(wanted), &sources).await };
                 self.node.store.tasks.spawn(Box::pin(cloning));
+            }
+            Order::Follow { wanted } => {
+                let node = Arc::clone(&self.node);
+                self.node.store.tasks.spawn(Box::pin(async move { Clones::follow(&node.transfers, wanted).await }));
             }
             Order::Join { wanted, parts } => {
                 let node = Arc::clone(&self.node);

@@ -5,6 +5,7 @@ use super::{
     disk_set::{Blobs, Disk},
     incoming::{IncomingReplica, TransferSpec},
 };
+use microtome_proto::{Code, Problem};
 use std::{io, sync::Arc, time::Duration};
 use tokio::{sync::oneshot, time::timeout};
 
@@ -19,6 +20,16 @@ pub(crate) enum NoPlace {
     Disk(#[from] io::Error),
     #[error("the disk of this node does not answer")]
     Hangs,
+}
+
+impl From<NoPlace> for Problem {
+    fn from(refusal: NoPlace) -> Self {
+        match refusal {
+            NoPlace::Full(error) => Self::new(Code::NoSpace, error.to_string()),
+            NoPlace::Disk(error) => super::disk::problem(&error),
+            NoPlace::Hangs => Self::new(Code::NotReady, refusal.to_string()),
+        }
+    }
 }
 
 type Begun = Result<(IncomingReplica, SpaceReservation), NoPlace>;

@@ -4,7 +4,7 @@
 //! requests, and the pages are dropped once they are durable.
 
 use super::{
-    aligned_buffer::ALIGNMENT,
+    aligned_buffer::{ALIGNMENT, AlignedBuffer},
     direct,
     latency::{Access, DiskLatency},
 };
@@ -33,7 +33,7 @@ impl BulkWriter {
     /// Wraps `file`, which was opened from `path`. `len` is its final size, or 0 if unknown. Blocks.
     pub(crate) fn new(file: File, path: &Path, len: u64) -> Self {
         let is_direct = len >= DIRECT_WRITE_MIN && direct::suits_direct_writes(&file);
-        let direct = is_direct.then(|| direct::open(File::options().write(true), path));
+        let direct = is_direct.then(|| direct::open(File::options().read(true).write(true), path));
         Self { file, direct: direct.flatten(), latency: Arc::default() }
     }
 
@@ -78,6 +78,17 @@ impl BulkWriter {
         if let Some(len) = NonZeroU64::new(end - start) {
             // Only a hint. If it fails, writeback happens later.
             let _ = fadvise(&self.file, start, Some(len), Advice::DontNeed);
+        }
+        Ok(())
+    }
+
+    /// Reads back `len` written bytes, unverified. Blocks.
+    pub(crate) fn read_at(&self, memory: &mut AlignedBuffer, len: usize, offset: u64) -> io::Result<()> {
+        let _timed = self.latency.time(Access::Read);
+        // The page cache would read ahead into the part that direct writes are about to change.
+        let Some(direct) = &self.direct else { return self.file.read_exact_at(memory.prefix_mut(len), offset) };
+        if direct.read_at(memory.prefix_mut(len.next_multiple_of(ALIGNMENT)), offset)? < len {
+            return Err(io::ErrorKind::UnexpectedEof.into());
         }
         Ok(())
     }

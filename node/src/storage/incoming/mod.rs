@@ -3,7 +3,7 @@
 //! This module defines the file names, stores the transfer's specification and publishes the finished folder as a
 //! replica. The `upload` and `clone` modules transfer the data and record their progress.
 //!
-//! A small upload usually arrives in one request. Its folder is *provisional* until an offset has to be acknowledged: it
+//! A small file usually arrives in one request. Its folder is *provisional* until an offset has to be acknowledged: it
 //! survives a restart of the node, but not a power failure. That saves four syncs. If all its data arrives at once, the
 //! journal of [`blobs`] saves the others.
 
@@ -64,11 +64,11 @@ impl IncomingReplica {
         Self { layout: layout.clone(), folder, spec, declared_size: OnceLock::new(), is_provisional }
     }
 
-    /// Creates the folder, durably unless it is for a small upload. Blocks.
+    /// Creates the folder, durably unless it is for a small file. Blocks.
     pub(crate) fn create(layout: &DataLayout, spec: TransferSpec) -> io::Result<Self> {
         let incoming = Self::new(layout, spec, true);
         fs::create_dir_all(&incoming.folder)?;
-        if incoming.is_clone() || incoming.spec.replica.is_final() || incoming.size() > SMALL_UPLOAD_MAX {
+        if incoming.spec.replica.is_final() || incoming.size() > SMALL_UPLOAD_MAX {
             incoming.make_durable()?;
         } else {
             fs::write(incoming.folder.join(PROVISIONAL_SPEC), serde_json::to_vec(&incoming.spec)?)?;
@@ -124,7 +124,7 @@ impl IncomingReplica {
     }
 
     pub(crate) fn is_clone(&self) -> bool {
-        self.spec.kind == TransferKind::Clone
+        self.spec.kind != TransferKind::Upload
     }
 
     pub(crate) fn spec(&self) -> &TransferSpec {
@@ -177,11 +177,16 @@ impl IncomingReplica {
     }
 
     /// Publishes a provisional folder that has no data yet as a replica of `data`, through the journal. Returns `None` if
-    /// that is not possible, or the data does not have the expected hash. Blocks.
-    pub(crate) fn publish_small(&self, blobs: &DiskBlobs, data: &[u8]) -> io::Result<Option<Arc<Blob>>> {
+    /// that is not possible, or the data does not have the `expected` hash. Blocks.
+    pub(crate) fn publish_small(
+        &self,
+        blobs: &DiskBlobs,
+        data: &[u8],
+        expected: Option<&str>,
+    ) -> io::Result<Option<Arc<Blob>>> {
         let leaves = hash_tree::leaves_of(data);
         let blake3 = blobs::format_hash(&hash_tree::root(&leaves));
-        let is_expected = self.spec.blake3.as_ref().is_none_or(|expected| expected.eq_ignore_ascii_case(&blake3));
+        let is_expected = expected.is_none_or(|expected| expected.eq_ignore_ascii_case(&blake3));
         // Other files are from an earlier request, or are hard links that must not be written.
         if !is_expected || fs::read_dir(&self.folder)?.count() > 1 {
             return Ok(None);

@@ -22,6 +22,8 @@ pub(crate) enum TransferKind {
     Upload,
     /// From other nodes, in ranges.
     Clone,
+    /// A clone of an upload that is still arriving, and whose hash is known only at the end.
+    SecondCopy,
 }
 
 /// Contents of `incoming.json`.
@@ -37,7 +39,7 @@ pub(crate) struct TransferSpec {
     /// Whether the client declares the size later.
     #[serde(default, skip_serializing_if = "Not::not")]
     pub(crate) size_deferred: bool,
-    /// Expected hash. Always set for a clone.
+    /// Expected hash. Always set for a clone, and never for a second copy.
     #[serde(default)]
     pub(crate) blake3: Option<String>,
     /// See [`Reserve::belonging`].
@@ -74,9 +76,17 @@ impl TransferSpec {
         }
     }
 
-    /// Creates the specification of a clone. `reserve` must include the hash.
+    /// Creates the specification of a clone. `reserve` must include the hash, unless it follows an upload.
     pub(crate) fn clone_of(reserve: Reserve) -> Self {
+        if reserve.follows.is_some() {
+            // An announced hash is only the sender's word.
+            return Self { kind: TransferKind::SecondCopy, blake3: None, ..Self::upload(reserve) };
+        }
         Self { kind: TransferKind::Clone, ..Self::upload(reserve) }
+    }
+
+    pub(crate) fn is_second_copy(&self) -> bool {
+        self.kind == TransferKind::SecondCopy
     }
 
     /// Returns a copy with the deferred size set.

@@ -1,4 +1,4 @@
-//! First step of a clone: fetches and verifies the leaves of the hash tree.
+//! Fetches and verifies the leaves of the hash tree, for a clone whose hash is known.
 
 use super::{
     CloneError, CloneTask,
@@ -12,12 +12,12 @@ use crate::{
             hash_tree::{self, LEAF_LEN, Leaf, SpineBuilder},
         },
         disk,
-        incoming::UNVERIFIED_LEAVES,
+        incoming::{IncomingReplica, UNVERIFIED_LEAVES},
     },
     transfers::Transfers,
 };
 use futures_util::TryStreamExt as _;
-use std::{io, os::unix::fs::FileExt as _, sync::Arc};
+use std::{fs::File, io, os::unix::fs::FileExt as _, sync::Arc};
 
 /// Size of the write buffer.
 const BUFFER_BYTES: usize = 1 << 20;
@@ -119,14 +119,18 @@ async fn fetch(
     let spine = spine.finish().filter(|spine| hash_tree::root(spine) == root).ok_or(FetchLeavesError::InvalidData)?;
     let cloning = Arc::clone(cloning);
     blocking(move || {
-        let folder = cloning.incoming.folder();
         file.set_len(expected)?;
-        file.sync_all()?;
         if spine.len() > 1 {
-            disk::write(&folder.join(SPINE), &hash_tree::to_bytes(&spine))?;
+            disk::write(&cloning.incoming.folder().join(SPINE), &hash_tree::to_bytes(&spine))?;
         }
-        disk::rename(&folder.join(UNVERIFIED_LEAVES), &folder.join(LEAVES))
+        mark_verified(&cloning.incoming, &file)
     })
     .await
     .map_err(FetchLeavesError::Disk)
+}
+
+/// Durably gives the file of the gathered leaves its final name. Blocks.
+pub(super) fn mark_verified(incoming: &IncomingReplica, gathered: &File) -> io::Result<()> {
+    gathered.sync_all()?;
+    disk::rename(&incoming.folder().join(UNVERIFIED_LEAVES), &incoming.folder().join(LEAVES))
 }

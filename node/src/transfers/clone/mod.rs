@@ -1,13 +1,16 @@
-//! Cloning: creates a replica by pulling it from the nodes that already have one, or from an archive.
+//! The one receiver of copies: of the second copy of an upload while that arrives, and of repairs and moves, from other
+//! nodes or from an archive.
 //!
-//! Ranges are fetched from all sources in parallel and verified before they are written. Durable ranges are never
-//! fetched again, even after a crash. The coordinators decide placement and repeat the order until the replica exists.
-//! Received ranges are readable during the clone, so coordinators can send readers here if no complete replica is
-//! reachable.
+//! Ranges are fetched from all sources in parallel, and [hashed](hashes) before they are written. Nothing is published
+//! before the root of those hashes is checked. Durable ranges are never fetched again, even after a crash. The coordinators
+//! decide placement and repeat the order until the replica exists. If the hash is known from the start, received ranges
+//! are readable, so coordinators can send readers here if no complete replica is reachable.
 
 mod durable_ranges;
+mod hashes;
 mod leaves;
 mod pull;
+mod small_file;
 mod source_stream;
 mod sources;
 
@@ -26,8 +29,8 @@ use crate::{
 use durable_ranges::DurableRanges;
 use microtome_calls::retry_delay;
 use microtome_proto::{
-    Generation, MaterialId,
-    internal::{self, ReplicaReport},
+    Generation, MaterialId, Problem,
+    internal::{self, ReplicaReport, Reserve},
     token::Transfer,
 };
 use microtome_server::traces::SPANS;
@@ -46,7 +49,7 @@ use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
 use tracing::{Instrument as _, info_span};
 
-/// Maximum number of clones that transfer data concurrently. Others wait.
+/// Maximum number of clones that transfer data concurrently. Others wait. The second copy of an upload never does.
 const CONCURRENT_CLONES_MAX: usize = 2;
 /// Delay after a clone found no usable source. Doubles up to `RETRY_DELAY_MAX`.
 const RETRY_DELAY_MIN: Duration = Duration::from_secs(1);
@@ -142,11 +145,29 @@ impl Clones {
         }
     }
 
+    /// Reserves the room for the second copy of an upload, and begins it in the background.
+    pub(crate) async fn reserve_second_copy(transfers: &Arc<Transfers>, wanted: Reserve) -> Result<(), Problem> {
+        let id = &wanted.material;
+        if transfers.store.blobs.get(id).is_none() && !transfers.store.has_unreported_failure(id) {
+            Self::admit(transfers, TransferSpec::clone_of(wanted.clone())).await?;
+        }
+        let owner = Arc::clone(transfers);
+        transfers.store.tasks.spawn(Box::pin(async move { Self::follow(&owner, wanted).await }));
+        Ok(())
+    }
+
+    /// Like [`Self::execute`], for the second copy of an upload.
+    pub(crate) async fn follow(transfers: &Arc<Transfers>, wanted: Reserve) {
+        let sources = Vec::from_iter(wanted.follows.clone());
+        Self::execute(transfers, TransferSpec::clone_of(wanted), &sources).await;
+    }
+
     /// Executes a clone order. Returns when the replica is complete or cannot make progress. If the clone is already
     /// running, only updates its sources.
     pub(crate) async fn execute(transfers: &Arc<Transfers>, spec: TransferSpec, sources: &[String]) {
         if let Some(blob) = transfers.store.blobs.get(&spec.replica.material) {
-            if Some(&blob.manifest().blake3) == spec.blake3.as_ref() {
+            // The coordinators compare a second copy with the first.
+            if spec.is_second_copy() || Some(&blob.manifest().blake3) == spec.blake3.as_ref() {
                 return adopt_existing(transfers, &blob, &spec).await;
             }
             let (owner, id) = (Arc::clone(transfers), spec.replica.material.clone());
@@ -165,7 +186,7 @@ impl Clones {
         let cloning = match Self::admit(transfers, spec).await {
             Ok(Some(cloning)) => cloning,
             Ok(None) => return,
-            Err(error) => return report_failure(transfers.store.failure_guard(&id), generation, &error),
+            Err(error) => return report_failure(transfers.store.failure_guard(&id), generation, &error.into()),
         };
         // A node that reads the file in a source is among them.
         let may_serve = |url: &&String| **url != transfers.store.url || !transfers.store.sources.roots.get().is_empty();
@@ -199,7 +220,10 @@ impl Clones {
             Err(CloneError::Cancelled) => {}
             Err(ref error @ CloneError::Sources(ref cause)) => {
                 let is_repeated = cloning.backoff.lock().is_some();
-                cloning.back_off();
+                // A sender may be waiting for a second copy, so the next order tries again.
+                if !cloning.spec().is_second_copy() {
+                    cloning.back_off();
+                }
                 // A coordinator whose clock was ahead gives a ticket that is not valid yet.
                 transfers.store.tickets.forget(Transfer::Fetch, &id).await;
                 let is_restore = sources.iter().any(|source| source.starts_with(internal::ARCHIVE_SOURCE_PREFIX));
@@ -239,7 +263,7 @@ impl Clones {
 
     /// Returns the clone for an order: the existing one, one that reuses the data of an older assignment, or a new one.
     /// Returns `None` if the order is stale.
-    async fn admit(transfers: &Arc<Transfers>, spec: TransferSpec) -> Result<Option<Arc<CloneTask>>, CloneError> {
+    async fn admit(transfers: &Arc<Transfers>, spec: TransferSpec) -> Result<Option<Arc<CloneTask>>, NoPlace> {
         let _changing = transfers.clones.changing.lock(&spec.replica.material).await;
         if let Some(existing) = transfers.clones.get(&spec.replica.material) {
             let existing_spec = existing.spec();
@@ -248,6 +272,7 @@ impl Clones {
             }
             existing.abort().await;
             transfers.clones.remove(&existing);
+            // A second copy has no hash, so its unverified ranges never pass for those of another clone.
             if (existing_spec.size, &existing_spec.blake3) == (spec.size, &spec.blake3) {
                 let (incoming, durable) = blocking(move || {
                     let incoming = existing.incoming.reassigned(spec)?;
@@ -260,6 +285,10 @@ impl Clones {
                 return Ok(Some(transfers.clones.insert(CloneTask::new(transfers, incoming, reservation, &durable))));
             }
             blocking(move || existing.incoming.discard()).await?;
+        }
+        // A repeated order can come just after the clone has ended.
+        if transfers.store.blobs.get(&spec.replica.material).is_some() {
+            return Ok(None);
         }
         if transfers.uploads.is_newer(&spec.replica.material, spec.replica.generation) {
             return Ok(None);
@@ -346,14 +375,29 @@ impl CloneTask {
         self.incoming.spec()
     }
 
-    /// Waits for a slot, then pulls.
+    /// Waits for a slot if it needs one, then pulls.
     async fn run(self: &Arc<Self>, transfers: &Arc<Transfers>) -> Result<Arc<Blob>, CloneError> {
-        let slot = tokio::select! {
-            () = self.cancel.cancelled() => return Err(CloneError::Cancelled),
-            () = transfers.store.stop.cancelled() => return Err(CloneError::Cancelled),
-            slot = transfers.clones.slots.acquire() => slot.map_err(io::Error::other)?,
-        };
-        self.incoming.layout().latency.holding(slot, pull::pull(transfers, self)).await
+        let mut slot = None;
+        if !self.spec().is_second_copy() {
+            let acquired = self.unless_cancelled(transfers, transfers.clones.slots.acquire()).await?;
+            slot = Some(acquired.map_err(io::Error::other)?);
+        }
+        self.incoming.layout().latency.holding(slot, Box::pin(pull::pull(transfers, self))).await
+    }
+
+    async fn unless_cancelled<T>(&self, transfers: &Transfers, work: impl Future<Output = T>) -> Result<T, CloneError> {
+        tokio::select! {
+            () = self.cancel.cancelled() => Err(CloneError::Cancelled),
+            () = transfers.store.stop.cancelled() => Err(CloneError::Cancelled),
+            done = work => Ok(done),
+        }
+    }
+
+    /// Waits until the limit on the rate of repairs lets these bytes pass. It does not apply to uploads.
+    async fn pace(&self, transfers: &Transfers, bytes: u64) {
+        if !self.spec().is_second_copy() {
+            transfers.store.clone_limit.pass(bytes).await;
+        }
     }
 
     /// Cancels the clone and waits for it to stop.

@@ -1,15 +1,17 @@
-//! Second step of a clone: fetches the data from all sources in parallel.
+//! Fetches a clone's data from all sources in parallel, checks its root, and publishes it.
 
 use super::{
     CloneError, CloneTask,
     durable_ranges::{self, DurableRanges},
-    leaves,
+    hashes::{HashError, Hashes},
+    leaves, small_file,
     source_stream::{self, SourceError},
 };
 use crate::{
+    memory_limit,
     spawn_helpers::blocking,
     storage::{
-        blobs::{self, Blob, Proof, hash_tree},
+        blobs::{self, Blob, hash_tree::Leaf},
         disk::{
             BulkWriter,
             aligned_buffer::{AlignedBuffer, PIECE_BYTES},
@@ -23,10 +25,13 @@ use parking_lot::Mutex;
 use std::{
     collections::VecDeque,
     io, mem,
-    sync::Arc,
+    sync::{Arc, LazyLock},
     time::{Duration, Instant},
 };
-use tokio::task::{JoinHandle, spawn_blocking};
+use tokio::{
+    sync::Semaphore,
+    task::{JoinHandle, spawn_blocking},
+};
 
 /// Number of concurrent range requests. Each uses up to two buffers: one being received and one being written.
 const CONCURRENT_RANGES: usize = 4;
@@ -35,12 +40,15 @@ const CHECKPOINT_BYTES: u64 = 256 << 20;
 const CHECKPOINT_INTERVAL: Duration = Duration::from_secs(5);
 /// Timeout for a whole range. Keeps a source with a failing disk from stalling this clone and the queued ones.
 const RANGE_TIMEOUT: Duration = Duration::from_secs(120);
+/// The ranges of second copies that are being received on this node (128 MiB). Other clones are few.
+static SECOND_COPY_RANGES: LazyLock<Semaphore> =
+    LazyLock::new(|| Semaphore::new(memory_limit::budget(32).max(1) as usize));
 
 /// State shared by the workers of one clone.
 struct Pull {
     transfers: Arc<Transfers>,
     cloning: Arc<CloneTask>,
-    proof: Arc<Proof>,
+    hashes: Arc<Hashes>,
     file: Arc<BulkWriter>,
     queue: Mutex<VecDeque<u64>>,
     unsynced: Mutex<UnsyncedRanges>,
@@ -55,6 +63,8 @@ struct UnsyncedRanges {
     since: Instant,
 }
 
+type PieceWrite = JoinHandle<Result<(), FetchRangeError>>;
+
 enum FetchRangeError {
     Network(String),
     InvalidData(u64),
@@ -64,13 +74,68 @@ enum FetchRangeError {
 /// Fetches the missing ranges and publishes the replica.
 pub(super) async fn pull(transfers: &Arc<Transfers>, cloning: &Arc<CloneTask>) -> Result<Arc<Blob>, CloneError> {
     cloning.sources.start_attempt();
-    let hash = cloning.spec().blake3.as_deref().and_then(blobs::parse_hash);
-    let root = hash.ok_or_else(|| io::Error::other("the clone has no expected hash"))?;
-    let proof = tokio::select! {
-        () = cloning.cancel.cancelled() => return Err(CloneError::Cancelled),
-        () = transfers.store.stop.cancelled() => return Err(CloneError::Cancelled),
-        proof = leaves::proof(transfers, cloning, root) => Arc::new(proof?),
+    if let Some(blob) = Box::pin(small_file::receive(transfers, cloning)).await? {
+        return Ok(blob);
+    }
+    let task = Arc::clone(cloning);
+    blocking(move || task.incoming.make_durable()).await?;
+    let mut known_root = cloning.spec().blake3.as_deref().and_then(blobs::parse_hash);
+    loop {
+        let hashes = Arc::new(open_hashes(transfers, cloning, known_root).await?);
+        fetch_missing(transfers, cloning, &hashes).await?;
+        let root = match known_root {
+            Some(root) => root,
+            None => cloning.unless_cancelled(transfers, root_of_upload(transfers, cloning)).await??,
+        };
+        let owner = Arc::clone(transfers);
+        let task = Arc::clone(cloning);
+        if let Some(blob) = blocking(move || publish(&owner, &task, &hashes, root)).await? {
+            return Ok(blob);
+        }
+        // The sender has taken bytes back, as after a wrong checksum, or a disk has changed some.
+        tracing::warn!(material = %cloning.spec().replica.material, "a second copy differs from the first; beginning again");
+        cloning.set_written(0);
+        known_root = Some(root);
+    }
+}
+
+async fn open_hashes(
+    transfers: &Arc<Transfers>,
+    cloning: &Arc<CloneTask>,
+    root: Option<Leaf>,
+) -> Result<Hashes, CloneError> {
+    if let Some(root) = root {
+        return Ok(Hashes::Proved(
+            cloning.unless_cancelled(transfers, leaves::proof(transfers, cloning, root)).await??,
+        ));
+    }
+    let cloning = Arc::clone(cloning);
+    Ok(blocking(move || Hashes::growing(&cloning.incoming)).await?)
+}
+
+async fn root_of_upload(transfers: &Transfers, cloning: &CloneTask) -> Result<Leaf, CloneError> {
+    let source = cloning.sources.take().ok_or_else(|| CloneError::Sources("no usable source is left".to_owned()))?;
+    let root = source_stream::final_hash(transfers, &source, &cloning.spec().replica.material).await;
+    cloning.sources.succeeded(&source);
+    root.map_err(|error| CloneError::Sources(format!("{source}: {error}")))
+}
+
+/// Returns `None`, and forgets all ranges, if the file does not have this `root`. Blocks.
+fn publish(transfers: &Transfers, cloning: &CloneTask, hashes: &Hashes, root: Leaf) -> io::Result<Option<Arc<Blob>>> {
+    let incoming = &cloning.incoming;
+    let Some(spine) = hashes.finish(incoming, root)? else {
+        DurableRanges::empty(incoming.size()).write(incoming.folder())?;
+        return Ok(None);
     };
+    incoming.publish(&transfers.store.blobs.disk_of(incoming)?.blobs, &spine).map(Some)
+}
+
+/// Returns once all ranges are durable.
+async fn fetch_missing(
+    transfers: &Arc<Transfers>,
+    cloning: &Arc<CloneTask>,
+    hashes: &Arc<Hashes>,
+) -> Result<(), CloneError> {
     let opened = Arc::clone(cloning);
     let size = cloning.spec().size;
     let (file, ranges) = blocking(move || {
@@ -85,7 +150,7 @@ pub(super) async fn pull(transfers: &Arc<Transfers>, cloning: &Arc<CloneTask>) -
     let pull = Pull {
         transfers: Arc::clone(transfers),
         cloning: Arc::clone(cloning),
-        proof,
+        hashes: Arc::clone(hashes),
         file: Arc::new(file),
         queue: Mutex::new(ranges.missing().into()),
         unsynced: Mutex::new(UnsyncedRanges {
@@ -100,12 +165,7 @@ pub(super) async fn pull(transfers: &Arc<Transfers>, cloning: &Arc<CloneTask>) -
     // Keep the received ranges even after an error.
     let checkpointed = pull.checkpoint().await;
     results.into_iter().collect::<Result<(), _>>()?;
-    checkpointed?;
-    let (cloning, transfers, proof) = (Arc::clone(cloning), Arc::clone(transfers), pull.proof);
-    Ok(blocking(move || {
-        cloning.incoming.publish(&transfers.store.blobs.disk_of(&cloning.incoming)?.blobs, proof.spine())
-    })
-    .await?)
+    Ok(checkpointed?)
 }
 
 impl Pull {
@@ -118,11 +178,8 @@ impl Pull {
             }
             let Some(index) = self.queue.lock().pop_front() else { return Ok(()) };
             // Cancellation interrupts a fetch, but never a checkpoint.
-            tokio::select! {
-                () = self.cloning.cancel.cancelled() => return Err(CloneError::Cancelled),
-                () = self.transfers.store.stop.cancelled() => return Err(CloneError::Cancelled),
-                brought = self.fetch_from_any(index) => brought.inspect_err(|_| self.queue.lock().clear())?,
-            }
+            let fetched = self.cloning.unless_cancelled(&self.transfers, self.fetch_from_any(index)).await?;
+            fetched.inspect_err(|_| self.queue.lock().clear())?;
             self.mark_written(index);
             if self.is_checkpoint_due()
                 && let Ok(mut ranges) = self.ranges.try_lock()
@@ -135,16 +192,13 @@ impl Pull {
     /// Fetches one range, trying the sources in turn.
     async fn fetch_from_any(&self, index: u64) -> Result<(), CloneError> {
         let range = durable_ranges::range(self.cloning.spec().size, index);
-        self.transfers.store.clone_limit.pass(range.end - range.start).await;
+        self.cloning.pace(&self.transfers, range.end - range.start).await;
         let sources = &self.cloning.sources;
         let mut last_error = "no usable source is left".to_owned();
         loop {
             let Some(source) = sources.take() else { return Err(CloneError::Sources(last_error)) };
             let id = &self.cloning.spec().replica.material;
-            let fetched = tokio::time::timeout(RANGE_TIMEOUT, self.fetch(&source, index)).await;
-            let timed_out =
-                || FetchRangeError::Network(format!("range request timed out after {} s", RANGE_TIMEOUT.as_secs()));
-            match fetched.unwrap_or_else(|_| Err(timed_out())) {
+            match self.fetch(&source, index).await {
                 Ok(()) => {
                     sources.succeeded(&source);
                     return Ok(());
@@ -168,16 +222,26 @@ impl Pull {
         }
     }
 
-    /// Receives the next buffer while the previous one is verified and written.
     async fn fetch(&self, source: &str, index: u64) -> Result<(), FetchRangeError> {
+        let mut writing = None;
+        let received = tokio::time::timeout(RANGE_TIMEOUT, self.receive(source, index, &mut writing)).await;
+        // Also after a failure, so that no write of this attempt follows one of the next.
+        let written = finish_write(&mut writing).await;
+        let timed_out =
+            |_| FetchRangeError::Network(format!("range request timed out after {} s", RANGE_TIMEOUT.as_secs()));
+        received.map_err(timed_out)?.and(written)
+    }
+
+    /// Receives the next buffer while the previous one is hashed and written.
+    async fn receive(&self, source: &str, index: u64, writing: &mut Option<PieceWrite>) -> Result<(), FetchRangeError> {
         let network = |error: SourceError| FetchRangeError::Network(error.to_string());
-        let range = durable_ranges::range(self.cloning.spec().size, index);
-        let stream =
-            source_stream::data(&self.transfers, source, &self.cloning.spec().replica.material, range.clone()).await;
-        let mut stream = stream.map_err(network)?;
+        let spec = self.cloning.spec();
+        let range = durable_ranges::range(spec.size, index);
+        let mut stream = source_stream::data(&self.transfers, source, spec, range.clone()).await.map_err(network)?;
+        // Only now, so that an upload that pauses takes nobody's turn.
+        let _turn = if spec.is_second_copy() { SECOND_COPY_RANGES.acquire().await.ok() } else { None };
         let mut at = range.start;
         let mut received = Bytes::new();
-        let mut writing = None;
         while at < range.end {
             let len = PIECE_BYTES.min(range.end - at) as usize;
             let mut memory = AlignedBuffer::default();
@@ -192,24 +256,24 @@ impl Pull {
                 piece[filled..filled + part.len()].copy_from_slice(&part);
                 filled += part.len();
             }
-            finish_write(writing.replace(self.write(memory, len, at))).await?;
+            finish_write(writing).await?;
+            *writing = Some(self.write(memory, len, at));
             at += len as u64;
         }
-        finish_write(writing).await
+        Ok(())
     }
 
-    /// Spawns a task that verifies and writes the first `len` bytes. `at` must be group-aligned.
-    fn write(&self, memory: AlignedBuffer, len: usize, at: u64) -> JoinHandle<Result<(), FetchRangeError>> {
-        let (file, proof, size) = (Arc::clone(&self.file), Arc::clone(&self.proof), self.cloning.spec().size);
+    /// Spawns a task that hashes and writes the first `len` bytes. `at` must be group-aligned.
+    fn write(&self, memory: AlignedBuffer, len: usize, at: u64) -> PieceWrite {
+        let file = Arc::clone(&self.file);
+        let hashes = Arc::clone(&self.hashes);
+        let size = self.cloning.spec().size;
         spawn_blocking(move || {
-            let (piece, first) = (memory.filled(len), at / hash_tree::GROUP_LEN);
-            let groups = piece.chunks(hash_tree::GROUP_LEN as usize);
-            let leaves = proof.leaves(first..first + groups.len() as u64).map_err(FetchRangeError::Disk)?;
-            for ((index, leaf), group) in (first..).zip(&leaves).zip(groups) {
-                if hash_tree::leaf(size, index, group) != *leaf {
-                    return Err(FetchRangeError::InvalidData(hash_tree::group_range(size, index).start));
-                }
-            }
+            let piece = memory.filled(len);
+            hashes.take(size, at, piece).map_err(|error| match error {
+                HashError::Mismatch(offset) => FetchRangeError::InvalidData(offset),
+                HashError::Disk(error) => FetchRangeError::Disk(error),
+            })?;
             file.write_at(piece, at).map_err(FetchRangeError::Disk)
         })
     }
@@ -245,10 +309,12 @@ impl Pull {
             return Ok(());
         }
         let (file, cloning) = (Arc::clone(&self.file), Arc::clone(&self.cloning));
+        let hashes = Arc::clone(&self.hashes);
         let mut updated = ranges.clone();
         updated.insert(indexes);
         *ranges = blocking(move || {
             file.sync()?;
+            hashes.sync()?;
             updated.write(cloning.incoming.folder())?;
             Ok(updated)
         })
@@ -257,10 +323,10 @@ impl Pull {
     }
 }
 
-/// Waits for the pending write, if any.
-async fn finish_write(writing: Option<JoinHandle<Result<(), FetchRangeError>>>) -> Result<(), FetchRangeError> {
-    match writing {
-        Some(writing) => writing.await.map_err(|error| FetchRangeError::Disk(io::Error::other(error)))?,
-        None => Ok(()),
-    }
+/// Waits for the pending write, if any. It stays pending if this is interrupted.
+async fn finish_write(writing: &mut Option<PieceWrite>) -> Result<(), FetchRangeError> {
+    let Some(pending) = writing else { return Ok(()) };
+    let written = pending.await;
+    *writing = None;
+    written.map_err(|error| FetchRangeError::Disk(io::Error::other(error)))?
 }
