@@ -1,6 +1,6 @@
 //! Storage commitment (PS3.4, annex J): tells a sender which instances it may delete.
 //!
-//! An instance is committed once it is in a slide that has its replicas, or one on every node of a smaller cluster.
+//! An instance is committed once it is in a slide that is stored, by the same rule as for any upload.
 
 use super::{
     config::DicomSender,
@@ -16,7 +16,6 @@ use anyhow::{bail, ensure};
 use dicom_ul::pdu::{
     AssociationRQ, Pdu, PresentationContextProposed, PresentationContextResultReason, RequestorRoles, UserVariableItem,
 };
-use microtome_proto::page::PageQuery;
 use microtome_server::{
     Tls,
     dicom::{Dataset, attributes as tag, is_uid},
@@ -148,9 +147,8 @@ impl Commitment {
         let mut safe = HashSet::new();
         // For a lost slide, the sender should send again, and not wait.
         for slide in stored_slides(&self.inbox.store, to).await?.into_iter().filter(|slide| slide.arrived.is_present) {
-            let material = client.material(&slide.arrived.material).await?;
-            let nodes = client.nodes(&PageQuery { limit: Some(material.population), cursor: None }).await?.items;
-            ensure!(material.population_live as usize >= nodes.len(), "{} lacks replicas", material.id);
+            let id = &slide.arrived.material;
+            ensure!(client.until_stored(id).await?.stored_copies().is_some(), "{id} waits for its second copy");
             safe.extend(slide.files);
         }
         Ok(safe)

@@ -7,7 +7,7 @@ use super::{
 };
 use crate::{
     pixels::{BlockingReader, hash_range},
-    replicas::store::ReplicaStore,
+    replicas::{confirmation::until_stored, store::ReplicaStore},
     spawn_helpers::blocking,
 };
 use anyhow::{Context as _, anyhow, ensure};
@@ -35,7 +35,6 @@ const CONCURRENT_UPLOADS: usize = 2;
 const INCOMPLETE_WAIT: Duration = Duration::from_secs(3600);
 const RETRY_PAUSE_MIN: Duration = Duration::from_secs(2);
 const RETRY_PAUSE_MAX: Duration = Duration::from_secs(1800);
-pub(super) const CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(60);
 const CLEANING_INTERVAL: Duration = Duration::from_secs(86_400);
 
 type Files = BTreeMap<String, Arc<dyn ReadAt>>;
@@ -208,16 +207,8 @@ async fn upload(
         }
         return Err(error.into());
     }
-    let start = Instant::now();
-    loop {
-        let stored = client.material(&material.id).await.context("its upload was rejected")?;
-        ensure!(stored.state != MaterialState::Deleting, "its upload was rejected");
-        if stored.blake3.is_some() {
-            break;
-        }
-        ensure!(start.elapsed() < CONFIRMATION_TIMEOUT, "its upload is not confirmed");
-        tokio::time::sleep(POLL_INTERVAL).await;
-    }
+    // A node of version 0.9.0 may have answered before that.
+    until_stored(store, &material.id).await.context("its upload is not confirmed")?;
     tracing::info!(material = %material.id, sender = to.sender, "stored a DICOM series");
     Ok(())
 }

@@ -1,20 +1,18 @@
 //! Finds the slides that were made of a series, wherever they are now.
 
-use super::{
-    inbox::Destination,
-    publish::{CONFIRMATION_TIMEOUT, POLL_INTERVAL},
-};
+use super::{inbox::Destination, publish::POLL_INTERVAL};
 use crate::replicas::store::ReplicaStore;
 use anyhow::ensure;
 use microtome_client::Client;
 use microtome_proto::{arrival::ArrivedFile, token::Transfer};
 use std::{
     collections::{BTreeMap, HashSet},
-    time::Instant,
+    time::{Duration, Instant},
 };
 
 /// A sender that always uses the same UIDs has any number.
 const COMPARED_MAX: usize = 20;
+const COMPARISON_TIMEOUT: Duration = Duration::from_secs(60);
 
 pub(super) struct StoredSlide {
     pub(super) number: u32,
@@ -57,7 +55,7 @@ async fn under(client: &Client, space: &str, prefix: &str) -> anyhow::Result<BTr
             arrived.sort_by_key(|file| file.size);
             return Ok(arrived.into_iter().filter_map(|file| Some((number(&file.key)?, file))).collect());
         }
-        ensure!(start.elapsed() < CONFIRMATION_TIMEOUT, "its slide is still being compared with the earlier one");
+        ensure!(start.elapsed() < COMPARISON_TIMEOUT, "its slide is still being compared with the earlier one");
         tokio::time::sleep(POLL_INTERVAL).await;
     }
 }

@@ -3,6 +3,7 @@
 mod access_recording;
 mod active_requests;
 mod archives;
+mod arriving;
 mod detour;
 mod dicom_store;
 mod dicom_store_report;
@@ -86,6 +87,7 @@ pub(crate) fn router(node: &Arc<Node>) -> Router {
         .route("/internal/v1/blobs/{id}/contents/{len}", get(repeated_uploads::contents))
         .route("/internal/v1/blobs/{id}/files", get(slide_files::ranges))
         .route("/internal/v1/blobs/{id}/data", get(reservations_and_replicas::data))
+        .route("/internal/v1/blobs/{id}/arriving", get(arriving::serve))
         .route("/internal/v1/blobs/{id}/shared/{hide}", get(shared_bytes::for_node))
         .route("/internal/v1/health", get(health))
         .merge(archives::routes(node))

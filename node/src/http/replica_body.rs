@@ -24,7 +24,7 @@ use std::{
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 /// Pieces read ahead.
-const READAHEAD: usize = 2;
+pub(super) const READAHEAD: usize = 2;
 
 const SMALL_PIECE_BYTES: u64 = 64 << 10;
 
@@ -137,7 +137,7 @@ impl ReaderKind {
     }
 
     /// Acquires the memory budget for streaming `len` bytes.
-    async fn reserve(self, len: u64) -> io::Result<OwnedSemaphorePermit> {
+    pub(super) async fn reserve(self, len: u64) -> io::Result<OwnedSemaphorePermit> {
         let permits = permits(len.min((READAHEAD as u64 + 1) * self.reserved_piece_len()));
         let wait = tokio::time::timeout(BUDGET_TIMEOUT, Arc::clone(self.budget()).acquire_many_owned(permits));
         match wait.await {

@@ -10,7 +10,7 @@ use crate::{
         blobs::{Blob, hash_tree},
         disk,
     },
-    transfers::upload::Uploads,
+    transfers::{clone::Clones, upload::Uploads},
 };
 use axum::{
     body::Body,
@@ -58,6 +58,9 @@ async fn reserve_one(node: &Arc<Node>, reserve: Reserve) -> Result<Option<Timest
     let is_hash = |hash: &String| crate::storage::blobs::parse_hash(hash).is_some();
     if !reserve.blake3.as_ref().is_none_or(is_hash) {
         return Err(Problem::new(Code::BadRequest, "'blake3' is not 64 hexadecimal digits"));
+    }
+    if reserve.follows.is_some() {
+        return Clones::reserve_second_copy(&node.transfers, reserve).await.map(|()| None);
     }
     let id = reserve.material.clone();
     Uploads::reserve(&node.transfers, reserve).await?;

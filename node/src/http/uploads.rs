@@ -1,12 +1,13 @@
 //! `/v1/uploads/{id}`: tus 1.0.0 with the checksum, expiration, termination and concatenation extensions. The
 //! coordinators handle creation. See <https://tus.io/protocols/resumable-upload>.
 //!
-//! HEAD on a completed upload returns the full length as long as the replica exists, so that a client that lost the
-//! last response learns that it is done.
+//! Clients take an offset that equals the length for success. So no answer has it before the coordinators say that the
+//! file is stored. HEAD then returns it as long as the replica exists, for a client that has lost the last response.
 
 use super::{detour, file, redirect::redirect_upload};
 use crate::{
     node::Node,
+    replicas::confirmation::until_stored,
     spawn_helpers::in_task,
     storage::disk,
     transfers::{
@@ -24,7 +25,10 @@ use microtome_proto::{
     tus::{self, InvalidChecksum},
 };
 use microtome_server::{auth::Caller, extract::Path};
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
+
+/// How long HEAD waits for an upload to be stored, before it answers 423.
+const HEAD_PATIENCE: Duration = Duration::from_secs(3);
 
 const ALLOWED: HeaderValue = HeaderValue::from_static("HEAD, GET, PATCH, DELETE, OPTIONS");
 
@@ -201,10 +205,17 @@ async fn head(node: &Arc<Node>, id: &MaterialId, uri: &Uri) -> Result<Response, 
             expires_at: None,
         })
     };
-    match in_progress.or_else(completed) {
-        Some(upload) => Ok(head_response(upload)),
-        None => Ok(redirect_upload(node, id, uri).await),
+    let Some(upload) = in_progress.or_else(completed) else { return Ok(redirect_upload(node, id, uri).await) };
+    if upload.offset != upload.size {
+        return Ok(head_response(upload));
     }
+    let waiting = |what| Problem::new(Code::Locked, format!("all bytes of {id} have arrived, and it waits for {what}"));
+    if node.store.blobs.get(id).is_none() {
+        return Err(waiting("its check"));
+    }
+    let stored = tokio::time::timeout(HEAD_PATIENCE, until_stored(&node.store, id)).await;
+    let copies = stored.map_err(|_| waiting("its second copy or the coordinators"))??;
+    Ok(with_copies(Some(copies), head_response(upload)))
 }
 
 /// The values returned by HEAD.
@@ -283,7 +294,8 @@ async fn patch(node: &Arc<Node>, id: &MaterialId, request: Request) -> Result<Re
     let Some(upload) = node.transfers.uploads.get(id) else {
         return match node.store.blobs.get(id) {
             Some(blob) if offset == blob.len() && length.unwrap_or(0) == 0 => {
-                Ok(with_etag(node, id, appended(offset, None)))
+                let copies = until_stored(&node.store, id).await?;
+                Ok(with_etag(node, id, with_copies(Some(copies), appended(offset, None))))
             }
             Some(blob) => {
                 let detail = format!("the upload of {id} is already complete at offset {}", blob.len());
@@ -298,13 +310,16 @@ async fn patch(node: &Arc<Node>, id: &MaterialId, request: Request) -> Result<Re
         return Err(upload::too_long(size));
     }
     let params = AppendParams { offset, size: declared_size, checksum: declared_checksum };
-    let Appended { offset, is_recorded } =
-        upload.append(&node.transfers, params, upload::UploadBody::of(request)).await?;
-    let mut response = appended(offset, upload.expires_at(&node.transfers).filter(|_| offset < upload.size()));
-    if is_recorded {
-        set(&mut response, tus::RECORDED, HeaderValue::from_static("true"));
+    let Appended { offset, copies } = upload.append(&node.transfers, params, upload::UploadBody::of(request)).await?;
+    let response = appended(offset, upload.expires_at(&node.transfers).filter(|_| offset < upload.size()));
+    Ok(with_etag(node, id, with_copies(copies, response)))
+}
+
+fn with_copies(copies: Option<u32>, mut response: Response) -> Response {
+    if let Some(copies) = copies {
+        set(&mut response, tus::COPIES, HeaderValue::from(copies));
     }
-    Ok(with_etag(node, id, response))
+    response
 }
 
 /// Adds the ETag if the upload is complete.

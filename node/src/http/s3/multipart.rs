@@ -6,6 +6,7 @@ use super::{
     session::{Session, error, time},
     write::{Content, Stored, condition, copies_header},
 };
+use crate::replicas::confirmation::until_stored;
 use axum::http::HeaderMap;
 use microtome_proto::{
     Code, MaterialId, Timestamp,
@@ -81,7 +82,7 @@ impl Session {
     /// Waits for a concatenation, and returns the number of its copies. After an error, it does not appear later.
     async fn end_when_stored(&self, upload: String, material: &MaterialId, size: u64) -> S3Result<u32> {
         let patience = PATIENCE_MIN + Duration::from_secs(size / SLOWEST_BYTES_PER_S);
-        let reason = match timeout(patience, self.until_stored(material)).await {
+        let reason = match timeout(patience, until_stored(&self.node.store, material)).await {
             Ok(Ok(copies)) => {
                 // The object exists, and an upload that is left over expires.
                 let _ended = self.call::<()>(S3Operation::EndMultipart { upload }).await;
@@ -94,7 +95,7 @@ impl Session {
         };
         // This deletes the concatenation, unless it has been stored in the last moment.
         self.call::<()>(S3Operation::EndMultipart { upload }).await?;
-        self.until_stored(material).await.map_err(|_| not_stored(&reason))
+        until_stored(&self.node.store, material).await.map_err(|_| not_stored(&reason))
     }
 
     async fn etag(&self, material: &MaterialId) -> S3Result<String> {

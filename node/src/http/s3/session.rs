@@ -3,7 +3,7 @@
 use crate::node::Node;
 use axum::http::{Extensions, HeaderName, HeaderValue, StatusCode};
 use microtome_proto::{
-    Code, MaterialId, Problem, ShareId, Timestamp,
+    Code, Problem, ShareId, Timestamp,
     account::Confidential,
     internal::{
         S3Call, S3Operation, S3Refusal, S3Upload,
@@ -109,14 +109,6 @@ impl Session {
             }
         };
         self.node.s3_upload_combiner.call(call.clone(), alone, combined).await.map_err(error)?.map_err(refusal)
-    }
-
-    /// Waits until an upload may be acknowledged, and returns the number of its copies.
-    pub(super) async fn until_stored(&self, material: &MaterialId) -> Result<u32, Problem> {
-        let call = self.call_for(S3Operation::Wait { material: material.clone() });
-        let client = self.node.store.client.with_deadline(CALL_TIMEOUT);
-        while client.s3::<Option<String>>(&call).await? == Ok(None) {}
-        Ok(1)
     }
 
     fn call_for(&self, operation: S3Operation) -> S3Call {

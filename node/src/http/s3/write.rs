@@ -5,7 +5,10 @@ use super::{
     read::{Preconditions, select},
     session::{Session, error},
 };
-use crate::transfers::upload::{AppendParams, DeclaredChecksum, UploadBody};
+use crate::{
+    replicas::confirmation::until_stored,
+    transfers::upload::{AppendParams, DeclaredChecksum, UploadBody},
+};
 use axum::{
     body::Body,
     http::{HeaderMap, HeaderName, HeaderValue},
@@ -16,7 +19,7 @@ use microtome_proto::{
     Code, MaterialId, Problem,
     internal::{S3Checksums, S3Condition, S3File, S3Object, S3Operation, S3Upload},
     limits::SMALL_UPLOAD_MAX,
-    media_type,
+    media_type, tus,
 };
 use s3s::{
     S3Result,
@@ -103,7 +106,7 @@ impl Stored {
 }
 
 pub(super) fn copies_header(copies: u32) -> (HeaderName, HeaderValue) {
-    (HeaderName::from_static("microtome-copies"), HeaderValue::from(copies))
+    (HeaderName::from_static(tus::COPIES), HeaderValue::from(copies))
 }
 
 impl Session {
@@ -178,14 +181,10 @@ impl Session {
         let is_here = target.url.strip_prefix(&node.store.url).is_some_and(|path| path.starts_with('/'));
         if is_here && let Some(upload) = node.transfers.uploads.get(&target.material) {
             let params = AppendParams { offset: 0, size: None, checksum: DeclaredChecksum::Absent };
-            return Ok(upload
-                .append(&node.transfers, params, UploadBody::Frames(body))
-                .await?
-                .is_recorded
-                .then_some(1));
+            return Ok(upload.append(&node.transfers, params, UploadBody::Frames(body)).await?.copies);
         }
         let body = reqwest::Body::wrap_stream(body.into_data_stream());
-        Ok(node.store.client_with(target.ticket.clone()).upload_once(&target.url, size, body).await?.then_some(1))
+        Ok(node.store.client_with(target.ticket.clone()).upload_once(&target.url, size, body).await?)
     }
 
     /// Asks the coordinators, unless the receiving node has told the `copies`.
@@ -197,7 +196,7 @@ impl Session {
     ) -> S3Result<(MaterialId, Stored)> {
         let copies = match copies {
             Some(copies) => copies,
-            None => self.until_stored(&material).await.map_err(error)?,
+            None => until_stored(&self.node.store, &material).await.map_err(error)?,
         };
         Ok((material, Stored { checksums, copies: Some(copies) }))
     }

@@ -8,6 +8,7 @@ use super::{
     write_pipeline,
 };
 use crate::{
+    replicas::confirmation::until_stored,
     spawn_helpers::{blocking, in_task},
     storage::disk,
     transfers::Transfers,
@@ -33,13 +34,13 @@ pub(crate) struct AppendParams {
 pub(crate) struct Appended {
     /// The number of durable bytes.
     pub(crate) offset: u64,
-    /// Whether the upload is complete, and the coordinators have recorded its replica.
-    pub(crate) is_recorded: bool,
+    /// Set if the upload is complete and stored: the number of its copies.
+    pub(crate) copies: Option<u32>,
 }
 
 impl Upload {
     /// Appends a request body. The data of an interrupted body is kept unless it has a checksum. The last byte completes
-    /// the upload.
+    /// the upload, and then this waits until it is stored.
     ///
     /// # Errors
     /// - `offset_mismatch` and `checksum_mismatch` leave the upload unchanged.
@@ -59,7 +60,13 @@ impl Upload {
         let write =
             async move { upload.write_buffers(&owner, params, buffers).await.inspect_err(|_| upload.note_cut()) };
         let writing = in_task(&transfers.store.tasks, write.instrument(span));
-        tokio::join!(filler.run(body), writing).1
+        let appended = tokio::join!(filler.run(body), writing).1?;
+        if appended.copies.is_some() || appended.offset < self.size() {
+            return Ok(appended);
+        }
+        // Outside the task and the lock, so that the wait ends with its request.
+        let copies = until_stored(&transfers.store, &self.spec().replica.material).await?;
+        Ok(Appended { copies: Some(copies), ..appended })
     }
 
     async fn write_buffers(
@@ -87,7 +94,7 @@ impl Upload {
             && let Some(blob) = self.receive_small(transfers, &lease, &mut buffers).await
         {
             let is_recorded = self.report_published(transfers, &mut state, blob.manifest().blake3.clone()).await?;
-            return Ok(Appended { offset: self.size(), is_recorded });
+            return Ok(self.completed(is_recorded));
         }
         let current = self.open(&mut state).await?.offset();
         if offset != current {
@@ -106,6 +113,9 @@ impl Upload {
         if self.is_size_deferred() {
             self.reservation.set_left(0);
         }
+        if !writer.as_ref().is_some_and(|writer| writer.is_complete()) {
+            self.feed.free_memory();
+        }
         if let Some(writer) = writer {
             *state = WriterState::Open(writer);
         }
@@ -113,10 +123,16 @@ impl Upload {
         let writer = self.open(&mut state).await?;
         let offset = writer.offset();
         if writer.is_complete() {
-            return Ok(Appended { offset, is_recorded: self.complete(transfers, &mut state).await? });
+            return Ok(self.completed(self.complete(transfers, &mut state).await?));
         }
         self.make_folder_durable().await?;
-        Ok(Appended { offset, is_recorded: false })
+        Ok(Appended { offset, copies: None })
+    }
+
+    /// An upload that wants one copy is stored as soon as the coordinators have recorded that.
+    fn completed(&self, is_recorded: bool) -> Appended {
+        let is_stored = is_recorded && !self.spec().context.wants_two_copies;
+        Appended { offset: self.size(), copies: is_stored.then_some(1) }
     }
 
     /// Sets the size of a deferred-length upload. The writer must be reopened, because hashing depends on the size. All

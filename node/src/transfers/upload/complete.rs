@@ -1,6 +1,6 @@
 //! The last step of an upload: publishes the file as a replica or rejects it.
 //!
-//! The coordinator evaluates `If-Match` and the quota when it applies the report, so a complete upload can still fail.
+//! The coordinator evaluates `If-Match` and the quota when the file becomes live, so a complete upload can still fail.
 
 use super::state::{Upload, WriterState};
 use crate::{
@@ -13,11 +13,13 @@ use crate::{
     },
     transfers::{Transfers, upload_check::CheckVerdict},
 };
-use microtome_proto::{Code, Problem, Timestamp, internal::ReplicaReport};
+use microtome_proto::{
+    Code, Problem, Timestamp,
+    internal::{ReplicaReport, refused_upload},
+};
 use std::{io, sync::Arc, time::Duration};
 
-/// How long the response waits for the report. The replica is already durable, and reporting continues after the
-/// timeout.
+/// How long the upload's lock is held for the report, which goes on after that.
 const REPORT_TIMEOUT: Duration = Duration::from_secs(5);
 
 impl Upload {
@@ -74,11 +76,7 @@ impl Upload {
         let reporting = transfers.store.report(id.clone(), ReplicaReport::Verified { generation, size, blake3 });
         match tokio::time::timeout(REPORT_TIMEOUT, reporting).await {
             Ok(Ok(ReportOutcome::Rejected(code @ (Code::PreconditionFailed | Code::QuotaExceeded)))) => {
-                let what = match code {
-                    Code::QuotaExceeded => "it exceeds the quota of its space",
-                    _ => "the file under its key does not match the precondition",
-                };
-                Err(Problem::new(code, format!("{id} was uploaded but then deleted: {what}")))
+                Err(refused_upload(&id, code))
             }
             Ok(Ok(ReportOutcome::Rejected(reason))) => {
                 Err(Problem::new(Code::Gone, format!("the cluster rejected the replica of {id}: {reason}")))

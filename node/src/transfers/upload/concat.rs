@@ -207,7 +207,9 @@ fn append(upload: &Upload, writer: &mut UploadWriter, piece: &Bytes) -> io::Resu
     if upload.reservation.space().is_full() {
         return Err(io::ErrorKind::StorageFull.into());
     }
+    let offset = writer.offset();
     writer.write(piece)?;
+    upload.feed.offer(offset, piece);
     if writer.pending_bytes() >= CHECKPOINT_BYTES {
         upload.set_durable(writer.checkpoint(false).commit()?);
     }

@@ -166,6 +166,7 @@ mod tests {
             metadata: None,
             belonging: UploadContext::default(),
             gives_back: false,
+            follows: None,
             description: None,
         };
         let incoming = IncomingReplica::create(&layout, TransferSpec::upload(reserve)).unwrap();

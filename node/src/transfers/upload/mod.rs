@@ -1,8 +1,8 @@
 //! Resumable uploads, whose data comes in order from a client or from local parts that are concatenated.
 //!
 //! The coordinator reserves space here before it gives the URL to the client. The connection thread fills 2 MiB buffers
-//! while earlier ones are written and hashed. After the last byte the folder becomes a durable replica, the hash is
-//! reported, and only then does the client get its response.
+//! while earlier ones are written, hashed and [fed](feed) to a second node. After the last byte the folder becomes a durable
+//! replica, and the hash is reported. The client gets its response once the coordinators confirm it.
 //!
 //! Invariants:
 //! - Only the newest request may write to an upload.
@@ -18,6 +18,7 @@ mod complete;
 mod concat;
 mod cut;
 mod expire;
+mod feed;
 mod hard_linked;
 mod idle_timer;
 mod incomplete_last_group;
@@ -33,14 +34,14 @@ mod writer;
 pub(crate) use append::{AppendParams, Appended};
 pub(crate) use body::{UploadBody, too_long};
 pub(crate) use checksum::DeclaredChecksum;
+pub(crate) use feed::Arriving;
 pub(crate) use state::Upload;
 
-use super::Transfers;
+use super::{Transfers, clone::Clones};
 use crate::storage::{
     blobs::ReplicaSpec,
     disk::{self, NoSpace},
     incoming::{IncomingReplica, TransferSpec},
-    new_transfer::NoPlace,
 };
 use microtome_proto::{
     Code, Generation, MaterialId, Problem,
@@ -65,6 +66,8 @@ pub(crate) struct Uploads {
     expire_after: Option<Duration>,
     /// Serialises concatenations, because a disk finishes them faster one at a time.
     concatenating: tokio::sync::Mutex<()>,
+    /// Wakes those who wait for an upload to be reserved.
+    added: tokio::sync::Notify,
 }
 
 impl Uploads {
@@ -122,6 +125,9 @@ impl Uploads {
     /// - `not_ready` while the inventory is being reported.
     /// - Disk errors.
     pub(crate) async fn reserve(transfers: &Arc<Transfers>, reserve: Reserve) -> Result<(), Problem> {
+        // An upload can move to the node that was taking its second copy.
+        let earlier = Generation(reserve.generation.0.saturating_sub(1));
+        Clones::abort(transfers, &reserve.material, earlier).await.map_err(|error| disk::problem(&error))?;
         // Also makes a duplicate order create only one folder.
         let _changing = transfers.clones.lock_changes(&reserve.material).await;
         if transfers.clones.is_in_progress(&reserve.material) {
@@ -179,17 +185,13 @@ impl Uploads {
         let is_deferred = reserve.size == SIZE_DEFERRED;
         let size = if is_deferred { DEFERRED_ROOM } else { reserve.size };
         let material = reserve.material.clone();
-        let begun = transfers.store.blobs.begin_transfer(TransferSpec::upload(reserve), size).await;
-        let (created, reservation) = begun.map_err(|refusal| match refusal {
-            NoPlace::Full(error) => no_space(&error),
-            NoPlace::Disk(error) => disk::problem(&error),
-            NoPlace::Hangs => Problem::new(Code::NotReady, refusal.to_string()),
-        })?;
+        let (created, reservation) = transfers.store.blobs.begin_transfer(TransferSpec::upload(reserve), size).await?;
         if is_deferred {
             reservation.set_left(0);
         }
         let upload = Arc::new(Upload::new(created, reservation, Duration::ZERO));
         transfers.uploads.uploads.write().insert(material, Arc::clone(&upload));
+        transfers.uploads.added.notify_waiters();
         if upload.size() == 0 {
             upload.offset(transfers).await?;
         }

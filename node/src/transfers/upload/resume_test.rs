@@ -32,6 +32,7 @@ impl UploadFixture {
             metadata: None,
             belonging: UploadContext::default(),
             gives_back: false,
+            follows: None,
             description: None,
         };
         let incoming = IncomingReplica::create(&layout, TransferSpec::upload(reserve)).unwrap();

@@ -59,7 +59,11 @@ impl Upload {
         // The journal has a second copy.
         let _space = self.reservation.space().try_reserve(self.size()).ok().filter(|_| *len as u64 == self.size())?;
         self.incoming
-            .publish_small(&transfers.store.blobs.disk_of(&self.incoming).ok()?.blobs, memory.filled(*len))
+            .publish_small(
+                &transfers.store.blobs.disk_of(&self.incoming).ok()?.blobs,
+                memory.filled(*len),
+                self.spec().blake3.as_deref(),
+            )
             .unwrap_or_else(|error| {
                 let material = &self.spec().replica.material;
                 tracing::warn!(%material, %error, "cannot store an upload through the journal; storing it directly");

@@ -1,6 +1,6 @@
 //! One upload: its lock, its writer and its offset.
 
-use super::{check_state::CheckState, idle_timer::IdleTimer, lease::WriterLeases, writer::UploadWriter};
+use super::{check_state::CheckState, feed::Feed, idle_timer::IdleTimer, lease::WriterLeases, writer::UploadWriter};
 use crate::{
     spawn_helpers::blocking,
     storage::{
@@ -35,6 +35,7 @@ pub(crate) struct Upload {
     pub(super) was_cut: AtomicBool,
     pub(super) leases: WriterLeases,
     pub(super) check_state: CheckState,
+    pub(super) feed: Feed,
     pub(super) state: tokio::sync::Mutex<WriterState>,
     /// When the concatenation last failed, for the retry delay.
     pub(super) concat_failed_at: Mutex<Option<Instant>>,
@@ -62,6 +63,7 @@ impl Upload {
             was_cut: AtomicBool::new(false),
             leases: WriterLeases::default(),
             check_state: CheckState::default(),
+            feed: Feed::default(),
             state: tokio::sync::Mutex::new(WriterState::Unopened),
             concat_failed_at: Mutex::default(),
         }
@@ -110,8 +112,8 @@ impl Upload {
     /// Returns the durable offset, and completes the upload if it has all its data.
     ///
     /// A stalled writer is stopped first, so that the offset stays valid. A writer that is still receiving, or whose
-    /// body has a checksum, is not interrupted. While the check is pending this returns the full size, because after
-    /// any error tus clients upload the whole file again.
+    /// body has a checksum, is not interrupted. The full size does not mean that the file is stored: the check
+    /// may be pending, and the coordinators have yet to confirm it.
     ///
     /// # Errors
     /// Fails on a disk error or if the file does not have the expected hash.
@@ -165,6 +167,7 @@ impl Upload {
             let writer = blocking(resumed).await;
             let writer = writer.map_err(|error| disk::problem(&error))?;
             self.set_durable(writer.offset());
+            self.feed.restart(&writer.file, writer.offset());
             *state = WriterState::Open(Box::new(writer));
         }
         match state {
@@ -191,6 +194,7 @@ impl Upload {
     /// Releases the reservation and removes the upload from the node's map.
     pub(super) fn unregister(self: &Arc<Self>, transfers: &Transfers) {
         self.reservation.set_left(0);
+        self.feed.end();
         let mut uploads = transfers.uploads.uploads.write();
         if uploads.get(&self.spec().replica.material).is_some_and(|other| Arc::ptr_eq(other, self)) {
             uploads.remove(&self.spec().replica.material);

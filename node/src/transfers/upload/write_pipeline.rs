@@ -17,6 +17,7 @@ use crate::{
         disk::{self, NoSpace, aligned_buffer::AlignedBuffer},
     },
 };
+use bytes::Bytes;
 use futures_util::{StreamExt as _, stream::FuturesOrdered};
 use microtome_proto::{Code, Problem, tus::Checksum};
 use std::{io, sync::Arc};
@@ -32,20 +33,13 @@ const CONCURRENT_WRITES: usize = 24;
 /// Extra buffers shared by all uploads (192 MiB), in addition to two per upload.
 static EXTRA_BUFFERS: Semaphore = Semaphore::const_new(96);
 
-/// A buffer whose `len` bytes have been written.
+/// A buffer whose bytes have been written.
 struct WrittenBuffer {
-    memory: AlignedBuffer,
-    len: usize,
+    bytes: Bytes,
     /// Those of its whole groups.
     leaves: Vec<Leaf>,
     /// Set if an extra buffer was already lent to replace this one.
     extra_permit: Option<SemaphorePermit<'static>>,
-}
-
-impl WrittenBuffer {
-    fn bytes(&self) -> &[u8] {
-        self.memory.filled(self.len)
-    }
 }
 
 /// Receives a body until it ends, fails or is superseded, and makes the data durable. After a disk failure or a
@@ -165,7 +159,7 @@ impl UploadSink {
         let position = self.cursor.next(len);
         self.writing.push_back(spawn_blocking(move || {
             let leaves = position?.write(memory.filled(len), leaves)?;
-            Ok(WrittenBuffer { memory, len, leaves, extra_permit })
+            Ok(WrittenBuffer { bytes: memory.into_bytes(len), leaves, extra_permit })
         }));
     }
 
@@ -200,13 +194,14 @@ impl UploadSink {
             // Lend an unallocated buffer, so that only buffers with data use memory.
             self.buffers.lend(AlignedBuffer::default());
         }
-        hasher.writer.advance(buffer.bytes(), &buffer.leaves);
+        self.upload.feed.offer(hasher.writer.offset(), &buffer.bytes);
+        hasher.writer.advance(&buffer.bytes, &buffer.leaves);
         if !self.has_checksum {
             self.hasher = Some(hasher);
             return Ok(());
         }
         self.hashing = Some(spawn_blocking(move || {
-            hasher.digests.update(buffer.bytes());
+            hasher.digests.update(&buffer.bytes);
             hasher
         }));
         Ok(())
