@@ -96,6 +96,14 @@ impl Client {
         self.send_json(&Call::get(format!("/internal/v1/materials/{material}"))).await
     }
 
+    /// Waits a few seconds for an upload to be stored. [`Located::stored_copies`] says whether it is.
+    ///
+    /// # Errors
+    /// Error codes include `gone`, `precondition_failed` and `quota_exceeded`.
+    pub async fn until_stored(&self, material: &MaterialId) -> Result<Located, ClientError> {
+        self.send_json(&Call::get(format!("/internal/v1/materials/{material}")).query("until_stored", Some(true))).await
+    }
+
     /// Has the node at `node` read and verify its whole replica.
     ///
     /// # Errors
@@ -203,6 +211,20 @@ impl Client {
     /// `not_found` if the node has no replica.
     pub async fn leaves(&self, node: &str, material: &MaterialId) -> Result<ByteStream, ClientError> {
         self.stream(Call::get(format!("/internal/v1/blobs/{material}/leaves")).at(node)).await
+    }
+
+    /// Like [`Self::data`], for an upload that may still be [arriving](microtome_proto::internal::ArrivingRange).
+    ///
+    /// # Errors
+    /// `locked` or `upload_idle` if the bytes have not come within a few seconds.
+    pub async fn arriving(
+        &self,
+        node: &str,
+        material: &MaterialId,
+        range: Range<u64>,
+    ) -> Result<ByteStream, ClientError> {
+        let call = Call::get(format!("/internal/v1/blobs/{material}/arriving")).at(node).once();
+        self.stream(call.query("start", Some(range.start)).query("end", Some(range.end))).await
     }
 
     /// Like [`Self::data`], for a user from whom this much is hidden.

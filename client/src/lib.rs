@@ -75,7 +75,7 @@ pub use response_body::ByteStream;
 pub use server_addresses::check_address;
 pub use slides::Tile;
 pub use tls::TlsConfig;
-pub use upload::{Progress, Upload};
+pub use upload::{Acknowledged, Progress, Upload};
 pub use upload_journal::{FileKey, Journal, state_folder};
 pub use upload_move::NodeNews;
 pub use upload_source::{FileSource, Source, WrongHash};

@@ -10,7 +10,7 @@ use crate::{
 use microtome_proto::{
     Code, MaterialId,
     limits::SMALL_UPLOAD_MAX,
-    material::{CreateMaterial, Material, MaterialState},
+    material::{CreateMaterial, Material, MaterialState, ReplicaState},
     tus, wording,
 };
 use reqwest::{
@@ -18,6 +18,7 @@ use reqwest::{
     header::{CONTENT_LENGTH, CONTENT_TYPE, HeaderMap, HeaderName, HeaderValue},
 };
 use std::{
+    str::FromStr,
     sync::Arc,
     time::{Duration, Instant},
 };
@@ -45,6 +46,15 @@ pub struct Progress {
     pub size: u64,
 }
 
+/// How an upload was acknowledged.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Acknowledged {
+    /// With the copies that it asks for at once: two, or one if its population, its space or the cluster says so.
+    AsWanted,
+    /// With one copy, because no other node could take it.
+    WithOneCopy,
+}
+
 /// An upload in progress.
 pub struct Upload<'a> {
     client: &'a Client,
@@ -53,8 +63,10 @@ pub struct Upload<'a> {
     source: Arc<dyn Source>,
     size: u64,
     durable: u64,
-    /// Whether to start at 0 without asking the node, which refuses a wrong offset.
-    assumes_start: bool,
+    /// Where to go on without asking the node, which refuses a wrong offset.
+    assumed_offset: Option<u64>,
+    awaits_second_copy: bool,
+    acknowledged: Acknowledged,
     standstill_max: Duration,
     /// The furthest byte that was sent to the present node.
     furthest: u64,
@@ -96,12 +108,12 @@ impl From<ClientError> for UploadInterruption {
 }
 
 impl Client {
-    /// Sends all `len` bytes of a new upload in one request, without resuming. Returns whether the coordinators
-    /// already list the file as stored.
+    /// Sends all `len` bytes of a new upload in one request, without resuming. Returns the number of its
+    /// [copies](tus::COPIES), or `None` from a node of version 0.9.0, which may answer before the file is stored.
     ///
     /// # Errors
     /// Fails if the body ends early, or the node does not store it.
-    pub async fn upload_once(&self, url: &str, len: u64, body: reqwest::Body) -> Result<bool, ClientError> {
+    pub async fn upload_once(&self, url: &str, len: u64, body: reqwest::Body) -> Result<Option<u32>, ClientError> {
         let broken = |error| ClientError::Unreachable { servers: url.to_owned(), cause: self.failure_cause(&error) };
         let target = self.reachable(self.address(url)?).await;
         let response = self.patch_request(target, 0, len)?.body(body).send().await.map_err(broken)?;
@@ -113,7 +125,7 @@ impl Client {
             return Err(ClientError::protocol(&origin(response.url()), what));
         }
         if status.is_success() {
-            return Ok(headers.contains_key(tus::RECORDED));
+            return Ok(number(&headers, tus::COPIES));
         }
         let problem = parse_problem(status, &headers, &response.bytes().await.map_err(broken)?, url);
         Err(problem.map_or_else(|| ClientError::protocol(url, format!("the status {status}")), ClientError::Problem))
@@ -124,7 +136,7 @@ impl Client {
         Ok(request.header(CONTENT_TYPE, tus::PATCH_TYPE).header(CONTENT_LENGTH, len))
     }
 
-    /// Uploads the content of a new material. Returns once it is durable and verified on a node. Resumes
+    /// Uploads the content of a new material. Returns once the cluster has acknowledged it. Resumes
     /// after a lost connection and after a restart of the node.
     ///
     /// # Errors
@@ -137,7 +149,7 @@ impl Client {
         progress: &(dyn Fn(Progress) + Send + Sync),
     ) -> Result<(), ClientError> {
         match Upload::new(self, material, source, progress)? {
-            Some(upload) => upload.finish().await,
+            Some(upload) => upload.finish().await.map(drop),
             None => Ok(()),
         }
     }
@@ -159,17 +171,19 @@ impl<'a> Upload<'a> {
         if size != material.size {
             return Err(ClientError::SourceChanged { name: source.name(), expected: material.size });
         }
-        let material = material.id.clone();
         let standstill_max = STANDSTILL_MAX;
-        let assumes_start = (1..=SMALL_UPLOAD_MAX).contains(&size);
+        let is_small = (1..=SMALL_UPLOAD_MAX).contains(&size);
+        let assumed_offset = if has_all_bytes(material) { Some(size) } else { is_small.then_some(0) };
         Ok(Some(Self {
             client,
-            material,
+            material: material.id.clone(),
             url,
             source,
             size,
             durable: 0,
-            assumes_start,
+            assumed_offset,
+            awaits_second_copy: material.awaits_second_copy,
+            acknowledged: Acknowledged::AsWanted,
             standstill_max,
             furthest: 0,
             request_len_max: u64::MAX,
@@ -199,14 +213,14 @@ impl<'a> Upload<'a> {
     ///
     /// # Errors
     /// See [`Client::upload`].
-    pub async fn finish(mut self) -> Result<(), ClientError> {
+    pub async fn finish(mut self) -> Result<Acknowledged, ClientError> {
         let mut failures = 0;
         let mut standstill = Duration::ZERO;
         loop {
             let before = (self.durable, self.furthest);
             let start = Instant::now();
             let mut cause = match self.resume().await {
-                Ok(()) => return Ok(()),
+                Ok(()) => return Ok(self.acknowledged),
                 Err(UploadInterruption::Fatal(error)) if self.awaits_new_token(&error).await => error.to_string(),
                 Err(UploadInterruption::Fatal(error)) => return Err(error),
                 Err(UploadInterruption::RetryNow) => {
@@ -222,7 +236,7 @@ impl<'a> Upload<'a> {
             tokio::time::sleep(retry_pause(failures)).await;
             failures += 1;
             if matches!(self.refresh_status().await, UploadStatus::Complete) {
-                return Ok(());
+                return Ok(self.acknowledged);
             }
             if let Some(moving) = &mut self.moving {
                 match moving.ask(self.client, &self.material).await {
@@ -230,6 +244,7 @@ impl<'a> Upload<'a> {
                         self.url = url;
                         is_hopeful |= news.is_some();
                         if news == Some(NodeNews::Moved) {
+                            self.assumed_offset = None;
                             self.durable = 0;
                             self.furthest = 0;
                         }
@@ -299,13 +314,13 @@ impl<'a> Upload<'a> {
 
     /// Returns the node's durable offset, or `None` if the upload has already completed.
     async fn fetch_offset(&mut self) -> Result<Option<u64>, UploadInterruption> {
-        if std::mem::take(&mut self.assumes_start) {
-            return Ok(Some(0));
+        if let Some(offset) = self.assumed_offset.take() {
+            return Ok(Some(offset));
         }
         let call = Call::new(Method::HEAD, "").at(&self.url).header(name(tus::RESUMABLE), VERSION).once();
         match self.client.with_deadline(STATUS_TIMEOUT).send(&call).await {
             Ok(response) => {
-                let offset = number(&response.headers, tus::OFFSET).filter(|offset| *offset <= self.size);
+                let offset = number::<u64>(&response.headers, tus::OFFSET).filter(|offset| *offset <= self.size);
                 let missing = || ClientError::protocol(&response.server, "a missing or out-of-range Upload-Offset");
                 Ok(Some(offset.ok_or_else(missing)?))
             }
@@ -340,17 +355,37 @@ impl<'a> Upload<'a> {
 
     /// Queries the upload's status and updates its URL, since the node's address may have changed.
     async fn refresh_status(&mut self) -> UploadStatus {
-        match self.client.with_deadline(STATUS_TIMEOUT).material(&self.material).await {
-            Ok(Material { upload_url: Some(url), .. }) if url != self.url => {
+        let material = match self.client.with_deadline(STATUS_TIMEOUT).material(&self.material).await {
+            Ok(material) => material,
+            Err(error) if matches!(error.code(), Some(Code::NotFound | Code::Gone)) => return UploadStatus::Unchanged,
+            Err(_) => return UploadStatus::Unknown,
+        };
+        // HEAD would only say 423. An empty PATCH waits, and its error names the cause.
+        if has_all_bytes(&material) {
+            self.assumed_offset = Some(self.size);
+        }
+        match material.upload_url {
+            Some(url) if url != self.url => {
                 self.url = url;
                 UploadStatus::Moved
             }
-            Ok(Material { upload_url: None, blake3: Some(_), state, .. }) if state != MaterialState::Deleting => {
+            None if material.blake3.is_some() && material.state != MaterialState::Deleting => {
+                let copies = material.replicas.iter().filter(|replica| replica.state == ReplicaState::Verified).count();
+                // A repeat's id leads to its original, which may still lack its second copy.
+                if self.awaits_second_copy && copies < 2 && !material.accepted_with_one_copy {
+                    return UploadStatus::Unchanged;
+                }
+                self.note_copies(Some(copies));
                 UploadStatus::Complete
             }
-            Ok(_) => UploadStatus::Unchanged,
-            Err(error) if matches!(error.code(), Some(Code::NotFound | Code::Gone)) => UploadStatus::Unchanged,
-            Err(_) => UploadStatus::Unknown,
+            _ => UploadStatus::Unchanged,
+        }
+    }
+
+    /// A node of version 0.9.0 does not give the number, and answers with one copy.
+    fn note_copies(&mut self, copies: Option<usize>) {
+        if self.awaits_second_copy && copies.is_none_or(|copies| copies < 2) {
+            self.acknowledged = Acknowledged::WithOneCopy;
         }
     }
 
@@ -374,7 +409,10 @@ impl<'a> Upload<'a> {
             return Err(UploadInterruption::RetryNow);
         }
         if response.status().is_success() {
-            let offset = number(response.headers(), tus::OFFSET).filter(|offset| *offset <= self.size);
+            let offset = number::<u64>(response.headers(), tus::OFFSET).filter(|offset| *offset <= self.size);
+            if offset == Some(self.size) {
+                self.note_copies(number(response.headers(), tus::COPIES));
+            }
             return offset.ok_or_else(|| {
                 UploadInterruption::Fatal(ClientError::protocol(&self.url, "a missing or out-of-range Upload-Offset"))
             });
@@ -440,12 +478,17 @@ impl<'a> Upload<'a> {
     }
 }
 
+/// Whether an upload only waits for its check or its second copy.
+fn has_all_bytes(material: &Material) -> bool {
+    material.has_arrived || material.replicas.iter().any(|replica| replica.check.is_some())
+}
+
 const VERSION: HeaderValue = HeaderValue::from_static(tus::VERSION);
 
 fn name(header: &'static str) -> HeaderName {
     HeaderName::from_static(header)
 }
 
-fn number(headers: &HeaderMap, name: &str) -> Option<u64> {
+fn number<T: FromStr>(headers: &HeaderMap, name: &str) -> Option<T> {
     headers.get(name)?.to_str().ok()?.parse().ok()
 }

@@ -124,6 +124,7 @@ fn describe(deletion: &Deletion) -> String {
     let files = match deletion.kind {
         DeletionKind::Case => return format!("the case {places} with {}", pluralise(deletion.files, "file", "files")),
         DeletionKind::Overwritten => pluralise(deletion.files, "overwritten file", "overwritten files"),
+        DeletionKind::Refused => pluralise(deletion.files, "refused upload", "refused uploads"),
         DeletionKind::Expired => pluralise(deletion.files, "expired file", "expired files"),
         DeletionKind::FirstSite => pluralise(deletion.files, "file of the first site", "files of the first site"),
         _ => pluralise(deletion.files, "file", "files"),

@@ -53,7 +53,7 @@ async fn send_within(
 ) -> Result<(), ClientError> {
     let source: Arc<dyn Source> = Arc::new(Bytes::copy_from_slice(bytes));
     let upload = Upload::new(cluster, material, source, &|_| ()).unwrap().unwrap();
-    upload.with_standstill_max(standstill_max).finish().await
+    upload.with_standstill_max(standstill_max).finish().await.map(drop)
 }
 
 #[tokio::test]

@@ -58,7 +58,7 @@ pub(crate) struct PutArgs {
     once: bool,
     #[command(flatten)]
     store: StorageArgs,
-    /// Wait until all replicas are verified, not only the first
+    /// Wait until all replicas are verified, not only the first two
     #[arg(long)]
     wait: bool,
     #[command(flatten)]

@@ -112,6 +112,10 @@ pub(crate) struct SetSpaceArgs {
     /// Bypass the trash, so that the space's deleted, overwritten and expired files are gone at once
     #[arg(long, value_name = "true|false")]
     skip_trash: Option<bool>,
+    /// Acknowledge an upload once one node has it, for slow links between zones; it is lost if that node fails before
+    /// it is copied
+    #[arg(long, value_name = "true|false")]
+    acknowledge_first_copy: Option<bool>,
     /// URL path at which a previous system served the files, such as /v1/AUTH_lab/reports; requests below it are routed
     /// to this space; 'none' clears the list
     #[arg(long = "former-address", value_name = "PATH")]
@@ -163,6 +167,7 @@ async fn set(context: &Context, args: &SetSpaceArgs) -> anyhow::Result<()> {
     let name = &args.name;
     let mut patch = args.patch(context).await?;
     patch.skips_trash = args.skip_trash;
+    patch.acknowledges_first_copy = args.acknowledge_first_copy;
     let changed = match context.client.patch_space(name, &patch).await {
         Err(error) if error.code() == Some(Code::NotFound) => {
             // Whoever takes a member away means a space that exists.
@@ -279,6 +284,9 @@ async fn print_space(context: &Context, space: &Space) -> anyhow::Result<()> {
     pairs.extend(space.hold.as_ref().and_then(describe_hold).map(|hold| ("hold", hold)));
     if space.skips_trash {
         pairs.push(("trash", "skipped: deleting, overwriting and expiry are final".to_owned()));
+    }
+    if settings.acknowledges_first_copy {
+        pairs.push(("uploads", "acknowledged with their first copy".to_owned()));
     }
     pairs.extend(settings.former_addresses.iter().map(|address| ("former address", address.clone())));
     pairs.extend((!settings.hide.is_nothing()).then(|| ("hides", settings.hide.to_string())));

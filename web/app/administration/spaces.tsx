@@ -88,6 +88,7 @@ export function SpaceDetails({ id: name }: { id: string }): Child {
     "Files expire after": ifSet(space.expires_in_s, duration),
     "Files expire if unread for": ifSet(space.idle_expires_in_s, duration),
     "Skips the trash": space.skips_trash ? "Yes, so deleting, replacing and expiry are final" : undefined,
+    "Acknowledges uploads": space.acknowledges_first_copy ? "With their first copy" : undefined,
     Held: holdText(space.hold),
     "Former addresses": space.former_addresses?.join(" "),
   });

@@ -244,7 +244,7 @@ export type Code =
   | "not_ready"
   | "no_space"
   | "quota_exceeded";
-export type DeletionKind = "files" | "overwritten" | "case" | "expired" | "first_site";
+export type DeletionKind = "files" | "overwritten" | "case" | "expired" | "first_site" | "refused";
 export type EvidenceState = "failed" | "unknown" | "not_set_up" | "good";
 export type AlertKind =
   | "no_leader"

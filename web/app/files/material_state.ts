@@ -35,6 +35,7 @@ export function materialState(material: Material, showCopies = isAdministrator()
     case "receiving": {
       const check = material.replicas.find((replica) => replica.check)?.check;
       if (check) return { tone: check.startsWith("cannot") ? "warn" : "busy", text: `Uploaded · ${check}` };
+      if (material.has_arrived) return { tone: "busy", text: "Uploaded · making the second copy", progress: transferProgress(material, "copying") };
       return { tone: "busy", text: "Uploading", progress: transferProgress(material, "receiving") };
     }
     case "unavailable":

@@ -27,6 +27,7 @@ const NOUNS: Record<DeletionKind, string> = {
   overwritten: "overwritten file",
   expired: "expired file",
   first_site: "file",
+  refused: "refused upload",
 };
 
 const COLUMNS: Column<Deletion>[] = [

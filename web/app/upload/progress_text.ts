@@ -13,6 +13,7 @@ export function describe({ state, problem, sent, size, rate, read }: Progress): 
       if (problem) return `${problem.title}: ${problem.detail}`;
       if (read !== undefined) return `${amount} · packing its files, ${percent(read / size)}`;
       if (sent === undefined) return `${amount} · starting`;
+      if (sent >= size) return `${amount} · storing`;
       if (!rate) return amount;
       return `${amount} · ${bytes(rate)}/s · ${duration((size - sent) / rate)} left`;
     }

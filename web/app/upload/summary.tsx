@@ -20,7 +20,7 @@ export function UploadSummary(): Child {
   const isDone = files.length + repeats.value.length > 0 && examining.value === 0 && !store.state.uploads.some(isUnderway);
   const broken = files.filter(({ material }) => material?.content?.kind === "unreadable").length;
   const title = `${plural(files.length, "file")} arrived${broken > 0 ? `, ${count(broken)} cannot be shown` : ""}`;
-  const lines = isDone ? [repeatLine(), ...files.flatMap(problemLines), ...assignmentLines(files), ...placeLines(files)].filter(Boolean) : [];
+  const lines = isDone ? [oneCopyLine(files), repeatLine(), ...files.flatMap(problemLines), ...assignmentLines(files), ...placeLines(files)].filter(Boolean) : [];
   const close = (): void => void ([arrivals.value, repeats.value] = [[], []]);
   useLayoutEffect(() => {
     if (!isDone) return;
@@ -34,6 +34,13 @@ export function UploadSummary(): Child {
       <div><strong>{title}</strong><IconButton icon="close" label="Close" onClick={close} /></div>
       <ul tabindex={0}>{lines}</ul>
     </section>
+  );
+}
+
+function oneCopyLine(all: Arrival[]): Child {
+  const files = all.filter(({ material }) => material?.accepted_with_one_copy);
+  return files.length > 0 && (
+    <li><Icon name="warning" /><span>Stored with only one copy, because no other node can take it now: {subject(files)}. Keep the originals.</span></li>
   );
 }
 

@@ -64,9 +64,12 @@ export function uploadRepeats(): void {
   repeats.value = [];
 }
 
-/** A broken copy does not count: sending the file again is its remedy. */
+/** A broken copy does not count: sending the file again is its remedy. Nor does a single one, which the sender must be told of. */
 async function isStored({ name, size }: File, caseId = ""): Promise<boolean> {
   const { items } = await findMaterials(api, { q: name, case: caseId, limit: NAMESAKES_MAX });
-  const isSound = ({ blake3, state, content }: Material): boolean => blake3 !== undefined && state !== "unavailable" && content?.kind !== "unreadable";
+  const isSound = ({ blake3, state, content, population_live: copies }: Material): boolean => {
+    const lacksSecondCopy = state === "degraded" && copies < 2;
+    return blake3 !== undefined && state !== "unavailable" && !lacksSecondCopy && content?.kind !== "unreadable";
+  };
   return items.some(({ material }) => material.name.normalize() === name.normalize() && material.size === size && isSound(material));
 }

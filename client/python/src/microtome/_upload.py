@@ -28,7 +28,7 @@ REQUEST_LEN = 128 << 20
 # After a proxy has refused more. These fit the usual limits of 100 MB, 10 MB and 1 MB.
 _SHORTER_REQUESTS = (64_000_000, 8_000_000, 1_000_000)
 _PIECE_LEN = 1 << 20
-# The response to the last request waits for the operator's upload check.
+# The response to the last request waits for the operator's upload check, and for the second copy.
 _FINISH_TIMEOUT_S = 900.0
 _NODE_POLL_S = 1.0
 _TUS = {"Tus-Resumable": "1.0.0"}
@@ -123,6 +123,8 @@ class _Upload:
         self._furthest = 0
         self._request_len = REQUEST_LEN
         self._is_node_away = False
+        self._wants_two_copies = bool(material.json.get("awaits_second_copy"))
+        self._has_one_copy = False
         self._retries = Retries(transport.timeout)
 
     def finish(self) -> Material:
@@ -137,11 +139,15 @@ class _Upload:
                 self._refresh()
                 new_url = self._ask_for_node() or new_url
         self._hash_until(self._material.size)
-        # The coordinators can learn of the replica after the node has responded.
+        # A node of version 0.9.0 can respond before the coordinators know of its replica.
         while self._refresh() and self._material.blake3 is None:
             self._retries.wait(UnreachableError(f"The node has not reported {self._material.id}. Repeat the call."))
         if self._material.blake3 not in (None, self._hash.hexdigest()):
             raise _FileChangedError
+        if self._has_one_copy or self._material.json.get("accepted_with_one_copy"):
+            _log.warning(
+                "%s has only one copy, because no other node can take it now. Keep the original.", self._material.name
+            )
         self._progress(self._material.size, self._material.size)
         return self._material
 
@@ -177,7 +183,11 @@ class _Upload:
     def _send_rest(self, url: str) -> None:
         path = _upload_path(self._material)
         node = self._transport.node_url(url.removesuffix(path))
-        offset = self._offset_in(self._transport.send_to(node, Request("HEAD", path, _TUS)))
+        if self._has_all_bytes():
+            # HEAD would only say 423. An empty PATCH waits, and its error names the cause.
+            offset = self._material.size
+        else:
+            offset = self._offset_in(self._transport.send_to(node, Request("HEAD", path, _TUS)))
         # Only a PATCH confirms that the file is stored, so one is sent even if no bytes are left.
         while True:
             start, end = offset, min(offset + self._request_len, self._material.size)
@@ -191,17 +201,24 @@ class _Upload:
             body = partial(self._pieces_to_send, start, end)
             request = Request("PATCH", path, headers, body, response_timeout=_FINISH_TIMEOUT_S)
             try:
-                offset = self._offset_in(self._transport.send_to(node, request))
+                response = self._transport.send_to(node, request)
             except ApiError as error:
                 shorter = [length for length in _SHORTER_REQUESTS if length < end - start]
                 if error.status != 413 or error.code or not shorter:
                     raise
                 self._request_len = shorter[0]
                 continue
+            offset = self._offset_in(response)
             if offset == self._material.size:
+                self._has_one_copy = self._wants_two_copies and response.head.header(b"microtome-copies") != "2"
                 return
             if offset <= start:
                 raise UnreachableError(f"{node} accepts no data for {self._material.id}. Check the node's log.")
+
+    def _has_all_bytes(self) -> bool:
+        """Whether the upload only waits for its check or its second copy."""
+        record = self._material.json
+        return bool(record.get("has_arrived")) or any(replica.get("check") for replica in record.get("replicas", []))
 
     def _offset_in(self, response: Response) -> int:
         text = response.head.header(b"upload-offset")

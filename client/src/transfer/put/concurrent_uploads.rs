@@ -268,7 +268,7 @@ impl<'a> Transfer<'a> {
         if let ItemContent::Remote(remote) = &item.content
             && let Some(version) = remote.version()
             && let Some(stored) = target.sent_before(&target.remote_file(&**remote, item.size, version), item.size)
-            && stored.is_present
+            && stored.is_safe
         {
             self.reuse(&stored).await?;
             progress.skip();
@@ -315,7 +315,7 @@ impl<'a> Transfer<'a> {
             }
         };
         if let Some(stored) = &equal
-            && stored.is_present
+            && stored.is_safe
         {
             remember(&file, Some(stored.hash));
             self.reuse(stored).await?;

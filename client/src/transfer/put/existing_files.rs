@@ -1,6 +1,6 @@
 //! The existing files of a space or a case, used to skip redundant uploads.
 
-use super::upload::is_present;
+use super::upload::is_safe;
 use crate::{
     ClientError,
     transfer::{Context, space_file_listing::list_space},
@@ -16,15 +16,16 @@ pub(super) struct StoredFile {
     pub(super) id: MaterialId,
     pub(super) size: u64,
     pub(super) hash: blake3::Hash,
-    pub(super) is_present: bool,
+    /// Whether it has the copies that allow its sender to delete the original.
+    pub(super) is_safe: bool,
     pub(super) has_left: bool,
     pub(super) is_own: bool,
     pub(super) parts: Vec<String>,
 }
 
 impl StoredFile {
-    pub(super) const fn without_key(id: MaterialId, size: u64, hash: blake3::Hash, is_present: bool) -> Self {
-        Self { id, size, hash, is_present, has_left: false, is_own: false, parts: Vec::new() }
+    pub(super) const fn without_key(id: MaterialId, size: u64, hash: blake3::Hash, is_safe: bool) -> Self {
+        Self { id, size, hash, is_safe, has_left: false, is_own: false, parts: Vec::new() }
     }
 }
 
@@ -44,9 +45,11 @@ impl SpaceListing {
             Ok(arrived) => arrived,
         };
         let mut by_key = HashMap::<_, Vec<_>>::new();
-        for ArrivedFile { key, material: id, size, blake3, is_present, has_left, is_own, parts, .. } in arrived {
+        for file in arrived {
+            let is_safe = file.is_present && !file.lacks_second_copy;
+            let ArrivedFile { key, material: id, size, blake3, has_left, is_own, parts, .. } = file;
             if let Some(hash) = parse_hash(&blake3) {
-                by_key.entry(key).or_default().push(StoredFile { id, size, hash, is_present, has_left, is_own, parts });
+                by_key.entry(key).or_default().push(StoredFile { id, size, hash, is_safe, has_left, is_own, parts });
             }
         }
         Ok(Some(Self { by_key, ..Self::default() }))
@@ -75,10 +78,8 @@ impl SpaceListing {
         let listing = Self::default();
         for file in contents.files {
             if let Some(hash) = file.blake3.as_deref().and_then(parse_hash) {
-                listing.add_named(
-                    &file.name,
-                    StoredFile::without_key(file.id.clone(), file.size, hash, is_present(&file)),
-                );
+                listing
+                    .add_named(&file.name, StoredFile::without_key(file.id.clone(), file.size, hash, is_safe(&file)));
             }
         }
         Ok(Some(listing))

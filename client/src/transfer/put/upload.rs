@@ -2,13 +2,13 @@
 
 use super::local_node::Linkable;
 use crate::{
-    ClientError, FileKey, Journal, NodeNews, Progress, Source, Upload,
+    Acknowledged, ClientError, FileKey, Journal, NodeNews, Progress, Source, Upload,
     transfer::{Context, folder_reading::find_writer},
 };
 use microtome_proto::{
     Code, MaterialId,
     limits::full_read_timeout,
-    material::{CreateMaterial, Material, MaterialState, PatchMaterial, Replica},
+    material::{CreateMaterial, Material, MaterialState, PatchMaterial, Replica, ReplicaState},
 };
 use std::{
     path::Path,
@@ -77,6 +77,9 @@ impl FileUpload<'_> {
             ..self.new.clone()
         };
         let material = self.context.client.create_material(&new).await.map_err(explain_used_key)?;
+        if material.accepted_with_one_copy {
+            self.warn_of_one_copy();
+        }
         if material.upload_url.is_none() && material.size > 0 {
             return Ok(UploadedFile { material, already_stored: true, continues: false });
         }
@@ -147,10 +150,20 @@ impl FileUpload<'_> {
             }
             true
         };
-        match Upload::new(&self.context.client, material, Arc::clone(&self.source), &progress)? {
-            Some(upload) => Box::pin(upload.moving(&self.new, &on_news).finish()).await,
-            None => Ok(()),
+        if let Some(upload) = Upload::new(&self.context.client, material, Arc::clone(&self.source), &progress)?
+            && Box::pin(upload.moving(&self.new, &on_news).finish()).await? == Acknowledged::WithOneCopy
+        {
+            self.warn_of_one_copy();
         }
+        Ok(())
+    }
+
+    fn warn_of_one_copy(&self) {
+        self.context.note(&format!(
+            "warning: {} has only one copy, because no other node can take it now. Keep the original until \
+             'microtome status' is well",
+            self.new.name
+        ));
     }
 
     fn is_resumable(&self) -> bool {
@@ -211,7 +224,7 @@ impl FileUpload<'_> {
             Ok(material)
                 if material.state != MaterialState::Deleting
                     && material.trashed_until.is_none()
-                    && (material.blake3.is_none() || is_present(&material))
+                    && (material.blake3.is_none() || is_safe(&material))
                     && material.size == self.source.size() =>
             {
                 Ok(Some(material))
@@ -237,7 +250,8 @@ pub(super) fn warn_if_still_written(context: &Context, path: &Path, size: u64) {
 /// Whether an upload is definitely incomplete: all its nodes are live and report missing bytes.
 fn is_partial(material: &Material) -> bool {
     let lacks_bytes = |replica: &Replica| replica.live && replica.offset.is_some_and(|offset| offset < material.size);
-    material.replicas.iter().all(lacks_bytes)
+    !material.has_arrived
+        && material.replicas.iter().filter(|replica| replica.state == ReplicaState::Receiving).all(lacks_bytes)
 }
 
 /// Computes a file's BLAKE3 hash. `progress` receives the number of bytes read.
@@ -284,6 +298,11 @@ pub(super) async fn raise_population(
 pub fn is_replicated(material: &Material) -> bool {
     material.population_live >= material.population
         || matches!(material.state, MaterialState::Ready | MaterialState::Archived)
+}
+
+/// Whether its sender may be told, without asking the cluster again, that a material is stored.
+pub(super) fn is_safe(material: &Material) -> bool {
+    is_present(material) && (material.state != MaterialState::Degraded || material.population_live >= 2)
 }
 
 /// Whether a material has a verified copy that can be reached.
