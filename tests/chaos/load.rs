@@ -4,11 +4,12 @@ use crate::{
     chaos::{invariants, multipart_uploads::PartUploader},
     support::harness::{Bytes, Cluster, noise, token},
 };
-use microtome_client::Client;
+use microtome_client::{Acknowledged, Client, ClientError, Upload};
 use microtome_proto::{Code, MaterialId, deletion::DeleteOptions, material::CreateMaterial};
 use rand::{Rng as _, SeedableRng as _, rngs::StdRng};
 use std::{
     collections::{BTreeMap, BTreeSet},
+    path::PathBuf,
     sync::{
         Arc, Mutex,
         atomic::{AtomicU64, Ordering},
@@ -48,6 +49,8 @@ pub struct History {
     pub refused_reads: AtomicU64,
     pub wrong: Mutex<Vec<String>>,
     pub lost: Mutex<Vec<String>>,
+    /// The data folders of the nodes.
+    disks: Vec<PathBuf>,
     /// Ids of all created materials.
     created: Mutex<BTreeSet<MaterialId>>,
     /// All created upload parts, concatenated or not.
@@ -60,6 +63,15 @@ impl History {
     pub fn record_created(&self, id: &MaterialId) {
         if !self.created.lock().unwrap().insert(id.clone()) {
             self.violations.lock().unwrap().insert(format!("{id} was assigned to two materials"));
+        }
+    }
+
+    /// At the moment of an acknowledgement, any one node could be destroyed for good.
+    pub fn require_two_copies(&self, id: &MaterialId) {
+        let has_copy = |disk: &&PathBuf| disk.join("materials").join(id.as_str()).join("file").exists();
+        let copies = self.disks.iter().filter(has_copy).count();
+        if copies < 2 {
+            self.violations.lock().unwrap().insert(format!("{id} was acknowledged with {copies} copies"));
         }
     }
 
@@ -83,7 +95,8 @@ pub struct Load {
 
 impl Load {
     pub fn start(cluster: &Cluster, secret: &str, seed: u64) -> Self {
-        let history = Arc::new(History::default());
+        let disks = cluster.nodes.iter().map(|node| node.data_dir.clone()).collect();
+        let history = Arc::new(History { disks, ..History::default() });
         let mut tasks = JoinSet::new();
         let coordinators: Vec<_> = cluster.coordinators.iter().map(|server| server.url.clone()).collect();
         let all: Vec<_> = cluster.nodes.iter().map(|server| server.url.clone()).chain(coordinators.clone()).collect();
@@ -129,7 +142,11 @@ async fn upload(client: Client, history: Arc<History>, seed: u64) {
         let sent = async {
             let material = client.with_deadline(REQUEST_TIMEOUT).create_material(&request).await?;
             history.record_created(&material.id);
-            client.upload(&material, Arc::new(Bytes(file.bytes())), &|_| ()).await.map(|()| material.id)
+            let upload = Upload::new(&client, &material, Arc::new(Bytes(file.bytes())), &|_| ())?.unwrap();
+            if upload.finish().await? == Acknowledged::AsWanted {
+                history.require_two_copies(&material.id);
+            }
+            Ok::<_, ClientError>(material.id)
         };
         match sent.await {
             Ok(id) => drop(history.files.lock().unwrap().insert(id, file)),
@@ -153,7 +170,7 @@ async fn read(client: Client, history: Arc<History>, seed: u64) {
             while let Some(piece) = stream.chunk().await? {
                 got.extend_from_slice(&piece);
             }
-            Ok::<_, microtome_client::ClientError>(got)
+            Ok::<_, ClientError>(got)
         };
         match got.await {
             Ok(got) if got == file.bytes()[start..end] => {}

@@ -75,7 +75,11 @@ impl PartUploader {
             let creation = headers.iter().fold(creation, |creation, (name, value)| creation.header(*name, *value));
             match self.send_request(creation).await {
                 Some(response) if response.status() == 201 => {
-                    return Some(response.headers()["location"].to_str().unwrap().to_owned());
+                    let url = response.headers()["location"].to_str().unwrap();
+                    if response.headers().get("microtome-copies").is_some_and(|copies| copies == "2") {
+                        self.history.require_two_copies(&id(url));
+                    }
+                    return Some(url.to_owned());
                 }
                 Some(response) if response.status().is_client_error() => return None,
                 _ if started.elapsed() > REQUEST_TIMEOUT => return None,

@@ -256,8 +256,7 @@ impl Cluster {
         .await;
     }
 
-    /// Uploads a new material by tus and waits until the coordinators know about its replica. The node acknowledges a
-    /// durable upload even if its report is delayed.
+    /// Uploads a new material by tus.
     pub async fn put(&self, name: &str, bytes: &[u8], population: u32) -> Material {
         let request = CreateMaterial {
             name: name.to_owned(),

@@ -320,6 +320,8 @@ mod tests {
                         size,
                         size_deferred: false,
                         is_single_request: false,
+                        awaits_second_copy: false,
+                        second_node: None,
                         origin: None,
                         partial: false,
                         node: node.clone(),

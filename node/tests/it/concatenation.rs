@@ -277,7 +277,7 @@ async fn only_administrators_can_delete_an_unassigned_concatenation() {
         holders: Vec::new(),
         receiving: None,
         joining: true,
-        public: Default::default(),
+        ..Located::default()
     };
     node.coordinator.seen().located.insert(whole.clone(), unassigned);
     let delete = async |role: Role| {

@@ -260,7 +260,8 @@ impl SimulatedCluster {
             }
             Order::Drop { material, half: true, .. } => drop(self.nodes[nth].pulls.remove(&material)),
             Order::Drop { material, generation, half: false, .. } => self.delete_replica(nth, material, generation)?,
-            Order::Join { .. } | Order::Run { .. } | Order::Hold { .. } | Order::Stop { .. } => {}
+            Order::Follow { .. } | Order::Join { .. } | Order::Run { .. } | Order::Hold { .. } | Order::Stop { .. } => {
+            }
         }
         Ok(())
     }

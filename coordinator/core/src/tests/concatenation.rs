@@ -17,7 +17,7 @@ use microtome_proto::{
     material::{MaterialState, Owner},
     node::Scheduling,
     page::PageQuery,
-    protocol::ONE_TRASH,
+    protocol::TWO_COPIES,
 };
 
 fn ids(parts: &[&MaterialId]) -> Vec<MaterialId> {
@@ -31,7 +31,7 @@ fn pending_concatenation(nodes: usize) -> (TestCluster, Vec<NodeId>, [MaterialId
 
 /// Like [`pending_concatenation`], after version 0.9.0 has acknowledged it.
 fn acknowledged_concatenation(nodes: usize) -> (TestCluster, Vec<NodeId>, [MaterialId; 3], MaterialId, Generation) {
-    pending_in(TestCluster::at_protocol(ONE_TRASH - 1), nodes)
+    pending_in(TestCluster::at_protocol(TWO_COPIES - 1), nodes)
 }
 
 fn pending_in(

@@ -14,7 +14,8 @@ fn a_healthy_cluster_accepts_uploads_and_converges() {
     }
     let seconds = simulation.converge(20);
     assert_eq!(simulation.acknowledged.len(), 20);
-    assert!(seconds <= 10, "{seconds} s for an upload of 3 s and a copy of 3 s");
+    assert!(simulation.accepted_alone.is_empty());
+    assert!(seconds <= 5, "{seconds} s for an upload of 3 s, whose second copy grows meanwhile");
 }
 
 #[test]
@@ -49,10 +50,10 @@ fn parts_on_different_nodes_are_concatenated() {
     }
     simulation.converge(20);
     simulation.concatenate_parts();
-    // The concatenating node dies and comes back.
+    // The concatenating node restarts.
     (0..3).for_each(|_| simulation.tick());
     simulation.nodes[0].kill();
-    (0..30).for_each(|_| simulation.tick());
+    (0..5).for_each(|_| simulation.tick());
     simulation.nodes[0].start();
     simulation.converge(120);
     assert_eq!(simulation.acknowledged.len(), 1);
@@ -116,13 +117,14 @@ fn a_replica_marked_for_deletion_is_kept_if_it_is_the_last() {
 fn an_abandoned_clone_counts_if_it_is_complete() {
     let mut simulation = Simulation::new(2);
     simulation.tick();
-    simulation.upload(60, 2);
+    simulation.upload(60, 1);
     let m = loop {
         simulation.tick();
         if let Some(m) = simulation.acknowledged.first() {
             break m.clone();
         }
     };
+    simulation.world.accept(Command::UpdateMaterial { material: m.clone(), name: None, population: Some(2) });
     let first = simulation.nodes.iter().position(|node| node.disk.contains_key(&m)).unwrap();
     (0..4).for_each(|_| simulation.tick());
     simulation.nodes[first].is_cut_off = true;
@@ -187,6 +189,40 @@ fn faults() -> impl Strategy<Value = Fault> {
 
 proptest! {
     #![proptest_config(histories(12))]
+
+    /// Uploads go on while one node is destroyed at any second, and the leader may change at another.
+    #[test]
+    fn the_loss_of_any_node_at_any_moment_costs_no_acknowledged_upload(
+        sizes in proptest::collection::vec(0..100u64, 12),
+        victim in 0..3usize,
+        destroyed_at in 0..12usize,
+        fail_over_at in 0..24usize,
+    ) {
+        let mut simulation = Simulation::new(3);
+        simulation.tick();
+        for (second, size) in sizes.into_iter().enumerate() {
+            simulation.upload(size, 2);
+            if second == fail_over_at {
+                simulation.fail_over();
+            }
+            if second == destroyed_at {
+                simulation.nodes[victim].kill();
+                simulation.nodes[victim].disk.clear();
+            }
+            // It asserts that every acknowledged file is on a disk.
+            simulation.tick();
+        }
+        (0..60).for_each(|_| simulation.tick());
+        prop_assert!(simulation.accepted_alone.is_empty());
+        for id in &simulation.acknowledged {
+            prop_assert_eq!(simulation.world.snapshot().material(id).unwrap().unwrap().population_live, 2);
+        }
+        // Only a sender whose own node is gone still waits.
+        for id in &simulation.sent {
+            let record = simulation.world.material(id);
+            prop_assert_eq!(&record.uploaded_to().unwrap().node, &simulation.nodes[victim].id);
+        }
+    }
 
     #[test]
     fn the_cluster_converges_once_faults_stop(faults in proptest::collection::vec(faults(), 0..60)) {

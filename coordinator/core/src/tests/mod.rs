@@ -51,6 +51,7 @@ mod result_histories;
 mod results;
 mod run_placement;
 mod runs;
+mod second_copies;
 mod simulated_cluster;
 mod slips;
 mod sources;

@@ -21,10 +21,11 @@ use crate::{
     placement::upload_target::candidates,
     recovery::commands::RecoveryCommand,
     retention::{commands::RetentionCommand, idle_expiry::touch_before_removal},
+    second_copies::{choice::SecondNode, standing::Standing},
     state::reader::{MemoryState, TableReader},
 };
 use microtome_proto::{
-    Generation, MaterialId, NodeId, Timestamp,
+    Code, Generation, MaterialId, NodeId, Timestamp,
     internal::InventoryEntry,
     material::ReplicaState,
     node::Scheduling,
@@ -36,6 +37,10 @@ pub(super) struct Simulation {
     pub(super) world: TestCluster,
     pub(super) nodes: Vec<VirtualNode>,
     nodes_created: usize,
+    /// Uploads whose senders wait for an answer.
+    pub(super) sent: BTreeSet<MaterialId>,
+    /// Those of all uploads whose senders were told that they have one copy.
+    pub(super) accepted_alone: BTreeSet<MaterialId>,
     /// Acknowledged uploads that have not been deleted.
     pub(super) acknowledged: BTreeSet<MaterialId>,
     /// Acknowledged uploads whose last replica was on a wiped disk.
@@ -58,6 +63,8 @@ impl Simulation {
             world: TestCluster::new(),
             nodes: Vec::new(),
             nodes_created: 0,
+            sent: BTreeSet::new(),
+            accepted_alone: BTreeSet::new(),
             acknowledged: BTreeSet::new(),
             lost_with_disks: BTreeSet::new(),
             moved_bytes: 0,
@@ -185,7 +192,17 @@ impl Simulation {
         let world = &mut self.world;
         let Ok(candidates) = world.candidates(size) else { return };
         let best = &candidates[0];
-        let (material, generation) = world.upload(size, population, best);
+        let mut command = create(size, population, best);
+        if population >= 2 && self.nodes_created >= 2 {
+            let second = match world.snapshot().second_node(best, size, true, &[]).unwrap() {
+                SecondNode::Found(node) => Some(node),
+                SecondNode::LacksRoom(_) => return,
+                SecondNode::Expected | SecondNode::Nobody => None,
+            };
+            command = with_second(second.as_ref(), command);
+        }
+        let Outcome::Material { material, generation, .. } = world.accept(command) else { panic!() };
+        self.sent.insert(material.clone());
         self.receive(best, material, generation, size);
     }
 
@@ -201,7 +218,7 @@ impl Simulation {
         self.receive(node, material, generation, size);
     }
 
-    /// Concatenates all complete parts. The result counts as acknowledged.
+    /// Concatenates all complete parts. The sender waits for the result.
     pub(super) fn concatenate_parts(&mut self) {
         let world = &mut self.world;
         let is_whole = |id: &&MaterialId| {
@@ -214,7 +231,7 @@ impl Simulation {
         let Some(Ok(candidates)) = found.filter(|_| !parts.is_empty()) else { return };
         let created = world.accept(concatenate(&parts, &candidates[0].node));
         let Outcome::Material { material, .. } = created else { panic!() };
-        self.acknowledged.insert(material);
+        self.sent.insert(material);
     }
 
     fn receive(&mut self, node: &NodeId, material: MaterialId, generation: Generation, size: u64) {
@@ -311,6 +328,7 @@ impl Simulation {
             }
             self.moved_bytes += moved;
         }
+        self.answer_senders();
         self.assert_nothing_lost();
     }
 
@@ -394,9 +412,39 @@ impl Simulation {
     fn acknowledge(&mut self, material: &MaterialId) {
         let record = self.world.view.get_record::<Materials>(material).unwrap();
         // A part alone has no durability guarantee.
-        let is_kept = |record: &MaterialRecord| !record.is_deleted() && record.origin.is_none() && !record.is_partial();
+        let is_kept = |record: &MaterialRecord| {
+            record.is_complete() && !record.is_deleted() && record.origin.is_none() && !record.is_partial()
+        };
         if record.is_some_and(|record| is_kept(&record)) {
             self.acknowledged.insert(material.clone());
+        }
+    }
+
+    /// Answers the senders as their nodes would. At that moment, any one node may be destroyed.
+    fn answer_senders(&mut self) {
+        for material in self.sent.clone() {
+            let standing = match self.world.snapshot().standing(&material).unwrap() {
+                Ok(Standing::Waiting) => continue,
+                Ok(standing) => standing,
+                // The sender of a node that is down tries again.
+                Err(problem) if problem.code == Code::Unavailable => continue,
+                Err(_) => {
+                    self.sent.remove(&material);
+                    continue;
+                }
+            };
+            self.sent.remove(&material);
+            let record = self.world.material(&material);
+            let on_disks = self.nodes.iter().filter(|node| node.disk.contains_key(&material)).count();
+            // A node can be destroyed after its report, and that is the one loss.
+            let destroyed = self.nodes.iter().filter(|node| !node.is_alive && node.disk.is_empty());
+            let destroyed = destroyed.filter(|node| record.verified().any(|copy| copy.node == node.id)).count();
+            if standing == Standing::StoredAlone {
+                self.accepted_alone.insert(material.clone());
+            } else if record.spec.population >= 2 && self.nodes_created >= 2 && !record.is_deleted() {
+                assert!(on_disks + destroyed >= 2, "{material} is acknowledged, and on {on_disks} disks: {record:?}");
+            }
+            self.acknowledge(&material);
         }
     }
 
@@ -423,11 +471,8 @@ impl Simulation {
     /// Asserts that every acknowledged material is on a disk, unless its disks were wiped.
     fn assert_nothing_lost(&self) {
         for material in self.acknowledged.difference(&self.lost_with_disks) {
-            let record = self.world.view.get_record::<Materials>(material).unwrap();
-            let parts = record.as_ref().and_then(|record| record.pending_parts());
-            let are_somewhere = parts.is_some_and(|parts| !parts.iter().any(|part| self.is_on_no_disk(part)));
             assert!(
-                are_somewhere || !self.is_on_no_disk(material),
+                !self.is_on_no_disk(material),
                 "the bytes of {material} are gone: {:?}",
                 self.world.material(material)
             );

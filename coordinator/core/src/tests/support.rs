@@ -89,10 +89,21 @@ pub(super) fn create(size: u64, population: u32, node: &NodeId) -> Command {
         size,
         size_deferred: false,
         is_single_request: false,
+        awaits_second_copy: false,
+        second_node: None,
         origin: None,
         partial: false,
         node: node.clone(),
     })
+}
+
+/// Has an upload wait for its second copy, which `second` takes.
+pub(super) fn with_second(second: Option<&NodeId>, mut command: Command) -> Command {
+    if let Command::CreateMaterial(upload) = &mut command {
+        upload.awaits_second_copy = true;
+        upload.second_node = second.cloned();
+    }
+    command
 }
 
 /// The `Upload-Concat` header used in tests.
@@ -122,6 +133,7 @@ pub(super) fn concatenate(parts: &[MaterialId], node: &NodeId) -> Command {
         },
         parts: parts.to_vec(),
         upload_concat_header: CONCAT_HEADER.to_owned(),
+        awaits_second_copy: false,
         node: node.clone(),
     })
 }
@@ -180,6 +192,8 @@ pub(super) fn create_output(run: &RunId, attempt: Generation, node: &NodeId) -> 
         size: 10,
         size_deferred: false,
         is_single_request: false,
+        awaits_second_copy: false,
+        second_node: None,
         origin: Some(Origin { run: run.clone(), attempt }),
         partial: false,
         node: node.clone(),

@@ -113,7 +113,7 @@ impl Disks {
 
     /// Applies what makes room for an upload, and returns whether there will be some.
     fn ask(&mut self, gib: u64, preference: &NodePreference, ahead: &[u64]) -> bool {
-        let demand = Demand { size: gib * GIB, preference, parts: &[] };
+        let demand = Demand { size: gib * GIB, preference, parts: &[], has_second_copy: false };
         let Some(relief) = for_upload(&self.world.snapshot(), demand, ahead).unwrap() else { return false };
         for command in relief.commands {
             self.world.accept(command);

@@ -27,11 +27,13 @@ struct Transfer {
     size: u64,
     /// Empty for an upload.
     sources: Vec<String>,
+    /// Whether it takes an upload while that arrives.
+    follows: bool,
 }
 
 impl Transfer {
     fn new(generation: Generation, size: u64) -> Self {
-        Self { generation, offset: 0, size, sources: Vec::new() }
+        Self { generation, offset: 0, size, sources: Vec::new(), follows: false }
     }
 }
 
@@ -130,10 +132,12 @@ impl VirtualNode {
         let mut complete = Vec::new();
         for (material, transfer) in &mut self.incoming {
             let holds = |url: &String| holders.get(url).is_some_and(|held| held.contains(material));
-            if transfer.sources.is_empty() || transfer.sources.iter().any(holds) {
+            let has_source = transfer.sources.is_empty() || transfer.sources.iter().any(holds);
+            if has_source || (transfer.follows && transfer.sources.iter().any(|url| holders.contains_key(url))) {
                 transfer.offset = transfer.size.min(transfer.offset + BYTES_PER_S);
             }
-            if transfer.offset == transfer.size {
+            // A second copy ends only with the hash of the first.
+            if transfer.offset == transfer.size && (has_source || !transfer.follows) {
                 complete.push(material.clone());
             }
         }
@@ -257,6 +261,20 @@ impl VirtualNode {
                     *transfer = Transfer::new(generation, size);
                 }
                 transfer.sources = sources;
+            }
+            Order::Follow { wanted } => {
+                let (material, generation) = (wanted.material, wanted.generation);
+                if let Some(held) = self.disk.get_mut(&material) {
+                    held.generation = held.generation.max(generation);
+                    self.reports.push(verified(&material, &self.id, generation, wanted.size));
+                    return;
+                }
+                let transfer = self.incoming.entry(material).or_insert_with(|| Transfer::new(generation, wanted.size));
+                if transfer.generation <= generation {
+                    transfer.generation = generation;
+                    transfer.sources = Vec::from_iter(wanted.follows);
+                    transfer.follows = true;
+                }
             }
             Order::Join { wanted, parts } => {
                 let (material, generation) = (wanted.material, wanted.generation);

@@ -66,6 +66,8 @@ impl SeedState {
             size: 1000,
             size_deferred: false,
             is_single_request: false,
+            awaits_second_copy: false,
+            second_node: None,
             origin: None,
             partial: false,
             node: node.clone(),

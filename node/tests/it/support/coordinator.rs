@@ -6,7 +6,7 @@ use super::{
 };
 use axum::{
     Json, Router,
-    extract::{Path, State},
+    extract::{Path, Query, State},
     http::StatusCode,
     response::{IntoResponse as _, Response},
     routing::{delete, get, post},
@@ -15,8 +15,8 @@ use microtome_proto::{
     ClusterId, Code, MaterialId, NodeId, Problem,
     account::Confidential,
     internal::{
-        Heartbeat, HeartbeatResponse, Inventory, InventoryResponse, InventoryTicket, Located, Order, Reader, Register,
-        Registered, ReplicaReport,
+        Heartbeat, HeartbeatResponse, Inventory, InventoryResponse, InventoryTicket, LocateQuery, Located, Order,
+        Reader, Register, Registered, ReplicaReport,
         node_credentials::{AdmissionRequest, Admitted, NodeCredential},
     },
     protocol::PROTOCOL,
@@ -128,7 +128,7 @@ impl FakeCoordinator {
                 holders,
                 receiving: None,
                 joining: false,
-                public: Default::default(),
+                ..Located::default()
             },
         );
     }
@@ -247,7 +247,14 @@ async fn report(
     }
 }
 
-async fn locate(State(fake): Fake, Path(id): Path<MaterialId>) -> Response {
+async fn locate(State(fake): Fake, Path(id): Path<MaterialId>, Query(query): Query<LocateQuery>) -> Response {
+    if query.until_stored {
+        let is_verified = |(of, report): &(_, _)| *of == id && matches!(report, ReplicaReport::Verified { .. });
+        let seen = fake.seen();
+        let is_in_inventory = seen.inventories.iter().flat_map(|page| &page.held).any(|held| held.material == id);
+        let is_awaited = !is_in_inventory && !seen.reports.iter().any(is_verified);
+        return Json(Located { is_awaited, ..Located::default() }).into_response();
+    }
     match fake.seen().located.get(&id) {
         Some(located) => Json(located.clone()).into_response(),
         None => Problem::new(Code::NotFound, "unknown material").into_response(),

@@ -172,6 +172,7 @@ pub fn reserve(id: &MaterialId, size: u64) -> Reserve {
         metadata: None,
         belonging: UploadContext::default(),
         gives_back: false,
+        follows: None,
         description: None,
     }
 }

@@ -100,6 +100,7 @@ async fn create(State(fake): Fake, headers: HeaderMap, Json(request): Json<Creat
             metadata: None,
             belonging: UploadContext::default(),
             gives_back: false,
+            follows: None,
             description: None,
         };
         let http = reqwest::Client::builder().no_proxy().tls_certs_only([]).build().unwrap();
@@ -124,6 +125,9 @@ async fn create(State(fake): Fake, headers: HeaderMap, Json(request): Json<Creat
         content: None,
         trashed_until: None,
         follows_place: false,
+        awaits_second_copy: false,
+        has_arrived: false,
+        accepted_with_one_copy: false,
         archive: None,
         hold: Default::default(),
         check: None,

@@ -34,7 +34,7 @@ use crate::{
     },
     standby::set_aside::FIRST_SEQUENCE,
     state::{
-        catalog::{AwaitedKeys, Conflicts, InheritedIdentities},
+        catalog::{AwaitedCopies, AwaitedKeys, Conflicts, InheritedIdentities, SingleCopies},
         index_updates::{IndexEntries, reindex},
         key_encoding,
         reader::{MemoryState, Table, TableReader, stored_key, stored_record},
@@ -95,7 +95,20 @@ pub(super) fn check_site(view: &MemoryState, is_mirrored: bool) {
         let counts = material.blake3.is_some() && material.spec.terms.idle_s.is_some();
         assert!(material.used_at.is_some() == counts || material.in_place_since.is_some(), "{id}: {material:?}");
         let is_pending = !material.is_complete() && !material.is_deleted();
-        assert_eq!(material.state == FileState::Receiving, is_pending, "{id}: {material:?}");
+        let has_arrived = material.arrived_blake3().is_some();
+        assert_eq!(material.state == FileState::Receiving || has_arrived, is_pending, "{id}: {material:?}");
+        assert!(
+            !has_arrived || (material.awaits_second_copy && material.verified().count() == 1),
+            "{id}: {material:?}"
+        );
+        let lacks_node = material.second_copy().is_none() && !material.lacks_size();
+        if is_pending && material.awaits_second_copy && (has_arrived || lacks_node) {
+            expected.add::<AwaitedCopies>(&(has_arrived, id.clone()), &());
+        }
+        if material.accepted_with_one_copy && !material.is_deleted() {
+            assert!(material.is_complete() && material.verified().count() < 2, "{id}: {material:?}");
+            expected.add::<SingleCopies>(&id, &());
+        }
         let has_one_trash = meta.protocol() >= ONE_TRASH;
         assert!(!has_one_trash || !matches!(material.state, FileState::Hidden(_)), "{id}: {material:?}");
         if let Some(at) = expected_expiry(&material, has_one_trash) {
@@ -137,9 +150,12 @@ pub(super) fn check_site(view: &MemoryState, is_mirrored: bool) {
         let count = |state| material.replicas.iter().filter(|replica| replica.state == state).count();
         let receiving = count(ReplicaState::Receiving);
         let (verified, damaged) = (count(ReplicaState::Verified), count(ReplicaState::Damaged));
-        assert!(receiving <= 1 && (verified + damaged == 0 || material.blake3.is_some()), "{id}: {material:?}");
+        assert!(
+            receiving <= 1 && (verified + damaged == 0 || material.blake3.is_some() || has_arrived),
+            "{id}: {material:?}"
+        );
         assert!(!deleted || count(ReplicaState::Dropping) == material.replicas.len(), "{id}: {material:?}");
-        let waits = receiving == 1 || material.pending_parts().is_some();
+        let waits = receiving == 1 || has_arrived || material.pending_parts().is_some();
         assert!(deleted || material.is_complete() || waits, "{id} waits for nothing: {material:?}");
         let population = if material.is_archived() { 0 } else { material.spec.population as usize };
         assert!(!material.is_archived() || material.verified_archive().is_some(), "{id}: {material:?}");
@@ -159,8 +175,12 @@ pub(super) fn check_site(view: &MemoryState, is_mirrored: bool) {
             let replaces = replica.replaces.as_ref();
             assert!(replaces.is_none_or(|from| *from != replica.node && material.replica(from).is_some()), "{id}");
             expected.add::<ReplicasByNode>(&replica_key, &());
-            let arriving =
-                |copying| IncomingReplicaRecord { generation: replica.generation, size: material.size, copying };
+            let arriving = |copying| IncomingReplicaRecord {
+                generation: replica.generation,
+                size: material.size,
+                copying,
+                is_second_copy: copying && material.awaits_second_copy,
+            };
             match replica.state {
                 ReplicaState::Receiving => expected.add::<IncomingReplicas>(&replica_key, &arriving(false)),
                 ReplicaState::Copying => expected.add::<IncomingReplicas>(&replica_key, &arriving(true)),
@@ -240,6 +260,8 @@ pub(super) fn check_site(view: &MemoryState, is_mirrored: bool) {
         ReplicasToDelete::TAG,
         DamagedReplicas::TAG,
         NotFullyReplicated::TAG,
+        AwaitedCopies::TAG,
+        SingleCopies::TAG,
         PendingConcatenations::TAG,
         MaterialsByExpiry::TAG,
         NodeTotals::TAG,

@@ -24,6 +24,7 @@ use crate::{
         commands::NewRun,
         records::{RunOptions, Runs},
     },
+    second_copies::commands::SecondCopyCommand,
     spaces::commands::SpaceCommand,
     state::reader::TableReader,
     tests::support::*,
@@ -39,6 +40,7 @@ use microtome_proto::{
     intake::ScanReport,
     material::{CheckResult, Condition, Content, Origin, StorageOptions},
     node::Scheduling,
+    protocol::TWO_COPIES,
     run::{Output, Tails},
     space::PatchSpace,
 };
@@ -96,6 +98,7 @@ impl Model {
         if kind >= 62 {
             return self.account(kind, a, b, c, request);
         }
+        let awaits_second_copy = b % 2 == 0 && self.meta.protocol() >= TWO_COPIES;
         match kind {
             0..=3 => Command::CreateMaterial(NewUpload {
                 id: None,
@@ -114,6 +117,8 @@ impl Model {
                 size: u64::from(c % 3),
                 size_deferred: c % 7 == 0,
                 is_single_request: false,
+                awaits_second_copy: awaits_second_copy && c % 4 >= 2,
+                second_node: None,
                 origin: (c % 6 == 0).then_some(Origin { run, attempt }),
                 partial: false,
                 node,
@@ -121,6 +126,8 @@ impl Model {
             4 => Command::MoveUpload { material, generation, node: self.nodes[pick(c, self.nodes.len())].clone() },
             5 => Command::UpdateMaterial { material, name: None, population: Some(u32::from(c % 4)) },
             6 => Command::DeleteMaterial { material },
+            7..=8 if awaits_second_copy => Command::SecondCopy(SecondCopyCommand::Assign { material, node }),
+            9 if awaits_second_copy => Command::SecondCopy(SecondCopyCommand::GoWithout { material }),
             7..=12 => Command::AddReplica { material, node },
             13..=20 => Command::ReplicaVerified {
                 blake3: if c % 16 == 1 { "wrong".to_owned() } else { hash(&material) },
@@ -205,6 +212,8 @@ impl Model {
                 size: u64::from(c % 3),
                 size_deferred: c % 7 == 0,
                 is_single_request: false,
+                awaits_second_copy: false,
+                second_node: None,
                 origin: None,
                 partial: true,
                 node,
@@ -225,6 +234,7 @@ impl Model {
                 },
                 parts: self.parts(usize::from(1 + c % 3), (c % 8 == 0).then_some(material)),
                 upload_concat_header: format!("final;{}", c % 3),
+                awaits_second_copy: awaits_second_copy && c % 4 >= 2,
                 node,
             }),
             46 if c % 4 == 0 => Command::ReleaseParts { material, generation },

@@ -118,7 +118,7 @@ impl Model {
         }
         if let Outcome::Rejected { code, .. } = &outcome {
             let may_change = matches!(code, Code::HashMismatch | Code::PreconditionFailed | Code::QuotaExceeded);
-            let is_report = matches!(proposal.command, Command::ReplicaVerified { .. });
+            let is_report = matches!(proposal.command, Command::ReplicaVerified { .. } | Command::SecondCopy(_));
             assert!(changes.is_empty() || may_change && is_report, "refused, and changed: {proposal:?}");
         }
         self.used_bytes = self
@@ -186,7 +186,7 @@ impl Model {
                 }
                 // A hash mismatch.
                 Command::ReplicaVerified { material, .. } => material == taker,
-                Command::ReconcileInventory { .. } => is_whole,
+                Command::ReconcileInventory { .. } | Command::SecondCopy(_) => is_whole,
                 Command::Deletion(_) => is_deleted,
                 // The pending concatenation was the pipeline's package.
                 Command::Pipeline(PipelineCommand::Uninstall { .. }) => is_deleted,
@@ -238,7 +238,8 @@ impl Model {
     fn check_no_data_loss(&self, command: &Command, before: BTreeMap<MaterialId, MaterialRecord>) {
         let is_loss = matches!(command, Command::ReplicaGone { .. } | Command::ReconcileInventory { .. });
         let is_disk_report = is_loss || matches!(command, Command::ReplicaDamaged { .. });
-        for (id, before) in before {
+        // The sender of a file that has only arrived still has it.
+        for (id, before) in before.into_iter().filter(|(_, before)| before.arrived_blake3().is_none()) {
             let after = self.record(&id);
             if let (Some(old), Some(new)) = (&before.blake3, after.as_ref().and_then(|after| after.blake3.as_ref())) {
                 assert_eq!(old, new, "the hash of {id} changed");
