@@ -157,8 +157,8 @@ export type MaterialState = "receiving" | "ready" | "degraded" | "unavailable" |
 export type TeamRole = "member" | "administrator";
 export type TeamId = string;
 export type Availability = "up" | "unreachable" | "down";
-export type DiskState = "working" | "full" | "slow" | "failing" | "draining" | "drained" | "failed" | "unusable";
 export type Lifecycle = "member" | "removed";
+export type DiskState = "working" | "full" | "slow" | "failing" | "draining" | "drained" | "failed" | "unusable";
 export type Kind = "process" | "wasm" | "container";
 export type Scheduling = "active" | "cordoned" | "draining";
 export type Split = "tiles";
@@ -453,9 +453,11 @@ export interface MadeToken {
   token: string;
 }
 export interface Material {
+  accepted_with_one_copy?: boolean;
   archive?: ArchiveStatus;
   arrival?: Arrival;
   attached?: string[];
+  awaits_second_copy?: boolean;
   blake3?: string;
   case?: CaseId;
   check?: CheckResult;
@@ -467,6 +469,7 @@ export interface Material {
   deletion?: DeletionId;
   expires_at?: Timestamp;
   follows_place?: boolean;
+  has_arrived?: boolean;
   id: MaterialId;
   identity?: LastingId;
   idle_s?: number;
@@ -882,6 +885,7 @@ export interface SlideAxis {
   index: number;
 }
 export interface Space {
+  acknowledges_first_copy?: boolean;
   bytes: number;
   created_at?: Timestamp;
   expires_in_s?: number;
@@ -1075,6 +1079,7 @@ export interface PatchMe {
   password?: string | null;
 }
 export interface PatchSpace {
+  acknowledges_first_copy?: boolean | null;
   expires_in_s?: number | null;
   former_addresses?: string[] | null;
   hide?: Redaction | null;
