@@ -34,6 +34,7 @@ mod second_copies;
 mod signed_descriptions;
 pub(crate) mod unknown_replicas;
 pub(crate) mod upload_inspections;
+pub(crate) mod upload_moves;
 
 pub(crate) use concatenation::ConcatenationRequest;
 pub(crate) use placement::{CreatedMaterial, NewMaterial};

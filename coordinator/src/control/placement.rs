@@ -22,16 +22,12 @@ use crate::core::{
     nodes::records::Nodes,
     outcome::Outcome,
     placement::{
-        absent_receiver,
         node_preference::NodePreference,
         upload_target::{NoCandidate, best_candidates},
     },
-    replicas::records::{IncomingReplicas, ReplicaRecord},
+    replicas::records::ReplicaRecord,
     second_copies::choice::Wanted,
-    state::{
-        key_encoding,
-        reader::{StateError, TableReader as _},
-    },
+    state::reader::{StateError, TableReader as _},
 };
 use axum::http::HeaderValue;
 use microtome_proto::{
@@ -42,7 +38,6 @@ use microtome_proto::{
     protocol::ONE_TRASH,
     wording,
 };
-use std::time::Duration;
 use tokio::time::Instant;
 
 /// Maximum number of nodes tried per upload.
@@ -112,15 +107,6 @@ pub(crate) struct CreatedMaterial {
     pub(crate) existed: bool,
     /// The node's `Upload-Expires` header.
     pub(crate) upload_expires: Option<HeaderValue>,
-}
-
-/// The outcome of [`Control::leave_absent_node`].
-pub(crate) enum UploadPlace {
-    /// The node is there, or the upload is complete.
-    Unchanged,
-    /// The node is away, and may only be restarting.
-    Awaited,
-    Moved,
 }
 
 /// The node that an upload is assigned to.
@@ -366,7 +352,7 @@ impl Control {
         self.with_room(needs.demand(), deadline, || self.candidates(needs), |_| Ok(true)).await
     }
 
-    fn candidates(&self, needs: UploadRequirements<'_>) -> Result<Choice, Problem> {
+    pub(super) fn candidates(&self, needs: UploadRequirements<'_>) -> Result<Choice, Problem> {
         let UploadRequirements { size, part_from, preference } = needs;
         let found =
             self.with_snapshot(|snapshot| best_candidates(&snapshot, size, part_from, preference, CANDIDATES_MAX));
@@ -380,102 +366,6 @@ impl Control {
         record.ok_or_else(|| {
             Problem::new(Code::NotReady, format!("{material} was deleted in the meantime: create it again"))
         })
-    }
-
-    /// Moves uploads that have no data yet off a draining node. Their clients are redirected to the new nodes.
-    pub(crate) async fn move_empty_uploads(&self, node: &NodeId) {
-        let arriving = self.group.read(|view| {
-            let prefix = key_encoding::node(node);
-            let uploads = view.scan_records::<IncomingReplicas>(&prefix, None);
-            let uploads = uploads.filter(|entry| !entry.as_ref().is_ok_and(|(_, arriving)| arriving.copying));
-            uploads.map(|entry| entry.map(|((_, material), _)| material)).collect::<Result<Vec<_>, _>>()
-        });
-        for material in arriving.unwrap_or_default() {
-            if let Err(problem) = self.move_if_empty(&material, node).await {
-                tracing::warn!(%material, %node, %problem, "cannot move an upload off a draining node");
-            }
-        }
-    }
-
-    async fn move_if_empty(&self, material: &MaterialId, node: &NodeId) -> Result<(), Problem> {
-        let record = self.record(material)?;
-        let here = self.assigned(material)?.filter(|assigned| assigned.node == *node);
-        let Some(here) = here.filter(|_| !record.is_partial() && record.pending_parts().is_none()) else {
-            return Ok(());
-        };
-        let needs =
-            UploadRequirements { size: record.size.max(1), part_from: None, preference: &NodePreference::default() };
-        let others = self.candidates(needs)??;
-        match self.send_reserve(material, &here, None, true).await {
-            Err(ReserveError::Rejected(rejection)) if rejection.code == Code::NoSpace => {}
-            // The node already has data, or did not respond.
-            _ => return Ok(()),
-        }
-        self.move_to_any(material, here.generation, others).await
-    }
-
-    /// Lets an upload begin again on another node, if its own has been away for long enough: without heartbeats, or
-    /// with calls that were `unanswered` for that long.
-    ///
-    /// Only the sender may ask for this. Nobody else knows that the absent node has not acknowledged the whole file.
-    pub(crate) async fn leave_absent_node(
-        &self,
-        material: &MaterialId,
-        received: u64,
-        preference: &NodePreference,
-    ) -> Result<UploadPlace, Problem> {
-        let Some(here) = self.assigned(material)? else { return Ok(UploadPlace::Unchanged) };
-        let failed = self.group.peers().node_calls.failure_now(&here.url).await;
-        let now_ms = self.now_ms();
-        let absence_ms = self.observe(|observed| observed.absence_ms(&here.node, now_ms, self.timing()));
-        let absence = Duration::from_millis(absence_ms.max(failed.as_ref().map_or(0, |failed| failed.first_age_ms)));
-        if absence < Duration::from_millis(self.timing().unreachable_after_ms) {
-            return Ok(UploadPlace::Unchanged);
-        }
-        // The second node has all of it, and completes it.
-        let file = self.record(material)?;
-        let is_elsewhere = file.arrived_blake3().is_some() && file.receiving().is_some();
-        if is_elsewhere || absence < absent_receiver::patience(received) {
-            return Ok(UploadPlace::Awaited);
-        }
-        let needs = UploadRequirements { size: file.size.max(1), part_from: None, preference };
-        let choice = self.candidates_with_room(needs, deadline()).await?.0;
-        let mut others = match choice {
-            // Only the absent node meets the sender's demands.
-            Err(problem) if problem.code == Code::Conflict => Vec::new(),
-            found => found?,
-        };
-        others.retain(|other| other.node != here.node);
-        if others.is_empty() {
-            let cause = match failed {
-                Some(failed) => self.group.describe_failure(&here.url, &failed.failure),
-                None => "'microtome status' says what is wrong with it".to_owned(),
-            };
-            return Err(Problem::new(Code::Conflict, format!("only {} may take the upload, and {cause}", here.url)));
-        }
-        tracing::info!(%material, node = %here.node, "an upload leaves its absent node");
-        self.move_to_any(material, here.generation, others).await?;
-        Ok(UploadPlace::Moved)
-    }
-
-    /// Moves an upload to the first of `others` that reserves space for it.
-    async fn move_to_any(
-        &self,
-        material: &MaterialId,
-        mut generation: Generation,
-        others: Vec<Candidate>,
-    ) -> Result<(), Problem> {
-        let mut refusals = Vec::new();
-        for other in others.into_iter().take(TRIES_MAX) {
-            self.move_upload(material, generation, other.node).await?;
-            let Some(assigned) = self.assigned(material)? else { return Ok(()) };
-            match self.reserve(material, &assigned, None).await {
-                Ok(_) => return Ok(()),
-                Err(rejection) => refusals.push(rejection.into_problem()),
-            }
-            generation = assigned.generation;
-        }
-        Err(self.unless_passing(combine_rejections(self.record(material)?.size, &refusals)))
     }
 }
 

@@ -2,7 +2,7 @@
 
 use super::handlers::upload_url;
 use crate::{
-    control::placement::UploadPlace,
+    control::upload_moves::UploadPlace,
     core::{
         materials::records::Materials, placement::node_preference::NodePreference, state::reader::TableReader as _,
     },
