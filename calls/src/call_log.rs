@@ -123,6 +123,11 @@ impl Seen {
         self.is_suspect || self.outage.is_some()
     }
 
+    /// Whether a real call has failed since a test call was answered.
+    fn is_in_doubt(&self) -> bool {
+        self.is_suspect && self.outage.is_none()
+    }
+
     fn is_urgent(&self) -> bool {
         self.is_suspect || self.outage.as_ref().is_some_and(|outage| outage.duration() < URGENT_FOR)
     }
@@ -234,10 +239,10 @@ impl CallLog {
         Arc::clone(self.callees.lock().entry(address_of(url)).or_insert_with(new))
     }
 
-    /// Makes a test call, unless one has ended within `fresh_for`.
+    /// Makes a test call, unless one has ended within `fresh_for` and its result still stands.
     async fn test(&self, callee: &Callee, fresh_for: Duration) {
         let mut ended_at = callee.turn.lock().await;
-        if ended_at.is_some_and(|at| at.elapsed() < fresh_for) {
+        if ended_at.is_some_and(|at| at.elapsed() < fresh_for) && !callee.seen.lock().is_in_doubt() {
             return;
         }
         let started_at = Instant::now();
