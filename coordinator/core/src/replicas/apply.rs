@@ -248,6 +248,7 @@ pub(crate) fn with_inventory_entry(
     };
     let is_match = match &before.blake3 {
         Some(blake3) => *blake3 == held.blake3,
+        None if before.arrived_blake3() == Some(&held.blake3) => true,
         None => {
             expected_on(before, node).is_none_or(|expected| expected == held.blake3)
                 && (replica.is_some_and(|replica| replica.generation == held.generation) || is_newer())

@@ -175,12 +175,15 @@ impl PageReconciler<'_> {
                 continue;
             };
             // Otherwise any node could put its own bytes in place of an upload to another one.
-            let is_credible = before.blake3.is_some() || before.replica(self.node).is_some() || self.is_restored;
+            let has_hash = before.blake3.is_some() || before.arrived_blake3().is_some();
+            let is_credible = has_hash || before.replica(self.node).is_some() || self.is_restored;
             if is_credible && let Some(after) = with_inventory_entry(&before, self.node, held, PROTOCOL) {
                 if held.description.as_ref() != Some(&after.stored_description(self.view)?.fingerprint()) {
                     self.response.outdated_descriptions.push(material.clone());
                 }
-                if before != after {
+                // A file that waits for its second copy gets its hash from that copy, not from a repeat of the first.
+                let is_repeat = before.arrived_blake3().is_some() && before.replicas == after.replicas;
+                if before != after && !is_repeat {
                     self.found.push(held.clone());
                 }
                 continue;
@@ -204,6 +207,8 @@ impl PageReconciler<'_> {
         } else if replica.is_some_and(|replica| replica.state == ReplicaState::Dropping)
             // The material is being concatenated elsewhere and all its parts exist.
             || record.pending_parts().is_some()
+            // It has not been acknowledged, and goes on with other nodes. No later inventory might find this copy.
+            || (record.awaits_second_copy && replica.is_none() && !self.is_restored)
         {
             self.drop.insert(material.clone());
         }
