@@ -85,6 +85,7 @@ impl Upload {
             && matches!(*state, WriterState::Open(_))
         {
             *state = WriterState::Unopened;
+            self.feed.close();
         }
     }
 

@@ -87,6 +87,13 @@ impl Feed {
         self.recent.lock().clear();
     }
 
+    /// Lets go of the file. A second node that is behind waits until the upload goes on.
+    pub(super) fn close(&self) {
+        self.advance_to(0);
+        self.free_memory();
+        *self.file.lock() = None;
+    }
+
     pub(super) fn end(&self) {
         self.progress.send_modify(|progress| progress.has_ended = true);
     }
