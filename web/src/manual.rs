@@ -94,6 +94,7 @@ const PAGES: &[(&str, &str)] = pages![
     "reference/sources.md",
     "reference/spaces.md",
     "reference/standby.md",
+    "reference/stored.md",
     "reference/swift.md",
     "reference/tables.md",
     "reference/tes.md",
