@@ -181,8 +181,11 @@ async fn put_resumes_after_it_was_killed() {
         .unwrap();
     let arriving = |node: &Server| {
         let uploads = fs::read_dir(node.data_dir.join("incoming")).unwrap();
-        let large =
-            |folder: &fs::DirEntry| fs::metadata(folder.path().join("file")).is_ok_and(|file| file.len() > 8 << 20);
+        // The second node gives its file the full length at once.
+        let large = |folder: &fs::DirEntry| {
+            let len = fs::metadata(folder.path().join("file")).map_or(0, |file| file.len());
+            (8 << 20..bytes.len() as u64).contains(&len)
+        };
         uploads.flatten().find(large).map(|folder| (node.url.clone(), folder.file_name().into_string().unwrap()))
     };
     let (node, id) =

@@ -11,6 +11,7 @@ use microtome_proto::{
 };
 use reqwest::{RequestBuilder, Response, StatusCode};
 use std::{collections::BTreeSet, net::IpAddr};
+use tokio::task::JoinHandle;
 
 const SIZE: u64 = 1000;
 
@@ -50,6 +51,14 @@ async fn complete_parts(server: &Server, node: &FakeNode, count: usize) -> Vec<S
     parts
 }
 
+/// Sends a concatenation, whose answer comes only when the whole is stored.
+async fn begin(request: RequestBuilder, node: &FakeNode) -> (MaterialId, JoinHandle<Response>) {
+    let earlier = node.reserved.lock().unwrap().len();
+    let answer = tokio::spawn(send(request));
+    let reserved = || async { Some(node.reserved.lock().unwrap().get(earlier)?.material.clone()) };
+    (eventually("the reservation of the whole", reserved).await, answer)
+}
+
 async fn get_material(server: &Server, material: &MaterialId) -> Response {
     send(http().get(format!("{}/v1/materials/{material}", server.url))).await
 }
@@ -74,9 +83,7 @@ async fn parts_are_concatenated_on_their_node() {
     let described =
         concatenation(&server, &urls).header("Upload-Metadata", "filename YS5zdnM=,filetype aW1hZ2UvdGlmZg==");
     let keyed = described.header("Idempotency-Key", "k");
-    let upload_url = location(&send(keyed.try_clone().unwrap()).await);
-    let whole = id(&upload_url);
-    assert!(upload_url.starts_with(&node.url), "{upload_url}");
+    let (whole, answer) = begin(keyed.try_clone().unwrap(), &node).await;
     let reserved = node.reserved.lock().unwrap().last().unwrap().clone();
     assert_eq!((reserved.size, reserved.concat), (3 * SIZE, Some(format!("final;{}", urls.join(" ")))));
     let material: Material = read(get_material(&server, &whole).await, StatusCode::OK).await;
@@ -96,7 +103,10 @@ async fn parts_are_concatenated_on_their_node() {
     };
     let (generation, ordered_parts) = eventually("an order to join", ordered).await;
     assert_eq!(ordered_parts, ids);
+    assert!(!answer.is_finished());
     node.verified(&server, &whole, generation, 3 * SIZE).await;
+    let upload_url = location(&answer.await.unwrap());
+    assert_eq!(upload_url, format!("{}/v1/uploads/{whole}", node.url));
     let material: Material = read(get_material(&server, &whole).await, StatusCode::OK).await;
     assert_eq!(material.population_live, 1);
     let mut dropped = BTreeSet::new();
@@ -138,7 +148,7 @@ async fn invalid_concatenations_are_rejected() {
     assert_eq!(rejected(typed).await.0, "bad_request");
     assert_eq!(rejected(post(&server).header("Upload-Concat", "whole")).await.0, "bad_request");
     // None of these requests claimed a part.
-    location(&send(concatenation(&server, &parts)).await);
+    begin(concatenation(&server, &parts), &node).await.1.abort();
     server.stop().await;
 }
 
@@ -150,14 +160,15 @@ async fn parts_are_kept_when_there_is_no_free_space() {
     node.reject(Code::NoSpace);
     assert_eq!(code(send(concatenation(&server, &parts)).await).await, "no_space");
     node.respond_with(StatusCode::NO_CONTENT);
-    let upload_url = location(&send(concatenation(&server, &parts)).await);
-    let deleted = send(http().delete(format!("{}/v1/materials/{}", server.url, id(&upload_url)))).await;
+    let (whole, answer) = begin(concatenation(&server, &parts), &node).await;
+    let deleted = send(http().delete(format!("{}/v1/materials/{whole}", server.url))).await;
     assert_eq!(deleted.status(), StatusCode::ACCEPTED);
+    assert!(answer.await.unwrap().status().is_client_error());
     let mut dropped = BTreeSet::new();
     while dropped.len() < 3 {
         dropped.insert(node.handle_delete_order(&server, &[]).await);
     }
-    assert!(dropped.contains(&id(&upload_url)) && dropped.contains(&id(&parts[0])), "{dropped:?}");
+    assert!(dropped.contains(&whole) && dropped.contains(&id(&parts[0])), "{dropped:?}");
     server.stop().await;
 }
 

@@ -32,7 +32,12 @@ async fn an_upload_moves_on_when_a_node_refuses_it() {
     let other = &nodes[1 - full];
     assert_eq!(material.upload_url, Some(format!("{}/v1/uploads/{}", other.url, material.id)));
     assert_eq!(material.replicas.iter().filter(|replica| replica.node == other.id).count(), 1);
-    let reservation = other.reserved.lock().unwrap()[0].clone();
+    // It was asked for the second copy too, before the upload moved to it.
+    let first_copies = || {
+        let reserved = other.reserved.lock().unwrap();
+        reserved.iter().filter(|reserve| reserve.follows.is_none()).cloned().collect::<Vec<_>>()
+    };
+    let reservation = first_copies().remove(0);
     assert_eq!(
         (reservation.material, reservation.size, reservation.name.as_str()),
         (material.id.clone(), 1000, "slide")
@@ -42,7 +47,7 @@ async fn an_upload_moves_on_when_a_node_refuses_it() {
     assert_eq!(response.headers()["cache-control"], "no-store");
     let again: Material = read(response, StatusCode::OK).await;
     assert_eq!(again.id, material.id);
-    assert_eq!(other.reserved.lock().unwrap().len(), 2);
+    assert_eq!(first_copies().len(), 2);
     // If no node accepts the upload, nothing is left behind.
     other.respond_with(StatusCode::INSUFFICIENT_STORAGE);
     let response = create(&server, "slide 2", "k2").await;

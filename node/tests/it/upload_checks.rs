@@ -126,8 +126,8 @@ async fn an_inconclusive_check_is_retried() {
         incoming.filter_map(|it| it.check.as_deref()).any(|check| check.starts_with("cannot be checked: "))
     };
     node.coordinator.wait("the check status", reports_status).await;
-    // After any error, tus clients would upload the whole file again.
-    assert_eq!(node.offset(&id).await, SIZE);
+    // A tus client would take the full offset for success, and any other error for a lost upload.
+    assert_eq!(node.head(&id).await.status(), StatusCode::LOCKED);
     assert_eq!(node.file(&id).await.status(), StatusCode::NOT_FOUND);
     fs::create_dir_all(flag.parent().unwrap()).unwrap();
     fs::write(&flag, "").unwrap();

@@ -44,7 +44,7 @@ async fn a_chunked_upload_becomes_a_verified_replica() {
         assert_eq!(response.status(), StatusCode::NO_CONTENT);
         assert_eq!(number(&response, "upload-offset"), end as u64);
         assert_eq!(response.headers()["tus-resumable"], "1.0.0");
-        assert_eq!(response.headers().contains_key("microtome-recorded"), end == data.len());
+        assert_eq!(response.headers().contains_key("microtome-copies"), end == data.len());
         at = end;
     }
     let expected = ReplicaReport::Verified { generation: Generation(1), size: data.len() as u64, blake3: hash(&data) };
@@ -371,13 +371,13 @@ async fn delete_keeps_a_complete_replica_that_the_coordinators_do_not_know() {
 
 /// The replica is durable, and the report is retried in the background.
 #[tokio::test]
-async fn an_upload_is_acknowledged_without_a_coordinator() {
+async fn an_upload_is_kept_but_not_acknowledged_without_a_coordinator() {
     let node = TestNode::start().await;
     let (id, data) = (material(15), bytes(100_000, 15));
     node.reserve(&reserve(&id, data.len() as u64)).await;
     node.coordinator.stop();
     let response = node.patch(&id, 0, data.clone()).send().await.unwrap();
-    assert_eq!(response.status(), StatusCode::NO_CONTENT);
+    assert_eq!(response.status(), StatusCode::SERVICE_UNAVAILABLE);
     assert_eq!(node.file(&id).await.bytes().await.unwrap(), data);
 }
 

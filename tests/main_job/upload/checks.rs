@@ -41,9 +41,9 @@ async fn an_upload_waits_for_the_scanner_and_records_that_it_was_not_scanned() {
     let url = material.upload_url.unwrap();
     let response = cluster.patch(&url, 0, b"bytes".to_vec()).await;
     assert_eq!(response.status(), 503);
-    // tus clients treat a failed HEAD as a lost upload and would send the whole file again.
+    // A tus client would take the full offset for success, and any other error for a lost upload.
     let head = cluster.http.head(&url).header("Tus-Resumable", "1.0.0").send().await.unwrap();
-    assert_eq!((head.status().as_u16(), head.headers()["upload-offset"].to_str().unwrap()), (200, "5"));
+    assert_eq!(head.status(), 423);
 
     fs::write(folder.path().join("clamd"), "").unwrap();
     cluster.wait_until_arrived(&material.id).await;
