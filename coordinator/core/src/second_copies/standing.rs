@@ -5,11 +5,14 @@ use crate::{
     arrivals::views::original_id,
     materials::records::{MaterialRecord, Materials},
     placement::room::Room,
-    replicas::classification::{ReplicaSummary, verified_on},
+    replicas::{
+        classification::{ReplicaSummary, verified_on},
+        records::ReplicaRecord,
+    },
     state::reader::{StateError, TableReader as _},
     view_context::ClusterSnapshot,
 };
-use microtome_proto::{Code, MaterialId, Problem, internal::refused_upload};
+use microtome_proto::{Code, MaterialId, Problem, internal::refused_upload, material::ReplicaState};
 
 /// What the sender of a file may be told.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -102,6 +105,14 @@ impl ClusterSnapshot<'_> {
         let statuses = self.statuses()?;
         let summary = ReplicaSummary::of(file, &statuses);
         if summary.cloning.iter().any(|clone| statuses.is(&clone.node, |status| !status.lacks_second_copies())) {
+            return Ok(Standing::Waiting);
+        }
+        // Such a node repairs its copy, or takes a new one as soon as it has deleted that.
+        let will_mend = |replica: &ReplicaRecord| {
+            matches!(replica.state, ReplicaState::Damaged | ReplicaState::Dropping)
+                && statuses.is(&replica.node, |status| status.accepts_work() && !status.has_faulty_disk)
+        };
+        if !file.accepted_with_one_copy && file.replicas.iter().any(will_mend) {
             return Ok(Standing::Waiting);
         }
         let room = Room::load(self.view, &statuses)?;

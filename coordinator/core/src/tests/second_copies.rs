@@ -302,6 +302,21 @@ fn a_repeat_of_a_file_with_one_copy_waits_for_the_second_copy_of_that_file() {
     assert_eq!(standing(&world, &repeat), Ok(TWO_COPIES));
 }
 
+/// Regression test: no node was free for a clone, so the sender of a repeat was told that none could take the file.
+#[test]
+fn a_sender_waits_while_a_damaged_copy_is_mended() {
+    let (mut world, n) = cluster(2);
+    let id = begin(&mut world, upload(&n[0], Some(&n[1])));
+    for node in &n {
+        report_bytes(&mut world, &id, node, "same");
+    }
+    let generation = world.generation(&id, &n[1]);
+    world.accept(Command::ReplicaDamaged { material: id.clone(), node: n[1].clone(), generation });
+    assert_eq!(standing(&world, &id), Ok(Standing::Waiting));
+    report_bytes(&mut world, &id, &n[1], "same");
+    assert_eq!(standing(&world, &id), Ok(TWO_COPIES));
+}
+
 #[test]
 fn one_copy_is_enough_for_a_population_of_one_a_single_node_and_a_space_that_says_so() {
     let (mut world, n) = cluster(1);
