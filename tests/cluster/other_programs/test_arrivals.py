@@ -206,7 +206,8 @@ def test_lost_bytes_return_into_their_material_by_every_way(room):
         room.run("materials", "hold", "--legal", "Claim", before[name])
     room.lose_replicas()
     assert listed(s3, "bucket") == []
-    assert listed(room.s3("bucket", "senior"), "bucket") == ["mirrored.svs"]
+    (lost,) = room.s3("bucket", "senior").list_objects_v2(Bucket="bucket")["Contents"]
+    assert (lost["Key"], lost["LastModified"].year) == ("mirrored.svs", 1970)
     for name, way in ways.items():
         way()
         assert [(it["id"], it["legal_hold"]) for it in room.named(name)] == [(before[name], "Claim")]

@@ -2,7 +2,6 @@
 
 use super::{Bucket, S3Result};
 use crate::{
-    core::second_copies::standing::Standing,
     core::{
         audit::reads::place_of,
         command::{Actor, Command},
@@ -11,6 +10,7 @@ use crate::{
             records::{MaterialRecord, Materials},
         },
         s3::commands::S3Command,
+        second_copies::standing::Standing,
         shares::file_tree::Found,
         state::reader::TableReader as _,
     },
@@ -23,10 +23,11 @@ use crate::{
 };
 use axum::http::HeaderMap;
 use microtome_proto::{
-    Code, MaterialId, NodeId, Problem,
+    Code, MaterialId, NodeId, Problem, Timestamp,
     internal::{S3Checksums, S3Condition, S3File, S3Listing, S3Object, S3Refusal, S3Upload},
     material::{Condition, CreateMaterial},
     redaction::Redaction,
+    share::S3Access,
 };
 use microtome_server::redacted_errors;
 use std::time::Duration;
@@ -53,9 +54,7 @@ impl Bucket<'_> {
     ) -> S3Result<S3Listing> {
         let (mut listing, is_delimited) = (S3Listing::default(), delimiter.is_some());
         // One more than the limit shows that there is a next page, so its marker is a name that is listed.
-        let describe = |key: &str, found: &Found| {
-            if self.awaits_repeat(found)? { Ok(None) } else { self.object(key.to_owned(), found).map(Some) }
-        };
+        let describe = |key: &str, found: &Found| self.listed_object(key, found);
         listing.entries.extend(
             self.app.shared_entries(&self.share, prefix, delimiter, after, limit as usize + 1, describe).await?,
         );
@@ -109,6 +108,21 @@ impl Bucket<'_> {
             return Err(redacted_errors::redact(self.app.restore_for_reading(&found.0).await, &object.shared).into());
         }
         Ok(object)
+    }
+
+    /// A mirror that may write must not skip a lost file. So its sender does not see it, and others see the oldest date.
+    fn listed_object(&self, key: &str, found @ (id, record): &Found) -> Result<Option<S3Object>, Problem> {
+        if self.awaits_repeat(found)? {
+            return Ok(None);
+        }
+        let mut object = self.object(key.to_owned(), found)?;
+        if self.share.record.s3 == Some(S3Access::Write)
+            && record.present_source().is_none()
+            && !self.app.read_local(|snapshot| snapshot.is_present(id, record))?
+        {
+            object.shared.created_at = Timestamp::from_millis(0);
+        }
+        Ok(Some(object))
     }
 
     fn find(&self, key: &str) -> Result<Option<Found>, Problem> {
