@@ -207,7 +207,7 @@ impl Client {
             let mut all_refused = true;
             for server in &round {
                 let left = self.deadline.saturating_sub(start.elapsed()).max(Duration::from_millis(1));
-                let failure = match self.attempt(call, server, left).await {
+                let mut failure = match self.attempt(call, server, left).await {
                     Ok(response) => {
                         self.shared.servers.prefer(server);
                         return Ok(response);
@@ -227,6 +227,13 @@ impl Client {
                 all_refused &= failure.refused || (is_aside && code.is_none());
                 // An earlier error is more informative than an attempt that ran out of time.
                 if last.is_none() || !(failure.hit_deadline || is_aside) {
+                    // That one server has no leader says more than that the next is switched off.
+                    if code.is_none()
+                        && *server != round[0]
+                        && let Some(answered) = last.take_if(|last| last.error.code() == Some(Code::NoLeader))
+                    {
+                        failure.error = answered.error;
+                    }
                     last = Some(failure);
                 }
                 if start.elapsed() >= self.deadline {
