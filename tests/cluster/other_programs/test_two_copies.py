@@ -1,4 +1,4 @@
-"""An upload is acknowledged when two nodes have it. Senders used to be answered with one copy, and deleted their own."""
+"""An upload is acknowledged when two nodes have it. Its sender may then delete its own file."""
 
 import base64
 import hashlib

@@ -148,7 +148,7 @@ async fn dispatch(app: &App, node: Option<&NodeId>, call: S3Call) -> S3Result<Va
         S3Operation::RecordPart { upload, part } => json(writable()?.record_part(upload, part).await?),
         S3Operation::ListParts { upload } => json(open()?.parts(&upload)?),
         S3Operation::Concatenate { upload, parts, condition } => {
-            json(writable()?.concatenate(&upload, &parts, condition).await?)
+            json(Box::pin(writable()?.concatenate(&upload, &parts, condition)).await?)
         }
         S3Operation::EndMultipart { upload } => json(writable()?.end_multipart(upload).await?),
     }
