@@ -19,7 +19,9 @@ def test_clones_and_archiving_wait(tmp_path):
     with Cluster(tmp_path, f'[archives.cold]\nlocation = "{tmp_path}/cold"\n', nodes=2) as cluster:
         limit(cluster, "clones")
         cluster.run("cluster", "bandwidth", "--archives", "0.8Mbit")
-        material = cluster.put("file")
+        # The second copy of an upload is under no limit.
+        material = cluster.put("file", "--population", "1")
+        cluster.run("materials", "population", "2", material)
 
         def states():
             return sorted(replica["state"] for replica in cluster.request(f"/v1/materials/{material}").json()["replicas"])

@@ -31,7 +31,7 @@ MODEL = {
         r"GET /v1/materials/OWN(/file|/files)?",
         r"POST /v1/materials",
     ],
-    "node": [r"\w+ /internal/v1/blobs/OWN/(data|leaves|verify)", r"GET /v1/materials/OWN/(file|files)"],
+    "node": [r"\w+ /internal/v1/blobs/OWN/(arriving|data|leaves|verify)", r"GET /v1/materials/OWN/(file|files)"],
 }
 
 

@@ -165,6 +165,9 @@ fn reject_upload(
     if before.is_complete() {
         return crate::apply_error::reject(Code::StaleGeneration, format!("{material} already has a verified replica"));
     }
+    if before.awaits_second_copy && before.uploaded_to().is_none_or(|replica| replica.node != *node) {
+        return crate::apply_error::reject(Code::StaleGeneration, format!("{material} is not being sent to {node}"));
+    }
     let mut after = before.ended(at);
     after.replicas.retain(|replica| replica.node != *node);
     if let (Some(to), Some(reason)) = (after.spec.notify.take(), reason) {
