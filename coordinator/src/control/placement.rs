@@ -155,10 +155,14 @@ impl Control {
         let reserving = Box::pin(self.reserve_first_copy(material.clone(), needs, metadata, others, deadline));
         let (created, second) = tokio::join!(reserving, Box::pin(self.reserve_second_copy(&material)));
         let created = created?;
-        match second {
-            Err(refusal) if self.abort_upload(&material).await? => Err(self.unless_passing(refusal)),
-            _ => Ok(created),
+        // If the trash has room to give, the planner takes it for the second copy.
+        if let Err(refusal) = second
+            && !self.is_passing(&refusal)?
+            && self.abort_upload(&material).await?
+        {
+            return Err(refusal);
         }
+        Ok(created)
     }
 
     /// Has the assigned node reserve the room, or else one of `others`. Aborts the upload if none does.
