@@ -131,7 +131,9 @@ impl Control {
         let metadata = new.metadata.as_deref();
         let deadline = deadline();
         let wanted = if new.part_from.is_some() { Wanted::OneCopy } else { self.wanted(&new.spec)? };
-        let demand = Demand { has_second_copy: wanted != Wanted::OneCopy, ..needs.demand() };
+        // Nobody else has a run's output, so one copy of it is better than a refusal.
+        let needs_room_for_two = wanted != Wanted::OneCopy && new.origin.is_none();
+        let demand = Demand { has_second_copy: needs_room_for_two, ..needs.demand() };
         let is_needed = |node: &NodeId| self.would_create(new.by.as_ref(), new.command(node.clone(), wanted, None));
         let (choice, place) = self.with_room(demand, deadline, || self.candidates(needs), is_needed).await?;
         let (first, others) = match choice {
@@ -157,6 +159,7 @@ impl Control {
         let created = created?;
         // If the trash has room to give, the planner takes it for the second copy.
         if let Err(refusal) = second
+            && needs_room_for_two
             && !self.is_passing(&refusal)?
             && self.abort_upload(&material).await?
         {
