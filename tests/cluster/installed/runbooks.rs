@@ -146,8 +146,10 @@ fn servers_are_upgraded_one_at_a_time() {
 }
 
 /// Puts a certificate that lasts until `year` into the home folder.
-fn issue(issuer: &CertifiedIssuer<'_, KeyPair>, server: &Server, year: i32) {
-    let mut certificate = CertificateParams::new([server.address().split(':').next().unwrap().to_owned()]).unwrap();
+/// On loopback, the `sharer` uses the same files.
+fn issue(issuer: &CertifiedIssuer<'_, KeyPair>, server: &Server, sharer: &Server, year: i32) {
+    let hosts = [server, sharer].map(|server| server.address().split(':').next().unwrap().to_owned());
+    let mut certificate = CertificateParams::new(hosts).unwrap();
     certificate.not_after = date_time_ymd(year, 1, 1);
     let key = KeyPair::generate().unwrap();
     fs::write(server.home.join("server.pem"), certificate.signed_by(&key, issuer).unwrap().pem()).unwrap();
@@ -163,7 +165,7 @@ fn certificates_are_installed_and_renewed() {
     authority.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
     authority.distinguished_name.push(DnType::CommonName, "Hospital");
     let issuer = CertifiedIssuer::self_signed(authority, KeyPair::generate().unwrap()).unwrap();
-    site.servers.iter().for_each(|server| issue(&issuer, server, 2100));
+    site.servers.iter().for_each(|server| issue(&issuer, server, new, 2100));
     for server in [first, second] {
         page.run(0, server);
     }
@@ -185,7 +187,7 @@ fn certificates_are_installed_and_renewed() {
 
     page.set("slides-1:7400", first.address());
     assert!(page.run(2, first).contains("2100 GMT"));
-    issue(&issuer, first, 2101);
+    issue(&issuer, first, new, 2101);
     page.run(0, first);
     until("the new certificate is in use", || page.run(2, first).contains("2101 GMT"));
     first.assert_healthy(3, 3, &[&first.put(1, LEN)]);

@@ -193,8 +193,11 @@ async fn preconditions_are_evaluated_when_the_upload_completes() {
     cluster.wait_until_arrived(&uploads[1].rsplit('/').next().unwrap().parse().unwrap()).await;
     assert_eq!(status_and_code(cluster.patch(&uploads[0], 0, b"old".to_vec()).await).await, failed);
     assert_eq!(cluster.get(&url).await, b"new");
-    // The losing upload is deleted, and overwritten versions get an expiry.
-    cluster.wait_until_gone(&uploads[0].rsplit('/').next().unwrap().parse().unwrap()).await;
+    // The losing upload goes to the trash, and overwritten versions get an expiry.
+    let deletions = cluster.client.deletions(&PageQuery::default()).await.unwrap().items;
+    let refused = deletions.iter().find(|it| it.kind == microtome_proto::deletion::DeletionKind::Refused).unwrap();
+    let trashed = cluster.client.deletion_materials(&refused.id, &PageQuery::default()).await.unwrap().items;
+    assert!(trashed.iter().any(|material| uploads[0].ends_with(material.id.as_str())), "{trashed:?}");
     let all = cluster.client.materials_in("lab", &PageQuery::default()).await.unwrap().items;
     let permanent = all.iter().filter(|material| material.terms.expires_at.is_none());
     assert_eq!(permanent.map(|material| material.blake3.clone()).collect::<Vec<_>>(), [Some(blake3(b"new"))]);
