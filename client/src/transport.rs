@@ -202,6 +202,7 @@ impl Client {
         let mut failed_rounds = 0;
         let mut internal_failures = 0;
         let mut last: Option<FailedAttempt> = None;
+        let mut leaderless = None;
         loop {
             let round = call.at.as_ref().map_or_else(|| self.servers(), |base| vec![base.clone()]);
             let mut all_refused = true;
@@ -227,12 +228,15 @@ impl Client {
                 all_refused &= failure.refused || (is_aside && code.is_none());
                 // An earlier error is more informative than an attempt that ran out of time.
                 if last.is_none() || !(failure.hit_deadline || is_aside) {
-                    // That one server has no leader says more than that the next is switched off.
+                    // That one server has no leader says more than that another is switched off.
                     if code.is_none()
-                        && *server != round[0]
+                        && leaderless.as_ref() != Some(server)
                         && let Some(answered) = last.take_if(|last| last.error.code() == Some(Code::NoLeader))
                     {
                         failure.error = answered.error;
+                    }
+                    if code == Some(Code::NoLeader) {
+                        leaderless = Some(server.clone());
                     }
                     last = Some(failure);
                 }

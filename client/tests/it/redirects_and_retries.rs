@@ -210,9 +210,9 @@ async fn refused_connections_fail_early_and_name_all_servers() {
 }
 
 #[tokio::test]
-async fn a_lost_majority_is_named_although_the_last_server_is_off() {
+async fn a_lost_majority_is_named_although_the_other_servers_are_off() {
     let leaderless = FakeServer::start(|request| request.reject(Code::NoLeader));
-    let cluster = cluster(&[&leaderless.url, &unused_address()]).with_deadline(SHORT_DEADLINE);
+    let cluster = cluster(&[&unused_address(), &leaderless.url, &unused_address()]).with_deadline(SHORT_DEADLINE);
     let error = cluster.material(&id()).await.unwrap_err();
     assert_eq!(error.code(), Some(Code::NoLeader), "{error}");
 }
