@@ -24,7 +24,7 @@ use crate::core::{
 };
 use futures_util::{StreamExt as _, stream};
 use microtome_proto::{
-    Code, MaterialId, Problem,
+    Code, MaterialId, NodeId, Problem,
     internal::{LostMaterial, ReplicaContents},
     limits::full_read_timeout,
 };
@@ -113,6 +113,7 @@ impl Control {
         Box::pin(self.return_bytes(from, upload, to, &record)).await
     }
 
+    /// Returns them on each node that has the upload, because its sender waits for two copies. One is enough to succeed.
     pub(super) async fn return_bytes(
         &self,
         from: &MaterialId,
@@ -120,8 +121,7 @@ impl Control {
         to: &MaterialId,
         lost: &MaterialRecord,
     ) -> Result<(), Problem> {
-        let node = &upload.verified().next().ok_or_else(|| no_holder(from))?.node;
-        let url = self.look(|state| state.view.get_record::<Nodes>(node))?.ok_or_else(|| no_holder(from))?.url;
+        let mut returned = Err(no_holder(from));
         if lost.is_archived() {
             // Its replica would be deleted at once, in favour of the damaged copy.
             self.group
@@ -134,13 +134,21 @@ impl Control {
             blake3: lost.blake3.clone().unwrap_or_default(),
             description: self.signed_description(to, lost)?,
         };
-        let replica = fetch_json(self.ask_about_replica(Method::POST, &url, from, "twins").json(&request)).await?;
+        for replica in upload.verified().take(lost.spec.population as usize) {
+            returned = returned.or(self.return_bytes_on(&replica.node, from, &request).await);
+        }
+        returned
+    }
+
+    async fn return_bytes_on(&self, node: &NodeId, from: &MaterialId, lost: &LostMaterial) -> Result<(), Problem> {
+        let url = self.look(|state| state.view.get_record::<Nodes>(node))?.ok_or_else(|| no_holder(from))?.url;
+        let replica = fetch_json(self.ask_about_replica(Method::POST, &url, from, "twins").json(lost)).await?;
         self.invalidate_inventory(node).await;
         self.group
             .propose(Command::ReconcileInventory { node: node.clone(), lost: Vec::new(), held: vec![replica] })
             .await?
             .into_result()?;
-        tracing::info!(material = %to, upload = %from, "a lost file has its bytes again");
+        tracing::info!(material = %lost.material, upload = %from, %node, "a lost file has its bytes again");
         self.wake();
         Ok(())
     }
