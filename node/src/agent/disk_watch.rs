@@ -5,7 +5,10 @@ use crate::{
     storage::{data_folders, disk::latency::Access, disk_set::Disk},
 };
 use microtome_proto::internal::timer::Timer;
-use std::{sync::Arc, time::Duration};
+use std::{
+    sync::{Arc, atomic::Ordering},
+    time::Duration,
+};
 use tokio::time::sleep;
 
 pub(super) const CHECK_INTERVAL: Duration = Duration::from_secs(2);
@@ -43,6 +46,8 @@ async fn repeat(
 fn check(_: &ReplicaStore, disk: &Disk) {
     let _timed = disk.layout.latency.time(Access::Test);
     let fault = disk.check.failure();
+    let has_vanished = fault.is_some() && !disk.check.is_same_folder() && !disk.layout.identity().exists();
+    disk.has_vanished.store(has_vanished, Ordering::Relaxed);
     *disk.fault.lock() = fault;
 }
 

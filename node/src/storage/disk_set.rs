@@ -38,6 +38,8 @@ pub(crate) struct Disk {
     pub(crate) check: Arc<FolderCheck>,
     /// What the last check has found.
     pub(crate) fault: Mutex<Option<String>>,
+    /// Whether the last check has found that the folder is no longer there.
+    pub(crate) has_vanished: AtomicBool,
     pub(crate) space_probe: Probe<()>,
     /// The materials whose folders are being created.
     pub(super) beginning: Mutex<HashSet<MaterialId>>,
@@ -118,6 +120,7 @@ impl Blobs {
             blobs,
             check,
             fault: Mutex::default(),
+            has_vanished: AtomicBool::new(false),
             space_probe: Probe::new(0),
             beginning: Mutex::default(),
             is_draining: AtomicBool::new(false),

@@ -83,6 +83,8 @@ pub struct ServerUrls {
 #[serde(default)]
 pub struct NodeNews {
     pub has_sick_disk: bool,
+    /// Whether all its data folders have vanished. It then counts as down.
+    pub has_lost_its_disks: bool,
     /// On a node with several disks, the size of the largest file that one of them has room for.
     pub file_size_max: Option<u64>,
     /// Bytes that have to be freed for the work that waits on the node.

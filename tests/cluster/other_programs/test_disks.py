@@ -120,6 +120,16 @@ def test_a_failed_disk_costs_only_its_replicas(folder, failing, sound):
         node.expect_only("ab")
 
 
+def test_a_node_whose_only_disk_vanishes_counts_as_down_until_it_is_back(folder):
+    with Disks(folder, "a", nodes=3) as cluster:
+        material = cluster.store(1000, "--population", "2", "--node", "node-0!")
+        (folder / "a").rename(folder / "away")
+        eventually(lambda: "counts as down, because its disk is gone" in cluster.run("status", check=False))
+        eventually(lambda: cluster.on("12") == [material, material])
+        (folder / "away").rename(folder / "a")
+        eventually(lambda: "3 of 3 up" in cluster.run("status", check=False))
+
+
 def test_of_two_copies_the_intact_bytes_stay(folder):
     with Disks(folder, "ab") as node:
         for _ in range(3):

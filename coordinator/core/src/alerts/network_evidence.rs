@@ -53,6 +53,10 @@ impl AlertInputs<'_> {
         if connection_limit(status).is_some() && (server.health().is_none() || !status.reach.broken.is_empty()) {
             return check.awaited(format!("{name} runs, but calls to it wait for a connection"));
         }
+        if is_heard && status.news.has_lost_its_disks {
+            let way_out = format!("Mount the disk again. If it is lost, run 'microtome nodes rm {id}'.");
+            return check.failed(format!("{name} runs, but counts as down, because its disk is gone"), &way_out);
+        }
         if is_heard && !status.reach.broken.is_empty() {
             return runs_but(check, &name, &status.reach.broken);
         }

@@ -22,6 +22,7 @@ const BRIEF_ABSENCE_MS: u64 = 3_600_000;
 
 static NO_NEWS: NodeNews = NodeNews {
     has_sick_disk: false,
+    has_lost_its_disks: false,
     file_size_max: None,
     room_lacking: 0,
     wants_urls: false,
@@ -247,7 +248,9 @@ fn status_of<'a>(
 ) -> NodeStatus<'a> {
     let reach = observations.calls.of_node(id);
     let silence_ms = observations.silence_after(observation, now_ms, timing);
-    let absence_ms = silence_ms.max(reach.uncallable_ms(now_ms));
+    let news = news.unwrap_or(&NO_NEWS);
+    // As after the failure of one disk of several, the repair begins at once.
+    let absence_ms = if news.has_lost_its_disks { u64::MAX } else { silence_ms.max(reach.uncallable_ms(now_ms)) };
     let availability = availability_after(absence_ms, observation, timing);
     let is_awaited = availability == Availability::Down && absence_ms < timing.repair_after_ms;
     let is_briefly_away =
@@ -261,6 +264,6 @@ fn status_of<'a>(
         repair_in_ms: if is_awaited { Some(timing.repair_after_ms - absence_ms) } else { None },
         observation,
         has_faulty_disk: observations.faulty_disks.contains(id),
-        news: news.unwrap_or(&NO_NEWS),
+        news,
     }
 }

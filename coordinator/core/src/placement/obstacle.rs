@@ -85,6 +85,7 @@ impl NodeObstacle {
                 away for an hour. Bring that node back, or remove it with 'microtome nodes rm'"
                     .to_owned()
             }
+            Self::Down if status.news.has_lost_its_disks => Self::FaultyDisk.describe(id, status),
             Self::Silent | Self::Down if status.runs() => {
                 "runs, but the network cuts it off. 'microtome status' names the calls that fail".to_owned()
             }

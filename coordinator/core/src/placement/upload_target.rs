@@ -134,7 +134,7 @@ impl Room<'_> {
             NoCandidate::Full
         } else if self.nodes().iter().any(|node| node.status.is_up()) {
             NoCandidate::Maintenance
-        } else if self.nodes().iter().any(|node| node.status.runs()) {
+        } else if self.nodes().iter().any(|node| node.status.runs() && !node.status.news.has_lost_its_disks) {
             NoCandidate::Uncallable
         } else {
             NoCandidate::NoNodeUp
