@@ -71,7 +71,7 @@ async fn fetch(
     let located =
         located.as_ref().as_ref().map_err(|problem| format!("other replicas cannot be located: {problem}"))?;
     let mut last_error = "no other reachable node has a replica".to_owned();
-    for holder in located.holders.iter().filter(|url| **url != store.url) {
+    for holder in located.holders.iter().chain(&located.damaged_holders).filter(|url| **url != store.url) {
         last_error = match tokio::time::timeout(FETCH_TIMEOUT, fetch_from(store, holder, material, piece)).await {
             Ok(Ok(bytes)) if is_valid(&bytes) => return Ok(bytes),
             Ok(Ok(_)) => format!("the replica on {holder} is damaged too"),

@@ -68,6 +68,9 @@ pub struct LocateQuery {
 pub struct Located {
     /// Base URLs of live nodes with a verified replica, the least loaded first.
     pub holders: Vec<String>,
+    /// Other live nodes, whose replica is damaged. It may still have the piece that a repair needs.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub damaged_holders: Vec<String>,
     /// Base URL of the node that is receiving or concatenating it, if any.
     #[serde(default)]
     pub receiving: Option<String>,

@@ -197,9 +197,11 @@ impl ClusterSnapshot<'_> {
         holders.extend(
             self.observations.source_readers(&record, &statuses).into_iter().filter_map(|node| statuses.get(node)),
         );
+        let mut damaged = usable(record.readable().filter(|replica| replica.state == ReplicaState::Damaged).collect());
         if holders.is_empty() {
-            holders = usable(record.readable().collect());
+            holders = std::mem::take(&mut damaged);
         }
+        damaged.retain(|status| status.is_up());
         if holders.iter().any(|status| status.is_up()) {
             holders.retain(|status| status.is_up());
         } else if holders.iter().any(|status| status.counts()) {
@@ -213,6 +215,7 @@ impl ClusterSnapshot<'_> {
         let receiving = receiving.filter(|status| status.counts());
         Ok(Some(Located {
             holders: holders.into_iter().map(|status| status.record.url.clone()).collect(),
+            damaged_holders: damaged.into_iter().map(|status| status.record.url.clone()).collect(),
             receiving: receiving.map(|status| status.record.url.clone()),
             joining: record.pending_parts().is_some(),
             archived: record.is_only_in_archive(),

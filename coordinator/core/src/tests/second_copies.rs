@@ -318,6 +318,19 @@ fn a_sender_waits_while_a_damaged_copy_is_mended() {
 }
 
 #[test]
+fn a_damaged_copy_is_offered_to_repairs_but_not_to_readers() {
+    let (mut world, n) = cluster(2);
+    let id = begin(&mut world, upload(&n[0], Some(&n[1])));
+    for node in &n {
+        report_bytes(&mut world, &id, node, "same");
+    }
+    let generation = world.generation(&id, &n[1]);
+    world.accept(Command::ReplicaDamaged { material: id.clone(), node: n[1].clone(), generation });
+    let located = world.snapshot().locate(&id).unwrap().unwrap();
+    assert_eq!((located.holders, located.damaged_holders), (vec![url("node-1")], vec![url("node-2")]));
+}
+
+#[test]
 fn one_copy_is_enough_for_a_population_of_one_a_single_node_and_a_space_that_says_so() {
     let (mut world, n) = cluster(1);
     let wanted = |world: &TestCluster, population| {
