@@ -15,6 +15,8 @@ use tokio::time::{Instant, sleep};
 /// How long a request waits for a node to report the room that it has freed. After that, its client repeats it.
 const WAIT_MAX: Duration = Duration::from_secs(10);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
+/// Room that was just freed may show in no report for a moment. So an upload waits this long before it frees more.
+const SETTLING_TIME: Duration = Duration::from_secs(1);
 /// An upload that has found room is in the state a moment later.
 const TURN_INTERVAL: Duration = Duration::from_millis(10);
 
@@ -67,6 +69,7 @@ impl Control {
         is_needed: impl Fn(&NodeId) -> Result<bool, Problem>,
     ) -> Result<(Choice, PlaceInQueue<'_>), Problem> {
         let place = self.room_queue.join(demand.size);
+        let mut may_free_at = Instant::now();
         loop {
             let ahead = place.ahead();
             let is_late = Instant::now() > deadline;
@@ -97,8 +100,11 @@ impl Control {
             if is_late {
                 return Err(giving_way());
             }
-            for command in relief.commands {
-                self.group.propose(command).await?.into_result()?;
+            if !relief.commands.is_empty() && Instant::now() >= may_free_at {
+                for command in relief.commands {
+                    self.group.propose(command).await?.into_result()?;
+                }
+                may_free_at = Instant::now() + SETTLING_TIME;
             }
             // Its heartbeat fetches the orders to delete, and the next one reports the room.
             self.notify_nodes([&relief.node].into_iter().chain(&relief.second));
