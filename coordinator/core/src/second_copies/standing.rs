@@ -110,7 +110,7 @@ impl ClusterSnapshot<'_> {
         // Such a node repairs its copy, or takes a new one as soon as it has deleted that.
         let will_mend = |replica: &ReplicaRecord| {
             matches!(replica.state, ReplicaState::Damaged | ReplicaState::Dropping)
-                && statuses.is(&replica.node, |status| status.accepts_work() && !status.has_faulty_disk)
+                && statuses.is(&replica.node, |status| status.accepts_work())
         };
         if !file.accepted_with_one_copy && file.replicas.iter().any(will_mend) {
             return Ok(Standing::Waiting);
