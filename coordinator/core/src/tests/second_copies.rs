@@ -302,9 +302,7 @@ fn a_repeat_of_a_file_with_one_copy_waits_for_the_second_copy_of_that_file() {
     assert_eq!(standing(&world, &repeat), Ok(TWO_COPIES));
 }
 
-/// Regression test: no node was free for a clone, so the sender of a repeat was told that none could take the file.
-#[test]
-fn a_sender_waits_while_a_damaged_copy_is_mended() {
+fn with_damaged_second_copy() -> (TestCluster, Vec<NodeId>, MaterialId) {
     let (mut world, n) = cluster(2);
     let id = begin(&mut world, upload(&n[0], Some(&n[1])));
     for node in &n {
@@ -312,6 +310,13 @@ fn a_sender_waits_while_a_damaged_copy_is_mended() {
     }
     let generation = world.generation(&id, &n[1]);
     world.accept(Command::ReplicaDamaged { material: id.clone(), node: n[1].clone(), generation });
+    (world, n, id)
+}
+
+/// Regression test: no node was free for a clone, so the sender of a repeat was told that none could take the file.
+#[test]
+fn a_sender_waits_while_a_damaged_copy_is_mended() {
+    let (mut world, n, id) = with_damaged_second_copy();
     assert_eq!(standing(&world, &id), Ok(Standing::Waiting));
     report_bytes(&mut world, &id, &n[1], "same");
     assert_eq!(standing(&world, &id), Ok(TWO_COPIES));
@@ -319,13 +324,7 @@ fn a_sender_waits_while_a_damaged_copy_is_mended() {
 
 #[test]
 fn a_damaged_copy_is_offered_to_repairs_but_not_to_readers() {
-    let (mut world, n) = cluster(2);
-    let id = begin(&mut world, upload(&n[0], Some(&n[1])));
-    for node in &n {
-        report_bytes(&mut world, &id, node, "same");
-    }
-    let generation = world.generation(&id, &n[1]);
-    world.accept(Command::ReplicaDamaged { material: id.clone(), node: n[1].clone(), generation });
+    let (world, _, id) = with_damaged_second_copy();
     let located = world.snapshot().locate(&id).unwrap().unwrap();
     assert_eq!((located.holders, located.damaged_holders), (vec![url("node-1")], vec![url("node-2")]));
 }
