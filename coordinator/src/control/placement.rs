@@ -190,8 +190,8 @@ impl Control {
                 return Err(rejection);
             }
             tracing::warn!(%material, node = %assigned.node, %rejection, "a node did not accept an upload");
-            // A node that has just started, or lacks room, can take a replica a moment later.
-            if !matches!(rejection.code, Code::NotReady | Code::NoSpace) {
+            // A node that has just started, lacks room or was silent can take a replica a moment later.
+            if !matches!(rejection.code, Code::NotReady | Code::NoSpace | Code::Unavailable) {
                 let now_ms = self.now_ms();
                 self.observe(|observed| observed.replica_failed(&material, &assigned.node, now_ms));
             }

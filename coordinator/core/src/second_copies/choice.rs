@@ -100,15 +100,18 @@ impl Room<'_> {
     /// Chooses by the rule for any clone, but never waits for a node that is busy with others.
     pub(super) fn second_node(&self, request: &CloneRequest, size: u64, left_out: &[NodeId]) -> SecondNode {
         let is_unfit = |node: &&NodeRoom<'_>| node.status.lacks_second_copies() || node.status.reach.is_cut_from_leader;
-        let mut left_out = left_out.to_vec();
-        left_out.extend(self.nodes().iter().filter(is_unfit).map(|node| node.id.clone()));
-        let conditions = CloneConditions { size, clones_per_node_max: usize::MAX, failed_on: &left_out };
+        let mut unfit = left_out.to_vec();
+        unfit.extend(self.nodes().iter().filter(is_unfit).map(|node| node.id.clone()));
+        let conditions = CloneConditions { size, clones_per_node_max: usize::MAX, failed_on: &unfit };
         if let Ok(target) = self.choose(request, conditions) {
             return SecondNode::Found(target.node.id.clone());
         }
         let is_expected = |node: &NodeRoom<'_>| {
             let may_have_room = node.report().is_none() || self.for_one_file(node) >= size;
-            node.status.is_expected() && may_have_room && !left_out.contains(node.id)
+            // A few unanswered calls do not make a node down.
+            let is_silent = node.status.accepts_work() && node.status.reach.is_cut_from_leader;
+            let is_left_out = left_out.contains(node.id) || node.status.lacks_second_copies();
+            (node.status.is_expected() || is_silent) && may_have_room && !is_left_out
         };
         if self.targets(request, size).any(|target| is_expected(target.node)) {
             return SecondNode::Expected;
