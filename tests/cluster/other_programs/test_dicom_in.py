@@ -5,11 +5,13 @@ import itertools
 import os
 import queue
 import random
+import signal
 import socket
 import ssl
 import struct
 import subprocess
 import time
+from concurrent.futures import ThreadPoolExecutor
 from xml.etree import ElementTree
 
 import pydicom
@@ -127,6 +129,21 @@ def test_a_node_is_not_removed_while_a_series_waits_on_it(tmp_path, series):
         assert "DICOM series that are not stored as slides yet: 1" in refusal.text
         eventually(lambda: "coordinators lack its [[dicom.senders]]" in own.request("/v1/alerts").text)
         assert "DICOM series" in own.run("nodes", "rm", "n-1", "--force")
+
+
+def test_a_commitment_waits_for_the_second_copy(tmp_path, series):
+    with Cluster(tmp_path, SETTINGS, nodes=2, MICROTOME_CLUSTER_DOWN_AFTER_MS="300000") as own, ThreadPoolExecutor() as pool:
+        own.processes[1].send_signal(signal.SIGSTOP)
+        try:
+            assert send(own, *series) == [0] * 4
+            report = pool.submit(commit, own, series[0].SOPInstanceUID)
+            [first] = eventually(lambda: list(tmp_path.glob("0/materials/*/file")))
+            with pytest.raises(TimeoutError):
+                report.result(timeout=2)
+        finally:
+            own.processes[1].send_signal(signal.SIGCONT)
+        assert report.result() == [0]
+        assert (tmp_path / "1/materials" / first.parent.name / "file").read_bytes() == first.read_bytes()
 
 
 def test_storescu_sends_a_slide_over_tls(cluster, series, tmp_path):

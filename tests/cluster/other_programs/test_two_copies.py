@@ -3,10 +3,12 @@
 import base64
 import hashlib
 import io
+import json
 import os
 import shutil
 import signal
 from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 
 import boto3
 import pytest
@@ -51,7 +53,10 @@ class Lab(Rack):
 
     def begins_with(self, node, material, content):
         file = self.folder / f"{node}/incoming/{material['id']}/file"
-        return file.exists() and file.read_bytes().startswith(content)
+        if not file.exists():
+            return False
+        with file.open("rb") as opened:
+            return opened.read(len(content)) == content
 
     def read(self, material):
         return self.request(f"/v1/materials/{material}/file").content
@@ -173,6 +178,27 @@ def test_another_node_takes_over_the_second_copy_and_the_file_outlives_the_first
         eventually(lambda: lab.read(material["id"]) == content)
 
 
+def test_memory_stays_bounded_while_the_second_node_stands_still(tmp_path):
+    with Lab(tmp_path, nodes=2) as lab:
+        piece = os.urandom(16 * MIB)
+        material = lab.create(33 * len(piece))
+        first = lab.processes[lab.node_with(material, "receiving")]
+        second = lab.node_with(material, "copying")
+
+        def peak():
+            return int(Path(f"/proc/{first.pid}/status").read_text().split("VmHWM:")[1].split()[0]) << 10
+
+        lab.send(material["upload_url"], 0, piece).raise_for_status()
+        eventually(lambda: lab.begins_with(second, material, piece[: 8 * MIB]))
+        before = peak()
+        lab.processes[second].send_signal(signal.SIGSTOP)
+        try:
+            lab.send(material["upload_url"], len(piece), iter([piece] * 31)).raise_for_status()
+        finally:
+            lab.kill(second)
+        assert peak() - before < 250 * MIB
+
+
 def test_without_room_for_two_an_upload_is_refused_and_without_a_second_node_its_sender_is_told(tmp_path):
     with Lab(tmp_path, nodes=2) as lab:
         (tmp_path / "scans").mkdir()
@@ -182,11 +208,14 @@ def test_without_room_for_two_an_upload_is_refused_and_without_a_second_node_its
         eventually(lambda: "on two nodes" in lab.create(2 * MIB).get("detail", ""))
 
         lab.run("nodes", "cordon", "node-1")
+        events = lab.request("/v1/events", stream=True).iter_lines()
         for _ in "the upload", "its repeat":
             status, said = lab.says("put", "scans", "--space", "lab")
             assert status == 0 and "a.bin has only one copy" in said
         material = lab.at_path("scans/a.bin")
         assert lab.show(material)["accepted_with_one_copy"]
+        told = (json.loads(line.removeprefix(b"data:")) for line in events if material.encode() in line)
+        assert next(event for event in told if event.get("blake3"))["accepted_with_one_copy"]
         eventually(lambda: lab.evidence("one_copy").startswith("failed"))
 
         lab.kill(1)
