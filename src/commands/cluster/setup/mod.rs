@@ -57,7 +57,7 @@ const COORDINATORS_WANTED: usize = 3;
 /// Sets up this machine. Asks for what the flags leave open, if there is a terminal.
 #[derive(Debug, Args)]
 pub(crate) struct SetupArgs {
-    /// Create a new cluster with this machine as its first server
+    /// Create a new cluster with this machine as its first server, and print a join command
     #[arg(long, conflicts_with = "join")]
     first: bool,
     /// Join a cluster, with the value that 'microtome cluster setup' printed there; '-' reads it from standard input
@@ -188,12 +188,16 @@ pub(crate) async fn run(terminal: Terminal, options: SetupArgs) -> anyhow::Resul
         readiness_checks::complete(&path, &machine, invitation.as_ref()).await.inspect_err(|_| {
             note(&format!("setup is not complete: see {logs}, then run 'microtome cluster setup' again"));
         })?;
-    if machine.coordinator.is_some() && !layers.is_initialised() {
+    let has_new_coordinator = machine.coordinator.is_some() && !layers.is_initialised();
+    if has_new_coordinator {
         let mut configuration = Configuration::read(&path)?;
         configuration.set_initialised();
         write(&path, &configuration)?;
     }
-    print_summary(terminal, &path, &machine, coordinators, is_written || is_started || is_added).await
+    // A join token gives the secret. Without --invite, only --first makes one, or the call that finishes its work.
+    let is_first = options.first || (has_new_coordinator && coordinators == 1);
+    let for_others = if is_first && machine.secret().is_ok() { Some(machine.invite().await?) } else { None };
+    print_summary(terminal, &path, &machine, coordinators, is_written || is_started || is_added, for_others).await
 }
 
 /// Writes the configuration of a new server.
@@ -364,10 +368,10 @@ async fn print_summary(
     machine: &Machine,
     coordinators: usize,
     changed: bool,
+    invitation: Option<Invitation>,
 ) -> anyhow::Result<()> {
     let url = readiness_checks::present_coordinator(machine).await;
     let url = to_https(&url);
-    let invitation = if machine.secret().is_ok() { Some(machine.invite().await?) } else { None };
     let password_file = machine.coordinator.as_ref().map(|own| own.data_dir.join(readiness_checks::FIRST_PASSWORD));
     let password_file = password_file.filter(|file| file.exists());
     let ca_file = Some(path.with_file_name(AUTHORITIES_FILE)).filter(|file| file.exists());
@@ -397,7 +401,9 @@ async fn print_summary(
         let advice = "The cluster survives the loss of a server once it has three coordinators";
         terminal.lines(["", &format!("{advice}; it has {coordinators}.")])?;
     }
-    let Some(invitation) = invitation else { return Ok(()) };
+    let Some(invitation) = invitation else {
+        return terminal.lines(["", "To add a server, run 'sudo microtome cluster setup --invite' on a coordinator."]);
+    };
     let advice =
         format!("To add a server, run this on it before {}. Treat it like a password:", time(expiry(&invitation)));
     terminal.lines(["", &advice, "", &format!("  {}", invitation.command())])
