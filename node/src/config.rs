@@ -10,7 +10,7 @@ use crate::{
 };
 use microtome_proto::{
     limits::{LABELS_MAX, NAME_LEN_MAX},
-    node::{FILE_SYSTEM_LABEL, MACHINE_LABEL},
+    node::{FILE_SYSTEM_LABEL, MACHINE_LABEL, UPLOAD_CHECK_LABEL},
     proxy, tls, token,
 };
 use microtome_server::{Auth, Tls, health::machine_id, mount_check::RequireMount, traces::TraceSettings};
@@ -172,11 +172,17 @@ impl Config {
         }
     }
 
-    /// Returns the configured labels plus the built-in ones for the public URL, the machine and the file system.
+    /// Returns the configured labels plus the built-in ones for the public URL, the upload check, the machine and the
+    /// file system.
     pub(crate) fn all_labels(&self) -> BTreeMap<String, String> {
         let public = self.proxy.public_url.as_ref().map(|url| url.trim_end_matches('/').to_owned());
         let public = public.map(|url| (proxy::PUBLIC_URL_LABEL.to_owned(), url));
         let mut labels: BTreeMap<_, _> = self.labels.clone().into_iter().chain(public).collect();
+        if self.checks.is_some() {
+            labels.insert(UPLOAD_CHECK_LABEL.to_owned(), "true".to_owned());
+        } else {
+            labels.remove(UPLOAD_CHECK_LABEL);
+        }
         for (name, value) in [(MACHINE_LABEL, machine_id()), (FILE_SYSTEM_LABEL, self.file_system_id())] {
             if labels.len() < LABELS_MAX
                 && let Some(value) = value

@@ -12,6 +12,9 @@ use std::collections::BTreeMap;
 /// Label that identifies a node's machine. Set automatically unless the operator sets it.
 pub const MACHINE_LABEL: &str = "machine";
 
+/// Label of a node that checks uploads. Only its `[checks]` sets it.
+pub const UPLOAD_CHECK_LABEL: &str = "upload_check";
+
 /// Label that identifies the file system of a node's data folder. Set automatically unless the operator sets it. Nodes
 /// with the same value share their room.
 pub const FILE_SYSTEM_LABEL: &str = "file_system";

@@ -396,6 +396,11 @@ pub(super) fn placement_error(reason: NoCandidate, size: u64) -> Problem {
         NoCandidate::Maintenance => {
             Problem::new(Code::NotReady, "every reachable storage node is in maintenance: see 'microtome nodes ls'")
         }
+        NoCandidate::Unchecked => Problem::new(
+            Code::NotReady,
+            "no node with the cluster's upload check is available, and the others take no uploads: bring one back, or \
+             copy [checks] to the nodes that 'microtome status' names",
+        ),
         NoCandidate::Full => {
             Problem::new(Code::NoSpace, format!("no available node has {} of free space", wording::size(size)))
         }

@@ -23,6 +23,7 @@ impl AlertInputs<'_> {
         ];
         evidence.splice(0..0, self.of_unreadable_files(&statuses));
         evidence.extend(self.of_dependencies()?);
+        evidence.extend(self.of_missing_upload_checks(&statuses));
         evidence.extend(self.of_outside_copies()?);
         evidence.extend(intake::evidence::evidence(self.snapshot.view, self.at)?);
         evidence.extend(self.of_secret()?);

@@ -55,7 +55,7 @@ impl UploadParts {
     pub(crate) fn nodes(&self, room: &Room<'_>, statuses: &NodeStatuses<'_>) -> Vec<Candidate> {
         let size = self.size();
         let mut eligible: Vec<_> = room
-            .accepting_work()
+            .taking_uploads()
             .filter(|node| self.are_available_to(node.id, statuses))
             .map(|node| (self.missing_at(node.id).map(|(_, part)| part.size).sum::<u64>(), room.candidate(node, size)))
             .filter(|(missing, candidate)| candidate.room >= size.saturating_add(*missing))
@@ -83,7 +83,7 @@ pub fn candidates(
     let statuses = NodeStatuses::all(view, observations, now_ms, timing)?;
     let room = Room::load(view, &statuses)?;
     let candidates = parts.nodes(&room, &statuses);
-    let mut eligible = room.accepting_work().peekable();
+    let mut eligible = room.taking_uploads().peekable();
     Ok(Some(if !candidates.is_empty() {
         Ok(candidates)
     } else if eligible.peek().is_some() && !eligible.any(|node| parts.are_available_to(node.id, &statuses)) {

@@ -80,7 +80,7 @@ pub fn for_upload(
     let room = Room::load(snapshot.view, &statuses)?;
     let Some(parts) = UploadParts::read(snapshot.view, demand.parts)? else { return Ok(None) };
     let mut needs = Vec::new();
-    for node in room.accepting_work().filter(|node| !node.status.reach.is_cut_from_leader) {
+    for node in room.taking_uploads().filter(|node| !node.status.reach.is_cut_from_leader) {
         let is_allowed = demand.preference.unmet_by(&NodeTraits::of(node.id, &node.status.record)).is_some();
         if is_allowed && parts.are_available_to(node.id, &statuses) {
             let missing: u64 = parts.missing_at(node.id).map(|(_, part)| part.size).sum();
@@ -89,7 +89,7 @@ pub fn for_upload(
     }
     let mut search = Search::new(&ctx, &room)?;
     for size in ahead {
-        let anywhere: Vec<_> = room.accepting_work().map(|node| (node, *size)).collect();
+        let anywhere: Vec<_> = room.taking_uploads().map(|node| (node, *size)).collect();
         search.claim(&anywhere)?;
     }
     let Some(first) = search.make_room(&needs)? else { return Ok(None) };

@@ -23,6 +23,8 @@ pub(crate) struct Layout {
     /// The spread of a material that lies on all of those.
     pub(crate) widest: Spread,
     pub(crate) has_shared_disks: bool,
+    /// Whether a member checks uploads.
+    pub(crate) has_upload_check: bool,
     /// A removed node at the member's address does not count: that is the same server with a new data folder.
     pub(crate) has_always_had_one_node: bool,
 }
@@ -56,6 +58,8 @@ impl Layout {
         let has_shared_disks = numbered.iter().enumerate().any(|(number, (.., disk))| *disk != number);
         let mut layout = Self { sites: numbered.into_iter().map(site).collect(), has_shared_disks, ..Self::default() };
         let members = nodes.iter().filter(|(_, record)| record.lifecycle == Lifecycle::Member).count();
+        layout.has_upload_check =
+            nodes.iter().any(|(_, record)| record.lifecycle == Lifecycle::Member && record.checks_uploads());
         let have_one_address = nodes.windows(2).all(|pair| pair[0].1.url == pair[1].1.url);
         layout.has_always_had_one_node = members == 1 && have_one_address;
         nodes.retain(|(_, record)| record.lifecycle == Lifecycle::Member && record.scheduling != Scheduling::Draining);

@@ -11,5 +11,6 @@ pub mod population;
 pub mod room;
 pub(crate) mod rule;
 pub mod upload_affinity;
+mod upload_check;
 pub mod upload_target;
 pub(crate) mod views;

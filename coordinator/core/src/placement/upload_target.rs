@@ -25,6 +25,8 @@ pub enum NoCandidate {
     InventoryPending,
     /// All nodes that are up are in maintenance.
     Maintenance,
+    /// The nodes that could take it lack the cluster's upload check.
+    Unchecked,
     /// No active node has enough free space.
     Full,
     /// A part has no replica on a reachable node.
@@ -65,7 +67,7 @@ fn rank(
 ) -> Result<Vec<Candidate>, NoCandidate> {
     let mut ranked = Vec::with_capacity(room.nodes().len());
     let mut has_uncallable = false;
-    for node in room.accepting_work().filter(|node| room.for_one_file(node) >= size) {
+    for node in room.taking_uploads().filter(|node| room.for_one_file(node) >= size) {
         if node.status.reach.is_cut_from_leader {
             has_uncallable = true;
             continue;
@@ -130,6 +132,8 @@ impl Room<'_> {
     pub(crate) fn no_candidate_reason(&self) -> NoCandidate {
         if self.nodes().iter().any(|node| node.status.is_reporting_inventory()) {
             NoCandidate::InventoryPending
+        } else if self.taking_uploads().next().is_none() && self.accepting_work().next().is_some() {
+            NoCandidate::Unchecked
         } else if self.nodes().iter().any(|node| node.status.is_up() && !node.status.is_in_maintenance()) {
             NoCandidate::Full
         } else if self.nodes().iter().any(|node| node.status.is_up()) {

@@ -62,6 +62,7 @@ mod survival;
 mod survival_histories;
 mod trash_and_room;
 mod twin_cases;
+mod upload_checks;
 
 mod runs_batches_and_schedules;
 mod support;

@@ -13,11 +13,11 @@ use crate::{
     storage::{blobs::FILE, disk},
     transfers::{
         Transfers,
-        upload_check::{self, CheckSubject, CheckUnavailable, CheckVerdict},
+        upload_check::{self, CheckSubject, CheckUnavailable, CheckVerdict, UploadChecker},
     },
 };
 use microtome_proto::{
-    Code, Problem, internal::ReplicaReport, limits::CHECK_STATUS_LEN_MAX, material::CheckResult, tus,
+    Code, Problem, internal::ReplicaReport, limits::CHECK_STATUS_LEN_MAX, material::CheckResult, tls::to_https, tus,
 };
 use std::{
     sync::Arc,
@@ -146,7 +146,11 @@ impl Upload {
     fn subject(&self, transfers: &Transfers, blake3: &str, secret: &str) -> CheckSubject {
         let spec = self.spec();
         let id = &spec.replica.material;
-        let url = format!("{}/checks/{id}?check={secret}", transfers.store.url);
+        let mut url = format!("{}/checks/{id}?check={secret}", transfers.store.url);
+        // A node has a certificate if it checks tokens.
+        if transfers.auth.is_on() && transfers.checks.as_ref().is_some_and(UploadChecker::has_encrypted_service) {
+            url = to_https(&url).into_owned();
+        }
         CheckSubject {
             id: id.clone(),
             name: spec.replica.name.clone(),

@@ -25,8 +25,7 @@ pub struct CheckConfig {
     /// The program and its arguments, or empty for none. `{file}` expands to the file's path and `{id}` to the material
     /// id.
     pub program: Vec<String>,
-    /// Exit statuses that reject the file. 0 accepts it, and any other status is inconclusive. Defaults to 1 for
-    /// `clamdscan` and `clamscan`, and to 1 to 125 for other programs.
+    /// Exit statuses that reject the file. 0 accepts it, and any other status is inconclusive. Empty means 1.
     pub refuse_on: Vec<u8>,
     /// Text in the program's output that means it skipped the file. The file is then accepted and marked as not
     /// scanned. If the exit status rejects the file, every line must contain the text.
@@ -96,6 +95,11 @@ impl UploadChecker {
 
     pub(crate) fn rejections(&self) -> &RecentRejections {
         &self.rejections
+    }
+
+    /// Whether the operator has asked for TLS with the service.
+    pub(crate) fn has_encrypted_service(&self) -> bool {
+        self.config.url.as_ref().is_some_and(|url| url.starts_with("https:"))
     }
 
     /// Waits for a permit and checks the file. Dropping the future cancels the check.

@@ -1,8 +1,7 @@
 //! Checks an upload by running a program.
 //!
 //! Exit status 0 accepts the file. The configured statuses reject it, with the end of the output as the reason. Any
-//! other status is inconclusive. By default 1 to 125 reject, because shells use higher values for missing or killed
-//! programs. For ClamAV only 1 rejects, because 2 means an error.
+//! other status is inconclusive. By default only 1 rejects, because scanners report their own failures with others.
 
 use super::{CheckConfig, CheckSubject, CheckUnavailable, CheckVerdict, reason};
 use microtome_proto::limits::CHECK_REASON_LEN_MAX;
@@ -15,9 +14,6 @@ use tokio::{
 
 /// How long to wait for output from child processes that outlive the program.
 const OUTPUT_TIMEOUT: Duration = Duration::from_secs(1);
-
-/// ClamAV's scanners.
-const CLAMAV: [&str; 2] = ["clamdscan", "clamscan"];
 
 /// The end of a program's output.
 struct OutputTail {
@@ -105,10 +101,8 @@ fn decide(config: &CheckConfig, status: i32, output: &OutputTail) -> Option<Chec
 }
 
 fn rejects(config: &CheckConfig, status: i32) -> bool {
-    let name = config.program.first().and_then(|program| Path::new(program).file_name()?.to_str());
     match config.refuse_on.as_slice() {
-        [] if name.is_some_and(|name| CLAMAV.contains(&name)) => status == 1,
-        [] => (1..=125).contains(&status),
+        [] => status == 1,
         statuses => statuses.iter().any(|statuses| i32::from(*statuses) == status),
     }
 }
@@ -194,11 +188,9 @@ mod tests {
         assert_eq!(shell("exit 0", LONG).await, Ok(CheckVerdict::Accepted));
         let rejected = shell("echo Eicar; echo FOUND >&2; exit 1", LONG).await;
         assert_eq!(rejected, Ok(CheckVerdict::Rejected("Eicar FOUND".to_owned())));
-        assert_eq!(
-            shell("exit 125", LONG).await,
-            Ok(CheckVerdict::Rejected("the check exited with status 125".to_owned()))
-        );
-        for script in ["exit 126", "exit 127", "exit 130", "kill -9 $$"] {
+        let silent = shell("exit 1", LONG).await;
+        assert_eq!(silent, Ok(CheckVerdict::Rejected("the check exited with status 1".to_owned())));
+        for script in ["exit 2", "exit 125", "exit 127", "exit 130", "kill -9 $$"] {
             assert!(shell(script, LONG).await.is_err(), "{script}");
         }
         let missing = CheckConfig { program: vec!["/no/such/program".to_owned()], ..sh("", LONG) };
@@ -211,7 +203,7 @@ mod tests {
     async fn scanner_errors_are_inconclusive_and_skipped_files_are_marked() {
         let scan = async |script: &str| {
             let not_scanned = Some("Heuristics.Limits.Exceeded".to_owned());
-            run(&CheckConfig { refuse_on: vec![1], not_scanned, ..sh(script, LONG) }, &subject()).await
+            run(&CheckConfig { not_scanned, ..sh(script, LONG) }, &subject()).await
         };
         assert_eq!(scan("exit 0").await, Ok(CheckVerdict::Accepted));
         let with_leftover_child = scan("echo Heuristics.Limits.Exceeded; sleep 60 & exit 0").await;
@@ -242,14 +234,12 @@ mod tests {
         }
     }
 
-    /// Regression test: uploads were deleted while `clamd` was not running.
     #[test]
-    fn clamav_errors_do_not_reject_by_default() {
-        for (program, rejected) in [("/usr/bin/clamdscan", 1..=1), ("clamscan", 1..=1), ("/opt/scan", 1..=125)] {
-            let config = CheckConfig { program: vec![program.to_owned()], ..CheckConfig::default() };
-            for status in 1..256 {
-                assert_eq!(rejects(&config, status), rejected.contains(&status), "{program} {status}");
-            }
+    fn only_status_1_rejects_unless_others_are_listed() {
+        for (refuse_on, expected) in [(vec![], vec![1]), (vec![3, 13], vec![3, 13])] {
+            let config = CheckConfig { refuse_on, ..sh("", LONG) };
+            let rejecting: Vec<_> = (1..256).filter(|status| rejects(&config, *status)).collect();
+            assert_eq!(rejecting, expected);
         }
     }
 
