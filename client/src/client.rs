@@ -3,8 +3,8 @@
 use crate::{
     ClientError, TlsConfig,
     error::cause,
-    saved_clusters::{self, SavedCluster},
-    server_addresses::{self, ServerList},
+    saved_clusters,
+    server_addresses::{self, ServerList, is_in_clear},
     tls,
     ways::Ways,
 };
@@ -59,6 +59,8 @@ pub(crate) struct ClientShared {
     caller: Caller,
     /// Whether every request uses TLS.
     requires_tls: bool,
+    /// Whether other machines may be called without TLS. A loopback address does not ask for that.
+    allows_clear: bool,
     /// `None` on a server, which reaches the others directly.
     pub(crate) ways: Option<Ways>,
     memory: Option<Memory>,
@@ -68,7 +70,6 @@ pub(crate) struct ClientShared {
 struct Memory {
     /// The servers that the user has named.
     given: Vec<String>,
-    first_response: Once,
     coordinators: Once,
 }
 
@@ -83,19 +84,16 @@ impl Client {
         Self::encrypted(servers, token, TlsConfig::by_machine())
     }
 
-    /// Creates a client with custom TLS settings. If all `servers` use HTTPS, so does every redirect, and the token is
-    /// never sent unencrypted.
-    pub fn encrypted(mut servers: Vec<String>, token: TokenSource, tls: TlsConfig) -> Self {
-        for server in &mut servers {
-            if tls.has_authority && !server.contains("://") && !server.trim().is_empty() {
-                *server = format!("https://{}", server.trim());
-            }
-        }
+    /// Creates a client with custom TLS settings. An address without a scheme means TLS, except on loopback. Unless one
+    /// of `servers` is another machine's `http://` address, no redirect leads over a network unencrypted.
+    pub fn encrypted(servers: Vec<String>, token: TokenSource, tls: TlsConfig) -> Self {
         let caller = tls.caller;
         let (config, always, is_server) = tls.into_parts();
         let servers = ServerList::new(servers);
         let urls = servers.in_order();
         let requires_tls = always || (!urls.is_empty() && urls.iter().all(|server| server.starts_with("https://")));
+        // Between servers, their setting decides.
+        let allows_clear = is_server || urls.iter().any(|server| is_in_clear(server));
         let http = config.and_then(|config| {
             let builder = http_builder(config, caller, is_server);
             // A server sends only small requests to the coordinators.
@@ -105,7 +103,7 @@ impl Client {
             Ok(http) if !is_server => Some(Ways::new(http.clone())),
             _ => None,
         };
-        let shared = ClientShared { servers, token, http, caller, requires_tls, ways, memory: None };
+        let shared = ClientShared { servers, token, http, caller, requires_tls, allows_clear, ways, memory: None };
         Self {
             shared: Arc::new(shared),
             deadline: DEADLINE,
@@ -122,11 +120,7 @@ impl Client {
             && let Some(ways) = &mut shared.ways
         {
             ways.saves_detours = true;
-            shared.memory = Some(Memory {
-                given: shared.servers.in_order(),
-                first_response: Once::new(),
-                coordinators: Once::new(),
-            });
+            shared.memory = Some(Memory { given: shared.servers.in_order(), coordinators: Once::new() });
         }
         self
     }
@@ -147,7 +141,6 @@ impl Client {
         if self.is_stand_in(server) {
             return;
         }
-        memory.first_response.call_once(|| SavedCluster::update(server, |_| {}));
         if let Some(named) = headers.get(relay::COORDINATORS)
             && let Ok(named) = named.to_str()
         {
@@ -157,10 +150,17 @@ impl Client {
 
     /// Returns the URL at which this computer reaches what a server has named.
     pub(crate) async fn reachable(&self, url: Url) -> Url {
-        match &self.shared.ways {
+        let mut url = match &self.shared.ways {
             Some(ways) if !self.is_listed(&url) => Box::pin(ways.to_node(url)).await,
             _ => url,
+        };
+        if !self.shared.allows_clear && is_in_clear(url.as_str()) {
+            // Servers take TLS on the same port. Neither step can fail for an HTTP URL.
+            let port = url.port_or_known_default();
+            let _ = url.set_scheme("https");
+            let _ = url.set_port(port);
         }
+        url
     }
 
     /// Has the way to a server tried anew, after a request to it has got no response.
@@ -343,4 +343,22 @@ fn http_builder(tls: rustls::ClientConfig, caller: Caller, is_server: bool) -> r
         .connect_timeout(CONNECT_TIMEOUT)
         .tcp_keepalive(Duration::from_secs(15))
         .default_headers(HeaderMap::from_iter([(HeaderName::from_static(proxy::ADDRESSES), addresses)]))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn another_machine_is_called_in_clear_only_if_such_an_address_was_given() {
+        for (given, named, expected) in [
+            ("localhost:1", "http://b:2/v1", "https://b:2/v1"),
+            ("localhost:1", "http://b/v1", "https://b:80/v1"),
+            ("localhost:1", "http://127.0.0.1:2/v1", "http://127.0.0.1:2/v1"),
+            ("http://a:1", "http://b:2/v1", "http://b:2/v1"),
+        ] {
+            let client = Client::new(vec![given.to_owned()], None);
+            assert_eq!(client.reachable(named.parse().unwrap()).await.as_str(), expected, "{given}");
+        }
+    }
 }

@@ -3,20 +3,16 @@
 use crate::{
     Client, ClientError, Credential, Credentials, TlsConfig, TokenSource, check_address,
     saved_clusters::{self, SavedCluster},
-    server_addresses::is_loopback,
 };
 use microtome_proto::account::LoggedIn;
 use std::path::{Path, PathBuf};
 
 const DEFAULT_SERVER: &str = "http://127.0.0.1:7400";
 
-/// A cluster as the command line finds it: with TLS where that is known to work, with the saved authority, and with the
-/// other coordinators.
+/// A cluster as the command line finds it: with the saved authority, and with the other coordinators.
 #[derive(Debug, Clone)]
 pub struct Destination {
     servers: Vec<String>,
-    /// Those without TLS, for which nobody has written `http://`.
-    plain_by_default: Vec<String>,
     login_servers: Vec<String>,
     /// The other addresses whose login counts here, unless there is one for `servers`.
     related: Vec<String>,
@@ -36,20 +32,15 @@ impl Destination {
         logins: Option<&Credentials>,
     ) -> Result<Self, ClientError> {
         let mut servers = if typed.is_empty() { vec![DEFAULT_SERVER.to_owned()] } else { Vec::new() };
-        let mut plain_by_default = Vec::new();
         // Where else the login may have been saved.
         let mut related = Vec::new();
         for text in typed {
-            let mut server = check_address(text)?;
-            if !text.contains("://") {
-                let encrypted = server.replacen("http", "https", 1);
-                if authority.is_some() || SavedCluster::read(&encrypted).is_some() {
-                    related.push(std::mem::replace(&mut server, encrypted));
-                } else {
-                    plain_by_default.push(server.clone());
-                }
+            let server = check_address(text)?;
+            let name = name_of(text)?;
+            if name != server {
+                related.push(name);
             }
-            related.extend(SavedCluster::read(&server).unwrap_or_default().named_by);
+            related.extend(SavedCluster::read(&server).named_by);
             servers.push(server);
         }
         let login_servers = match logins {
@@ -63,7 +54,7 @@ impl Destination {
             (None, None) => TlsConfig::by_machine(),
         };
         let given_authority = authority.map(Path::to_owned);
-        Ok(Self { servers, plain_by_default, login_servers, related, given_authority, tls })
+        Ok(Self { servers, login_servers, related, given_authority, tls })
     }
 
     /// The addresses by which [`Credentials`] finds the login.
@@ -79,7 +70,7 @@ impl Destination {
         logins.find(&self.related)
     }
 
-    /// Returns the addresses by which unfinished transfers are found. They stay the same when TLS is switched on.
+    /// Returns the addresses by which unfinished transfers are found.
     ///
     /// # Errors
     /// Fails if an address is invalid.
@@ -87,34 +78,14 @@ impl Destination {
         if typed.is_empty() {
             return Ok(vec![DEFAULT_SERVER.to_owned()]);
         }
-        typed.iter().map(|text| check_address(text)).collect()
-    }
-
-    /// Returns a warning if data would cross the network in clear although nobody has asked for that, or although an
-    /// authority is given.
-    pub fn warning(&self) -> Option<String> {
-        if self.given_authority.is_some()
-            && let Some(server) = self.servers.iter().find(|server| !is_loopback(server))
-            && let Some(host) = server.strip_prefix("http://")
-        {
-            return Some(format!(
-                "the connection to {host} is not encrypted, because its address begins with http://. Write \
-                 https://{host}, or leave out --ca and MICROTOME_CA if you want no encryption"
-            ));
-        }
-        let server = self.plain_by_default.iter().find(|server| !is_loopback(server))?;
-        let host = server.trim_start_matches("http://");
-        Some(format!(
-            "the connection to {host} is not encrypted. Log in once with --ca FILE (a server has it in \
-             /etc/microtome/cluster-ca.pem), or write https://{host}. Write {server} if you want no encryption"
-        ))
+        typed.iter().map(|text| name_of(text)).collect()
     }
 
     /// Returns a client that keeps what it learns about the cluster for later ones.
     pub fn client(&self, token: TokenSource) -> Client {
         let client = Client::encrypted(self.servers.clone(), token, self.tls.clone()).remembering();
         for server in &self.servers {
-            client.shared.servers.add(SavedCluster::read(server).unwrap_or_default().coordinators);
+            client.shared.servers.add(SavedCluster::read(server).coordinators);
         }
         client
     }
@@ -135,4 +106,10 @@ impl Destination {
         let _ = self.client(std::sync::Arc::new(move || Some(token.clone()))).me().await;
         Ok(())
     }
+}
+
+/// What is saved for an address without a scheme has `http://` in its name, since version 0.9.0. Nothing is sent there.
+fn name_of(typed: &str) -> Result<String, ClientError> {
+    let server = check_address(typed)?;
+    if typed.contains("://") { Ok(server) } else { Ok(server.replacen("https://", "http://", 1)) }
 }

@@ -193,8 +193,9 @@ pub(crate) fn tls_error(server: &str, error: &reqwest::Error, proxy_note: &str) 
                 });
             }
             Some(rustls::Error::InvalidMessage(_)) => {
-                let cause =
-                    format!("the server does not use TLS (use http:// for an unencrypted connection){proxy_note}");
+                let cause = format!(
+                    "the server does not use TLS (write http:// before its address, if you want no encryption){proxy_note}"
+                );
                 return Some(ClientError::Unreachable { servers: server.to_owned(), cause });
             }
             _ => next = inner.source(),

@@ -1,6 +1,6 @@
 //! What the user's computer remembers about each address, in the folder `clusters` beside the logins.
 //!
-//! A file for an `https` address also says that TLS has worked there. The Python client reads the same files.
+//! The Python client reads the same files.
 
 use crate::{ClientError, local_fs, server_addresses::is_loopback, upload_journal::replace};
 use reqwest::Url;
@@ -23,22 +23,18 @@ pub(crate) struct SavedCluster {
 }
 
 impl SavedCluster {
-    pub(crate) fn read(server: &str) -> Option<Self> {
-        let bytes = fs::read(path(server, "json")?).ok()?;
-        // A damaged file must not turn TLS off.
-        Some(serde_json::from_slice(&bytes).unwrap_or_default())
+    /// A missing or damaged file says nothing.
+    pub(crate) fn read(server: &str) -> Self {
+        let Some(file) = path(server, "json") else { return Self::default() };
+        serde_json::from_slice(&fs::read(file).unwrap_or_default()).unwrap_or_default()
     }
 
     /// Without a writable home folder, commands work with the addresses that they are given.
-    pub(crate) fn update(server: &str, change: impl FnOnce(&mut Self)) {
+    fn update(server: &str, change: impl FnOnce(&mut Self)) {
         let before = Self::read(server);
-        let mut after = before.clone().unwrap_or_default();
+        let mut after = before.clone();
         change(&mut after);
-        let is_news = match before {
-            Some(before) => before != after,
-            None => server.starts_with("https:") || after != Self::default(),
-        };
-        if is_news
+        if after != before
             && let Some(file) = path(server, "json")
             && let Ok(json) = serde_json::to_vec_pretty(&after)
             && let Err(error) = write(&file, &json)
@@ -51,7 +47,7 @@ impl SavedCluster {
 /// Saves the coordinators that `server` has named, and returns those that can stand in for it.
 pub(crate) fn save_coordinators(server: &str, named: &str) -> Vec<String> {
     let others = stand_ins(server, named);
-    for former in SavedCluster::read(server).unwrap_or_default().coordinators {
+    for former in SavedCluster::read(server).coordinators {
         if !others.contains(&former) {
             SavedCluster::update(&former, |saved| saved.named_by.retain(|by| by != server));
         }

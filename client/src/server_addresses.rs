@@ -61,20 +61,26 @@ fn distinct(servers: impl IntoIterator<Item = String>) -> Vec<String> {
     all
 }
 
+/// An address without a scheme means TLS, except on loopback.
 fn with_scheme(text: &str) -> String {
     let text = text.trim();
     let base = text.trim_end_matches('/');
     if let Some((scheme, rest)) = base.split_once("://") {
         return format!("{}://{rest}", scheme.to_ascii_lowercase());
     }
-    if base.is_empty() || text.contains("://") { base.to_owned() } else { format!("http://{base}") }
+    if base.is_empty() || text.contains("://") {
+        return base.to_owned();
+    }
+    let plain = format!("http://{base}");
+    if is_loopback(&plain) { plain } else { format!("https://{base}") }
 }
 
 /// Web and API paths that users tend to paste along with a server address.
 const KNOWN_PATHS: [&str; 9] =
     ["v1", "view", "docs", "tiles", "healthz", "readyz", "metrics", "openapi.json", "index.html"];
 
-/// Normalises user input, such as `HOST:PORT` or a URL copied from a browser, to a server's base URL.
+/// Normalises user input, such as `HOST:PORT` or a URL copied from a browser, to a server's base URL. Without a
+/// scheme, that is `https`, unless the host is this computer's loopback address.
 ///
 /// # Errors
 /// [`ClientError::Address`] if the input is not a valid address.
@@ -119,6 +125,11 @@ pub(crate) fn is_loopback(url: &str) -> bool {
     host == "localhost" || host.parse::<IpAddr>().is_ok_and(|address| address.is_loopback())
 }
 
+/// Whether a request to a URL would cross a network unencrypted.
+pub(crate) fn is_in_clear(url: &str) -> bool {
+    url.starts_with("http:") && !is_loopback(url)
+}
+
 fn truncated(text: &str) -> String {
     text.chars().take(200).collect()
 }
@@ -131,14 +142,24 @@ mod tests {
     fn addresses_are_normalised() {
         assert_eq!(check_address("localhost:7400/").unwrap(), "http://localhost:7400");
         assert_eq!(check_address("https://lab.example:7400/").unwrap(), "https://lab.example:7400");
-        assert_eq!(check_address("lab:7400/view/m-1?x=1#y").unwrap(), "http://lab:7400");
+        assert_eq!(check_address("lab:7400/view/m-1?x=1#y").unwrap(), "https://lab:7400");
         assert_eq!(check_address("http://lab:7400/#/runs").unwrap(), "http://lab:7400");
         assert_eq!(check_address("https://lab.example/microtome/").unwrap(), "https://lab.example/microtome");
         assert_eq!(check_address("HTTPS://lab:7400").unwrap(), "https://lab:7400");
-        assert_eq!(check_address("http:7400").unwrap(), "http://http:7400");
+        assert_eq!(check_address("http:7400").unwrap(), "https://http:7400");
         let misspelt = ["htp://lab:7400", "http//lab:7400", "http:/lab:7400", "https:lab:7400", "lab:", "lab:port"];
         for text in ["", "http://", "ftp://x", "http://user:secret@x", "not an address"].into_iter().chain(misspelt) {
             assert!(matches!(check_address(text), Err(ClientError::Address(_))), "{text}");
+        }
+    }
+
+    #[test]
+    fn an_address_without_a_scheme_means_tls_except_on_loopback() {
+        for address in ["s1:7400", "slides.example", "10.0.0.1:7400", "[fd00::1]:7400", "localhost.example:7400"] {
+            assert_eq!(check_address(address).unwrap(), format!("https://{address}"));
+        }
+        for address in ["localhost:7400", "LOCALHOST", "127.0.0.2:7400", "[::1]:7400"] {
+            assert_eq!(check_address(address).unwrap(), format!("http://{address}"));
         }
     }
 
@@ -151,9 +172,9 @@ mod tests {
     #[test]
     fn the_last_responding_server_is_tried_first() {
         let servers = ServerList::new(["a:1".to_owned(), "b:1".to_owned(), "a:1/".to_owned()]);
-        servers.prefer("http://b:1");
+        servers.prefer("https://b:1");
         servers.add(["c:1".to_owned(), "b:1".to_owned()]);
-        assert_eq!(servers.in_order(), ["http://b:1", "http://a:1", "http://c:1"]);
+        assert_eq!(servers.in_order(), ["https://b:1", "https://a:1", "https://c:1"]);
         servers.replace([]);
         assert_eq!(servers.in_order().len(), 3);
     }

@@ -30,8 +30,6 @@ pub struct TlsConfig {
     is_server: bool,
     /// Decides whether requests take the environment's proxy.
     pub(crate) caller: Caller,
-    /// Whether the user has named an authority, and so expects TLS at an address without a scheme.
-    pub(crate) has_authority: bool,
 }
 
 impl TlsConfig {
@@ -45,7 +43,7 @@ impl TlsConfig {
     /// # Errors
     /// Fails if the file cannot be read or contains no valid certificate.
     pub fn by_file(path: &Path) -> Result<Self, ClientError> {
-        Ok(Self { has_authority: true, ..Self::with_verifier(Self::file_verifier(path)?) })
+        Ok(Self::with_verifier(Self::file_verifier(path)?))
     }
 
     /// Trusts a saved authority besides the system's, so that the cluster can change to certificates from those.
@@ -78,7 +76,7 @@ impl TlsConfig {
 
     /// Settings for requests between servers. With `always`, TLS is used even for `http://` URLs.
     pub fn of_server(config: ClientConfig, always: bool) -> Self {
-        Self { config: Ok(config), always, is_server: true, caller: Caller::Server, has_authority: false }
+        Self { config: Ok(config), always, is_server: true, caller: Caller::Server }
     }
 
     /// For a command that calls the server that it runs: requests take no proxy.
@@ -93,7 +91,7 @@ impl TlsConfig {
         let config = config.map_err(|error| error.to_string());
         let config =
             config.map(|config| config.dangerous().with_custom_certificate_verifier(verifier).with_no_client_auth());
-        Self { config, always: false, is_server: false, caller: Caller::User, has_authority: false }
+        Self { config, always: false, is_server: false, caller: Caller::User }
     }
 
     pub(crate) fn into_parts(self) -> (Result<ClientConfig, String>, bool, bool) {

@@ -2,7 +2,12 @@
 //!
 //! A way is tried without a token before it is used.
 
-use crate::{saved_clusters::file_name, server_addresses::is_loopback, state_folder, transport::origin};
+use crate::{
+    saved_clusters::file_name,
+    server_addresses::{is_in_clear, is_loopback},
+    state_folder,
+    transport::origin,
+};
 use microtome_proto::internal::relay::{CHECK_PATH, MARK_PATH, PREFIX, is_node_route};
 use reqwest::{StatusCode, Url};
 use std::{
@@ -61,7 +66,7 @@ impl Ways {
             return url;
         }
         // On a server, or at the end of a tunnel, only the way through the relay is encrypted.
-        let is_exposed = is_loopback(&relay) && url.scheme() == "http" && !is_loopback(&node);
+        let is_exposed = is_loopback(&relay) && is_in_clear(&node);
         if !is_exposed && self.reaches(&node, &relay).await {
             return url;
         }

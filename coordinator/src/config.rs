@@ -353,10 +353,17 @@ impl Config {
         NotificationSender::new(self, String::new()).defect().cloned().map(CoordinatorError::Config).map_or(Ok(()), Err)
     }
 
+    /// A server's `url` may begin with `http://` although the server has TLS. People must not be sent there.
+    fn own_page_url(&self, group: &RaftGroup) -> String {
+        let url = group.peers().url(group.id(), None).unwrap_or_default();
+        let has_tls = self.auth.is_on() || self.tls.certificate.is_some();
+        if has_tls && !tls::is_loopback(&url) { tls::to_https(&url).into_owned() } else { url }
+    }
+
     /// Returns the address of the web page, with a slash at its end.
     pub(crate) fn page_url(&self, group: &RaftGroup) -> String {
         let configured = self.accounts.url.as_ref().or(self.proxy.public_url.as_ref()).cloned();
-        let url = configured.or_else(|| group.peers().url(group.id(), None)).unwrap_or_default();
+        let url = configured.unwrap_or_else(|| self.own_page_url(group));
         format!("{}/", url.trim_end_matches('/'))
     }
 }

@@ -25,7 +25,7 @@ services:
       MICROTOME_AUTH_SECRET_FILE: /run/secrets/cluster
       MICROTOME_AUTH_FIRST_PASSWORD_FILE: /run/secrets/first-password
       MICROTOME_COORDINATORS: 1=http://coordinator:7400
-      MICROTOME_COORDINATOR_PUBLIC_URL: http://${ADDRESS:?put the name of this machine into the file .env, as ADDRESS=NAME}:7400
+      MICROTOME_COORDINATOR_PUBLIC_URL: https://${ADDRESS:?put the name of this machine into the file .env, as ADDRESS=NAME}:7400
     command: coordinator
     ports: ["7400:7400"]
     volumes: [coordinator:/var/lib/microtome]

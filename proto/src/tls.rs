@@ -3,7 +3,7 @@
 //! A server with a certificate accepts plain HTTP and TLS on the same port, so any of its URLs can be converted with
 //! [`to_https`].
 
-use std::{borrow::Cow, fmt, path::PathBuf, str::FromStr};
+use std::{borrow::Cow, fmt, net::IpAddr, path::PathBuf, str::FromStr};
 
 const PLAIN: &str = "http://";
 const PLAIN_PORT: &str = ":80";
@@ -104,9 +104,32 @@ pub fn to_https(url: &str) -> Cow<'_, str> {
     Cow::Owned(format!("https://{authority}{port}{path}"))
 }
 
+/// Whether a URL, or a host with or without a port, is this machine's loopback address.
+pub fn is_loopback(address: &str) -> bool {
+    let rest = address.split_once("://").map_or(address, |(_, rest)| rest);
+    let authority = rest.split(['/', '?', '#']).next().unwrap_or_default();
+    let host = match authority.rsplit_once(':') {
+        // Bracketed IPv6 addresses contain colons.
+        Some((host, port)) if port.bytes().all(|byte| byte.is_ascii_digit()) => host,
+        _ => authority,
+    };
+    host.eq_ignore_ascii_case("localhost")
+        || host.trim_matches(['[', ']']).parse::<IpAddr>().is_ok_and(|address| address.is_loopback())
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn loopback_is_told_by_the_host_alone() {
+        for address in ["localhost", "http://127.0.0.2:7400/x", "[::1]", "https://[::1]:1?x", "LOCALHOST:7400"] {
+            assert!(is_loopback(address), "{address}");
+        }
+        for address in ["", "s1:7400", "0.0.0.0:7400", "localhost.example", "http://s1/localhost", "localhost:1@s1"] {
+            assert!(!is_loopback(address), "{address}");
+        }
+    }
 
     #[test]
     fn conversion_to_https_keeps_the_port() {

@@ -37,6 +37,11 @@ pub struct Proxied {
     pub scheme: Scheme,
 }
 
+/// Request extension for a request that has forwarding headers, or comes from a trusted proxy. Anybody can send those
+/// headers, so it grants nothing.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct SeemsProxied;
+
 /// The client as reported by a proxy.
 #[derive(Debug, Default, PartialEq, Eq)]
 struct ForwardedClient {
@@ -60,7 +65,11 @@ impl Proxies {
     pub(crate) fn resolve<B>(&self, peer: ClientIp, scheme: Scheme, request: &mut Request<B>) {
         request.extensions_mut().insert(peer);
         request.extensions_mut().insert(scheme);
-        if !HEADERS.iter().any(|name| request.headers().contains_key(name)) {
+        let is_forwarded = HEADERS.iter().any(|name| request.headers().contains_key(name));
+        if is_forwarded || self.trusted.contains(peer.0) {
+            request.extensions_mut().insert(SeemsProxied);
+        }
+        if !is_forwarded {
             // A direct request, possibly from the proxy's machine.
             return;
         }

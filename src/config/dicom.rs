@@ -3,9 +3,9 @@
 use super::{ConfigError, ConfigLayers, Setting, file::ConfigValue, setting_validation};
 use crate::user_input::values::ConfigDuration;
 use microtome_node::{DicomConfig, DicomSender};
-use microtome_proto::proxy::TrustedProxies;
+use microtome_proto::{proxy::TrustedProxies, tls::is_loopback};
 use serde::Deserialize;
-use std::time::Duration;
+use std::{net::IpAddr, time::Duration};
 use toml::Spanned;
 
 const SETTLED: Duration = Duration::from_secs(10);
@@ -25,9 +25,18 @@ struct SenderSection {
     ae_title: Spanned<String>,
     from: Spanned<Vec<String>>,
     space: Spanned<String>,
-    #[serde(default)]
-    tls: bool,
+    tls: Option<bool>,
     report_to: ConfigValue<String>,
+}
+
+impl SenderSection {
+    fn is_on_loopback(&self) -> bool {
+        let is_local = |network: &String| {
+            let address = network.split('/').next().unwrap_or_default();
+            address.trim().parse::<IpAddr>().is_ok_and(|address| address.is_loopback())
+        };
+        self.from.get_ref().iter().all(is_local) && self.report_to.iter().all(|address| is_loopback(address.get_ref()))
+    }
 }
 
 impl ConfigLayers {
@@ -60,7 +69,7 @@ impl ConfigLayers {
             ae_title: ae_title(&setting(&section.ae_title))?,
             from: from.map_err(|why| ConfigError::at(self.file.origin(&section.from).0, why))?,
             space: setting_validation::name(setting(&section.space))?,
-            tls: section.tls,
+            tls: section.tls.unwrap_or(!section.is_on_loopback()),
             report_to: section.report_to.as_ref().map(setting).map(setting_validation::listen).transpose()?,
         })
     }
@@ -72,5 +81,25 @@ fn ae_title(setting: &Setting<String>) -> Result<String, ConfigError> {
         Ok(title.to_owned())
     } else {
         Err(setting.invalid(format!("{title:?} is not an AE title: use 1 to 16 ASCII characters, without a backslash")))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_sender_on_another_machine_needs_tls_unless_that_is_turned_off() {
+        for (settings, needs_tls) in [
+            ("from = ['10.0.4.21']", true),
+            ("from = ['127.0.0.1', '10.0.4.0/24']", true),
+            ("from = ['127.0.0.1']\nreport_to = 'pacs:104'", true),
+            ("from = ['10.0.4.21']\ntls = false", false),
+            ("from = ['127.0.0.0/8', '::1']", false),
+        ] {
+            let text = format!("[[dicom.senders]]\nae_title = 'A'\nspace = 'scans'\n{settings}");
+            let config = ConfigLayers::of(&text, &[]).unwrap().dicom().unwrap();
+            assert_eq!(config.senders[0].tls, needs_tls, "{settings}");
+        }
     }
 }

@@ -6,8 +6,9 @@ use microtome_node::{CheckConfig, Config as NodeConfig};
 use microtome_proto::{
     CoordinatorId,
     limits::{COORDINATORS_MAX, LABELS_MAX, NAME_LEN_MAX, POPULATION_MAX},
+    tls::is_loopback,
 };
-use std::{collections::BTreeMap, net::IpAddr, path::Path, time::Duration};
+use std::{collections::BTreeMap, path::Path, time::Duration};
 
 /// Shortest time between heartbeats, in milliseconds.
 const HEARTBEAT_MS_MIN: u64 = 50;
@@ -57,15 +58,6 @@ pub(crate) fn unreachable_loopback(node: &NodeConfig) -> Option<(&str, &str)> {
     let address = node.url.as_ref().unwrap_or(&node.listen);
     let remote = node.coordinators.iter().find(|coordinator| !is_loopback(coordinator))?;
     is_loopback(address).then_some((address, remote))
-}
-
-fn is_loopback(address: &str) -> bool {
-    let rest = address.split_once("://").map_or(address, |(_, rest)| rest);
-    let authority = rest.split('/').next().unwrap_or_default();
-    // Bracketed IPv6 addresses contain colons.
-    let host = authority.rsplit_once(':').filter(|(_, port)| !port.ends_with(']')).map_or(authority, |(host, _)| host);
-    let ip = host.trim_start_matches('[').trim_end_matches(']').parse::<IpAddr>();
-    host == "localhost" || ip.is_ok_and(|ip| ip.is_loopback())
 }
 
 /// The host and port in a URL, to listen on.

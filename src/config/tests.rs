@@ -24,6 +24,7 @@ fn the_key_and_the_line_are_named() {
         ("[clustre]\n", "cluster.toml, line 1: unknown key 'clustre'"),
         ("\n[cluster]\npopulation = 'two'\n", "cluster.toml, line 3: population: invalid type"),
         ("[cluster]\ncopies_max = 0\n", "cluster.toml, line 2: copies_max = 0"),
+        ("[cluster]\nallowed_origins = ['*']\n", "cluster.toml, line 2: '*' is not an origin"),
         ("[cluster]\ntrusted_proxies = ['proxy']\n", "cluster.toml, line 2: 'proxy' is neither an address nor"),
         ("[node]\npublic_url = 'https://a/b'\n", "cluster.toml, line 2: 'https://a/b' has a path"),
         ("[cluster]\npopulation = 0\n", "cluster.toml, line 2: population = 0 is not between 1 and 16"),
@@ -174,7 +175,7 @@ fn coordinators_can_be_listed_without_a_file() {
     let layers =
         ConfigLayers::of("", &[("MICROTOME_COORDINATORS", "1=http://a:7400, 2=b:7400,3=http://c:7400")]).unwrap();
     let config = layers.coordinator(&ConfigFlags { id: Some(2), ..ConfigFlags::default() }).unwrap();
-    assert_eq!(config.coordinators[&2], "http://b:7400");
+    assert_eq!(config.coordinators[&2], "https://b:7400");
     assert_eq!(config.listen, "b:7400");
     let flags = ConfigFlags { coordinators: vec!["7=http://x:1".to_owned()], ..ConfigFlags::default() };
     assert_eq!(layers.coordinator(&flags).unwrap().id, 7);
@@ -189,7 +190,7 @@ fn a_listed_coordinator_has_no_other_url() {
     let message = with("http://b:7400").unwrap_err().to_string();
     let expected = "'http://b:7400' on the command line: coordinator 1 is listed with the url http://a:7400";
     assert!(message.starts_with(expected) && message.contains("leave"), "{message}");
-    assert_eq!(with("a:7400/").unwrap().url.as_deref(), Some("http://a:7400"));
+    assert_eq!(with("http://a:7400/").unwrap().url.as_deref(), Some("http://a:7400"));
     let message = error_message(text, &[("MICROTOME_COORDINATOR_URL", "http://b:7400")]);
     assert!(message.starts_with("MICROTOME_COORDINATOR_URL: coordinator 1 is listed"), "{message}");
 

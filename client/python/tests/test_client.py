@@ -185,6 +185,19 @@ def test_errors_have_the_code_cause_and_remedy(client, note):
         microtome.Slide(note)
 
 
+@pytest.mark.parametrize(
+    ("address", "scheme"),
+    [("lab:7400", "https"), ("10.0.0.1", "https"), ("localhost.lab", "https"), ("localhost:1", "http"), ("[::1]", "http")],
+)
+def test_an_address_without_a_scheme_means_tls_except_on_loopback(address, scheme):
+    assert microtome._addresses.server_list(address) == [f"{scheme}://{address}"]
+
+
+@pytest.mark.parametrize(("given", "scheme"), [("localhost:1", "https"), ("http://lab:1", "http")])
+def test_another_machine_is_called_in_clear_only_if_such_an_address_was_given(given, scheme):
+    assert microtome.Client(given)._transport.way_to("http://node:2") == f"{scheme}://node:2"
+
+
 @pytest.mark.parametrize("address", ["", "ftp://lab", "lab:port", "lab:99999", "http://ada:secret@lab", "a b"])
 def test_invalid_addresses(address):
     with pytest.raises(ValueError, match="not a server address") as raised:

@@ -38,7 +38,9 @@ impl DicomConfig {
             .iter()
             .find(|sender| sender.ae_title.eq_ignore_ascii_case(title) && sender.from.contains(address))
         {
-            Some(sender) if sender.tls && !is_encrypted => Err(format!("{} must use TLS", sender.ae_title)),
+            Some(sender) if sender.tls && !is_encrypted => {
+                Err(format!("{} must use TLS. If it cannot, set tls = false in its [[dicom.senders]]", sender.ae_title))
+            }
             Some(sender) => Ok(sender),
             None => Err(format!("{title:?} at {address} is not among [[dicom.senders]]")),
         }

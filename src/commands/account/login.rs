@@ -71,7 +71,6 @@ pub(crate) struct RegisterArgs {
 pub(crate) async fn log_in(context: &Context, login: LoginArgs) -> anyhow::Result<()> {
     let credentials = Credentials::of_user()
         .context("there is no home folder to save the login in: set HOME, or use MICROTOME_TOKEN instead")?;
-    context.warn_if_unencrypted();
     let is_plain = login.name.is_some() || login.password_file.is_some();
     let response = if !is_plain && context.client.login_options().await.is_ok_and(|options| options.provider.is_some())
     {
@@ -135,7 +134,6 @@ async fn at_provider(context: &Context) -> anyhow::Result<LoggedIn> {
 
 /// `register`.
 pub(crate) async fn register(context: &Context, options: RegisterArgs) -> anyhow::Result<()> {
-    context.warn_if_unencrypted();
     let client = &context.client;
     let (name, email) = (options.name, options.email);
     let Some(name) = name else {

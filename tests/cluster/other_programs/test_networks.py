@@ -196,7 +196,7 @@ def test_a_client_goes_directly_only_to_the_right_node(lab, client):
 
 def test_python_reads_slides_through_the_relay(lab):
     slide = store_slide(lab)
-    link = lab.json("shares", "add", "lab")["url"]
+    link = lab.json("shares", "add", "lab", "--hide=nothing")["url"]
     names = [slide, link + "slide.tif"]
     script = f"print([microtome.Slide(name).read_region((90, 90), 0, (9, 9)).tobytes() for name in {names}])"
     direct = lab.python(script, MICROTOME_SERVER=f"{lab.url}/view/{slide}#x=1")
@@ -332,16 +332,6 @@ def test_a_failure_behind_a_proxy_names_it_and_the_line_to_set(lab, client):
         assert "If 0.0.0.0 is in your own network, set NO_PROXY=other.invalid,0.0.0.0" in refused.stderr
         for done in list_files(NO_PROXY="other.invalid,0.0.0.0", **variables), list_files(ALL_PROXY=wrong):
             assert done.returncode == 0, done.stderr
-
-
-def test_http_beside_an_authority_gets_a_warning(lab):
-    # This leads to the cluster, but does not count as this computer's address.
-    address = f"0.0.0.0:{urlsplit(lab.url).port}"
-    for authority in "ca.pem", "":
-        variables = {"MICROTOME_SERVER": f"http://{address}", "MICROTOME_CA": authority}
-        for done in lab.attempt("ls", **variables), lab.python("", **variables):
-            assert done.returncode == 0, done.stderr
-            assert (f"Write https://{address}" in done.stderr) == bool(authority), done.stderr
 
 
 def test_variables_work_as_a_windows_script_sets_them(lab):

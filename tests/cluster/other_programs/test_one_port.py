@@ -48,7 +48,7 @@ def test_a_workstation_does_everything_through_one_port(tmp_path):
         # Its proxy is meant for the internet.
         desk.environment.update(MICROTOME_SERVER=f"s1.{DOMAIN}:7400", HTTPS_PROXY="http://127.0.0.1:3128")
         desk.environment["NO_PROXY"] = f"{DOMAIN},s1,s2,s3"
-        assert "is not encrypted" in desk.run("microtome ls 2>&1 || true")
+        assert "--ca" in desk.run("microtome ls 2>&1 || true")
         desk.run(f"microtome login admin --password-file password --ca {first['ca_file']}")
 
         # The node takes a third of the slide, and then nothing until it is killed.

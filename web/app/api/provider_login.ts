@@ -9,9 +9,10 @@ import { asProblem } from "./problem.ts";
 const KEY = "microtome.provider-login";
 
 export async function goToProvider({ page_url: page = location.origin }: LoginOptions): Promise<void> {
-  const [{ origin }, path] = [new URL(page), location.pathname + location.search + location.hash];
-  // The provider returns to one address, whose storage must have the verifier.
-  if (origin !== location.origin) return location.assign(origin + path);
+  const { origin, host } = new URL(page);
+  const path = location.pathname + location.search + location.hash;
+  // The provider returns to one address, whose storage must have the verifier. From http, the server redirects here.
+  if (origin !== location.origin && `https://${host}` !== location.origin) return location.assign(origin + path);
   const { url, state, verifier } = await request<BrowserLogin>("/v1/login/provider/browser", {});
   sessionStorage.setItem(KEY, JSON.stringify({ state, verifier, path }));
   const target = new URL(url);

@@ -2,11 +2,9 @@
 
 import os
 import re
-import warnings
 from collections.abc import Iterable
 from urllib.parse import quote, urljoin
 
-from . import _saved_clusters
 from ._errors import MicrotomeError, without_tokens
 
 DEFAULT_SERVER = "http://127.0.0.1:7400"
@@ -16,10 +14,18 @@ _PAGE_PATH = re.compile(r"^((?i:https?://)?[^/?#]+)(?<!:)(?:/(?:v1|view|docs|til
 
 
 def base_url(text: str) -> str:
-    """Normalises `HOST:PORT` or a URL as the command line does, because saved logins are found by the result."""
+    """Normalises `HOST:PORT` or a URL as the command line does, because saved logins are found by the result.
+
+    An address without a scheme means TLS, except on loopback.
+    """
     url = text.strip().rstrip("/")
     scheme, separator, rest = url.partition("://")
-    url = f"{scheme.lower()}://{rest}" if separator else f"http://{url}"
+    if separator:
+        url = f"{scheme.lower()}://{rest}"
+    elif is_loopback(f"http://{url}"):
+        url = f"http://{url}"
+    else:
+        url = f"https://{url}"
     match = _BASE_URL.fullmatch(url)
     if not match or int(match[1] or 0) > 65535:
         shown = without_tokens(re.sub(r"[^/]*@", "***@", text))
@@ -28,35 +34,20 @@ def base_url(text: str) -> str:
 
 
 def is_loopback(url: str) -> bool:
-    return bool(re.match(r"https?://(localhost|127(\.\d+){3}|\[::1\])([:/]|$)", url))
+    return bool(re.match(r"https?://(localhost|127(\.\d+){3}|\[::1\])([:/]|$)", url, re.IGNORECASE))
 
 
-def _with_scheme(text: str, has_authority: bool) -> str:
-    """An address without a scheme uses TLS if an authority is given, or TLS has worked there."""
-    url = base_url(_PAGE_PATH.sub(r"\1", text.strip()))
-    if url.startswith("https:"):
-        return url
-    encrypted = url.replace("http", "https", 1)
-    has_authority = has_authority or bool(os.environ.get("MICROTOME_CA"))
-    if "://" in text:
-        if has_authority and not is_loopback(url):
-            remedy = f"Write {encrypted}, or leave out `ca` and MICROTOME_CA if you want no encryption."
-            warnings.warn(f"The connection to {url} is not encrypted. {remedy}", stacklevel=2)
-        return url
-    if has_authority or _saved_clusters.is_known(encrypted):
-        return encrypted
-    if not is_loopback(url):
-        remedy = f"Give the cluster's authority as `ca`, or write {encrypted}. Write {url} if you want no encryption."
-        warnings.warn(f"The connection to {text} is not encrypted. {remedy}", stacklevel=2)
-    return url
+def is_in_clear(url: str) -> bool:
+    """Whether a request would cross a network unencrypted."""
+    return url.startswith("http:") and not is_loopback(url)
 
 
-def server_list(servers: str | Iterable[str] | None, has_authority: bool = False) -> list[str]:
+def server_list(servers: str | Iterable[str] | None) -> list[str]:
     """Accepts a list, or addresses separated by commas. The default is MICROTOME_SERVER."""
     if servers is None:
         servers = os.environ.get("MICROTOME_SERVER") or DEFAULT_SERVER
     typed = servers.split(",") if isinstance(servers, str) else servers
-    urls = list(dict.fromkeys(_with_scheme(text, has_authority) for text in typed))
+    urls = list(dict.fromkeys(base_url(_PAGE_PATH.sub(r"\1", text.strip())) for text in typed))
     if not urls:
         raise ValueError("The list of servers is empty. Give at least one address.")
     return urls

@@ -3,12 +3,13 @@
 import io
 import os
 import time
+import warnings
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from datetime import timedelta
 from pathlib import Path
 from typing import Any, Literal
 
-from . import _annotations, _download, _saved_clusters, _upload
+from . import _annotations, _download, _links, _saved_clusters, _upload
 from ._addresses import segment, server_list
 from ._annotations import ImportReport, Origin
 from ._credentials import FixedToken, SavedLogin, default_credentials
@@ -39,7 +40,7 @@ class Client:
         ca: str | os.PathLike[str] | None = None,
         timeout: float = DEFAULT_TIMEOUT_S,
     ) -> None:
-        urls = server_list(servers, bool(ca))
+        urls = server_list(servers)
         credentials = default_credentials(urls) if token is None else FixedToken(token)
         self._transport = Transport(urls, credentials, os.path.abspath(ca) if ca else default_ca(), timeout)
 
@@ -270,16 +271,35 @@ class Client:
         case: str | None = None,
         expires_in: timedelta,
         label: str | None = None,
-        hide: Literal["nothing", "label", "identifiers"] | None = None,
+        hide: _links.Hidden = "identifiers",
+        pictures: Iterable[MaterialRef] = (),
+        annotations: bool = False,
     ) -> Share:
-        """Creates a link to a material, a space or a case. The link is the result's `url`."""
-        given = {"material": None if material is None else id_of(material), "space": space, "case": case}
-        target = {kind: value for kind, value in given.items() if value is not None}
-        if len(target) != 1:
-            raise ValueError("A share has one target. Give either a material, `space` or `case`.")
-        fields = {"target": target, "expires_in_s": round(expires_in.total_seconds()), "label": label, "hide": hide}
+        """Creates a link to a material, a space or a case. The link is the result's `url`.
+
+        A link that hides something has only slides and the plain `pictures` that you name. If it leaves out files,
+        there is a warning. `preview_share` names them beforehand.
+        """
+        fields = _links.fields(material, space, case, hide, pictures)
+        fields["expires_in_s"] = round(expires_in.total_seconds())
+        fields["label"] = label
+        fields["annotations"] = annotations or None
         created = self._transport.post("/v1/shares", fields)
+        if left_out := _links.left_out_text(created.get("contents")):
+            warnings.warn(left_out, stacklevel=2)
         return Share.from_json(created, self._transport.preferred_server + created.pop("path"))
+
+    def preview_share(
+        self,
+        material: MaterialRef | None = None,
+        *,
+        space: str | None = None,
+        case: str | None = None,
+        hide: _links.Hidden = "identifiers",
+        pictures: Iterable[MaterialRef] = (),
+    ) -> dict[str, Any]:
+        """Returns what such a link would have: the numbers `files` and `left_out`, and the list `left_out_files`."""
+        return self._transport.post("/v1/link/preview", _links.fields(material, space, case, hide, pictures))
 
     def shares(self) -> Iterator[Share]:
         """Yields the shares that the caller may revoke, without their links."""

@@ -17,6 +17,8 @@ from ._errors import MicrotomeError, UnreachableError
 from ._fork import ProcessLock, after_fork
 from ._sockets import open_socket
 
+# How OpenSSL's versions report a handshake that was answered in plain HTTP.
+_ANSWERS_WITHOUT_TLS = ("WRONG_VERSION_NUMBER", "RECORD_LAYER_FAILURE")
 CONNECT_TIMEOUT_S = 5.0
 READ_TIMEOUT_S = 30.0
 BODY_LEN_MAX = 256 << 20
@@ -69,6 +71,9 @@ class Connection:
             message = f"The certificate of {server} is invalid: {error.verify_message}. {remedy}"
             raise MicrotomeError(message + self._proxy_advice) from None
         except OSError as error:
+            if isinstance(error, ssl.SSLError) and error.reason in _ANSWERS_WITHOUT_TLS:
+                remedy = "Write http:// before its address, if you want no encryption."
+                raise MicrotomeError(f"{server} does not use TLS. {remedy}{self._proxy_advice}") from None
             raise self._failure(error) from None
         self._reader = self._socket.makefile("rb", 1 << 16)
 

@@ -24,10 +24,6 @@ def _read(server: str, extension: str) -> bytes | None:
         return None
 
 
-def is_known(server: str) -> bool:
-    return _read(server, "json") is not None
-
-
 def addresses(servers: Iterable[str], field: str) -> list[str]:
     """Returns the servers' other `coordinators`, or the servers that they were `named_by`."""
     found: list[str] = []
@@ -48,9 +44,3 @@ def authority(servers: Iterable[str]) -> str | None:
 def save_authority(server: str, ca: str) -> None:
     if server.startswith("https:"):
         write_private(folder() / file_name(server, "pem"), Path(ca).read_text(errors="replace"))
-
-
-def save_use_of_tls(server: str) -> None:
-    if server.startswith("https:") and not is_known(server):
-        with suppress(OSError):
-            write_private(folder() / file_name(server, "json"), "{}")

@@ -9,7 +9,7 @@ from typing import Any, NamedTuple, Protocol
 from urllib.parse import urlencode
 
 from . import _saved_clusters, _ways
-from ._addresses import foreign_redirect, named_server, redirect_target
+from ._addresses import foreign_redirect, is_in_clear, named_server, redirect_target
 from ._connection import READ_TIMEOUT_S, Connection, Head, StaleConnectionError, connect
 from ._errors import ApiError, MicrotomeError, UnreachableError, error_of_response
 from ._retries import Retries, is_temporary
@@ -107,8 +107,14 @@ class Transport:
     def way_to(self, server: str) -> str:
         """Returns the base URL at which this computer reaches a server that the cluster has named."""
         if not self._relay or server in self.all_servers:
-            return server
+            return self._not_in_clear(server)
         return _ways.way_to(server, self._relay, self.ca)
+
+    def _not_in_clear(self, server: str) -> str:
+        """Other machines are called without TLS only if the user has written such an address. Loopback is none."""
+        if is_in_clear(server) and not any(map(is_in_clear, self.servers)):
+            return server.replace("http", "https", 1)
+        return server
 
     def encrypted(self, url: str) -> str:
         """Keeps TLS for a node whose `public_url` lacks it. If the node has none, the relay takes over."""
@@ -135,7 +141,6 @@ class Transport:
     def note_response(self, server: str, head: Head) -> None:
         if server != self._relay and b"microtome-relay" in head.headers and server in self.all_servers:
             self._relay = server
-            _saved_clusters.save_use_of_tls(server)
 
     @property
     def preferred_server(self) -> str:
@@ -200,6 +205,7 @@ class Transport:
         for _ in range(REDIRECTS_MAX + 1):
             if _ways.is_node_route(request.path):
                 server = self.way_to(server)
+            server = self._not_in_clear(server)
             try:
                 response = self._exchange(server, request, token)
             except UnreachableError:

@@ -6,7 +6,7 @@ import time
 from contextlib import closing, suppress
 from urllib.parse import urlencode
 
-from ._addresses import is_loopback
+from ._addresses import is_in_clear, is_loopback
 from ._connection import Connection
 from ._errors import MicrotomeError
 from ._files import user_folder, write_private
@@ -33,7 +33,7 @@ def way_to(node: str, coordinator: str, ca: str | None) -> str:
     """Returns the base URL at which this computer reaches a node."""
     relay = f"{coordinator}/relay"
     # On a server, or at the end of a tunnel, only the way through the relay is encrypted.
-    if node == relay or (is_loopback(coordinator) and node.startswith("http:") and not is_loopback(node)):
+    if node == relay or (is_loopback(coordinator) and is_in_clear(node)):
         return relay
     way = _ways.get((node, coordinator))
     if way is None or way[1] < time.monotonic():

@@ -75,7 +75,7 @@ fn hello_name(smtp: &Smtp, from: &Mailbox) -> String {
     if name.contains('.') || smtp.hello.is_some() { name } else { format!("{name}.{}", from.email.domain()) }
 }
 
-/// Uses STARTTLS where it is offered, and requires it for a password, unless the URL says otherwise.
+/// Requires STARTTLS, unless the URL says otherwise, or leads to loopback and has no password.
 fn transport(url: &str) -> Result<AsyncSmtpTransportBuilder, Box<dyn std::error::Error>> {
     let (from_url, mut url) =
         (AsyncSmtpTransport::<Tokio1Executor>::from_url, reqwest::Url::parse(&with_encoded_login(url))?);
@@ -86,7 +86,8 @@ fn transport(url: &str) -> Result<AsyncSmtpTransportBuilder, Box<dyn std::error:
                 (url.host_str().unwrap_or_default().trim_matches(['[', ']']), url.password().is_some());
             // Relays often sign their own certificate. Unverified encryption is still better than none (RFC 7435).
             let tls = TlsParameters::builder(host.to_owned()).dangerous_accept_invalid_certs(!has_password).build()?;
-            return Ok(from_url(url.as_str())?.tls(if has_password {
+            let is_local = microtome_proto::tls::is_loopback(url.host_str().unwrap_or_default());
+            return Ok(from_url(url.as_str())?.tls(if has_password || !is_local {
                 Tls::Required(tls)
             } else {
                 Tls::Opportunistic(tls)
@@ -174,6 +175,18 @@ mod tests {
         assert!(received.iter().any(|line| line.starts_with("Date: ")), "{received:?}");
         let own = mail(&address, None).host;
         assert!(own.contains('.') && !own.contains('['), "{own}");
+    }
+
+    #[tokio::test]
+    async fn a_mail_server_without_tls_gets_nothing_unless_the_url_says_so() {
+        for (query, is_sent) in [("", false), ("?tls=none", true)] {
+            let (address, received) = server(&[]).await;
+            // This leads to the server, but does not count as loopback.
+            let address = address.replace("127.0.0.1", "0.0.0.0");
+            let sent = mail(&format!("{address}{query}"), None).send("c-1.7", "ada@lab.example", &email()).await;
+            assert_eq!(sent.is_ok(), is_sent, "{query}");
+            assert_eq!(received.lock().unwrap().iter().any(|line| line.contains("ada@")), is_sent);
+        }
     }
 
     #[tokio::test]
