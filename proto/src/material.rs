@@ -250,7 +250,7 @@ pub struct Material {
     /// When a person of this cluster has moved it to where it is.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub placed_at: Option<Timestamp>,
-    /// The names in `metadata` whose values were set after the upload. They count as clinical data.
+    /// The names in `metadata` whose values were set after the upload. Exports and runs do not get them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub attached: Vec<String>,
     /// Set if its file lies in a source. Its population is 0 until it is given replicas.
@@ -309,7 +309,7 @@ pub struct CreateMaterial {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = POPULATION_MAX))]
     pub population: Option<u32>,
-    /// The space to store it in. A space named in the token takes precedence.
+    /// The space to store it in. By default that of the token, if it names one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = NAME_LEN_MAX), regex(pattern = NAME_PATTERN))]
     pub space: Option<String>,
@@ -320,7 +320,7 @@ pub struct CreateMaterial {
     /// The case that it belongs to.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub case: Option<CaseId>,
-    /// Whether to store it in the uploader's own space instead of `public`.
+    /// For goup's clients: at `/files/`, a token with goup's claim uploads to `public` unless this is true.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub private: Option<bool>,
     /// Seconds from its completion until it expires, regardless of use.

@@ -40,7 +40,7 @@ pub struct AttachOptions {
     pub lists: Option<String>,
     /// Columns that are not attached, one on each line.
     pub omit: Option<String>,
-    /// The columns that are attached, one on each line. By default all.
+    /// The columns that are attached, one on each line. By default all that are not hidden.
     pub only: Option<String>,
     /// Takes only the rows that have this value in this column, written as `COLUMN=VALUE`.
     pub rows: Option<String>,

@@ -15,7 +15,7 @@ use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Serialize};
 use std::{borrow::Cow, collections::BTreeMap, fmt, str::FromStr};
 
-/// The space for uploads that are not private and have a space only in their token.
+/// The space that everybody with a login reads, and to which every token with a space may upload.
 pub const PUBLIC: &str = "public";
 
 /// Read access to a space for non-members.

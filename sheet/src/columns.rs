@@ -33,6 +33,7 @@ pub(crate) fn attached(
     }
     let mut seen = BTreeMap::new();
     let mut columns = Vec::new();
+    let mut hidden = Vec::new();
     for (column, name) in table.names.iter().enumerate() {
         let form = comparable(name);
         let is_wanted = if column == key.column {
@@ -48,11 +49,23 @@ pub(crate) fn attached(
             if table.grid.rows.iter().any(|row| !row.cell(column).is_empty()) {
                 notes.push(format!("the column below {address} has no name, and is left out"));
             }
+        } else if table.grid.hidden.contains(column) && !chosen.contains(&column) {
+            hidden.push(name.as_str());
         } else if let Some(other) = seen.insert(form.trim_start_matches("attribute.").to_owned(), address.clone()) {
             return Err(format!("the cells {other} and {address} both name a column '{name:.60}': rename one"));
         } else {
             columns.push(column);
         }
+    }
+    if !hidden.is_empty() {
+        let note = format!(
+            "hidden columns are left out: {:.500}. To attach one, unhide it, or name it with --only",
+            hidden.join(", ")
+        );
+        if columns.is_empty() {
+            return Err(format!("there is nothing to attach, because {note}"));
+        }
+        notes.push(note);
     }
     if columns.is_empty() {
         return Err("the sheet has only the names of the slides: add a column with values".to_owned());

@@ -1,5 +1,6 @@
 //! A sheet's cells as they stand in the file, in little more memory than their text.
 
+use crate::hidden_columns::HiddenColumns;
 use microtome_proto::limits::{METADATA_LEN_MAX, SHEET_CELLS_MAX, SHEET_COLUMNS_MAX, SHEET_LEN_MAX, SHEET_ROWS_MAX};
 
 /// Rows above the header, and columns before the first, that do not count towards the limits.
@@ -90,6 +91,7 @@ pub(crate) struct Grid {
     pub(crate) has_open_end: bool,
     /// The row and the columns of each cell that is merged sideways.
     pub(crate) spans: Vec<(u32, std::ops::RangeInclusive<usize>)>,
+    pub(crate) hidden: HiddenColumns,
     pub(crate) notes: Vec<String>,
     len: u64,
     cells: usize,

@@ -9,6 +9,7 @@ mod columns;
 mod dates;
 mod doubts;
 mod grid;
+mod hidden_columns;
 mod key_column;
 mod lists;
 mod notation;

@@ -22,7 +22,12 @@ pub(crate) fn unfolded(table: &Table, attribute: &str, omitted: &[usize]) -> Res
     grid.name.clone_from(&table.grid.name);
     // pandas and R number the rows in a column without a title.
     let lists = table.names.iter().enumerate().filter(|(column, name)| !name.is_empty() && !omitted.contains(column));
-    for (column, name) in lists {
+    let (hidden, visible): (Vec<_>, Vec<_>) = lists.partition(|(column, _)| table.grid.hidden.contains(*column));
+    if !hidden.is_empty() {
+        let names: Vec<_> = hidden.into_iter().map(|(_, name)| name.as_str()).collect();
+        grid.notes.push(format!("hidden columns are left out: {:.500}. To attach one, unhide it", names.join(", ")));
+    }
+    for (column, name) in visible {
         for row in table.grid.rows.iter().filter(|row| !row.cell(column).is_empty()) {
             grid.push(pair(row.number, row.cell(column), name)?)?;
         }

@@ -40,8 +40,10 @@ impl Table {
         Ok(Self { grid, header, titles, names })
     }
 
+    /// A visible column goes before a hidden one of the same name.
     pub(crate) fn column(&self, name: &str) -> Result<usize, String> {
-        self.names.iter().position(|own| is_same_name(own, name)).ok_or_else(|| {
+        let named = (0..self.names.len()).filter(|column| is_same_name(&self.names[*column], name));
+        named.min_by_key(|column| self.grid.hidden.contains(*column)).ok_or_else(|| {
             format!(
                 "there is no column '{name:.60}' in row {}, which has {:.500}",
                 self.header.number,

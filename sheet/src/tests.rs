@@ -1,5 +1,6 @@
 //! Text files as people save them. The cluster's tests have workbooks from other programs.
 
+mod hidden_columns;
 mod subjects;
 
 use crate::{Attributes, Plan, Target, plan};

@@ -1,6 +1,9 @@
 //! Reads the sheets of an XLSX file, cell by cell.
 
-use crate::grid::{Grid, MARGIN, Row};
+use crate::{
+    grid::{Grid, MARGIN, Row},
+    hidden_columns::HiddenColumns,
+};
 use calamine::{DataRef, Dimensions, ExcelDateTime, Reader as _, SheetType, SheetVisible, Xlsx};
 use microtome_proto::{
     attributes::comparable,
@@ -20,6 +23,8 @@ pub(crate) struct Workbook<R> {
     file: Xlsx<R>,
     /// A program that computes no formulas asks the next spreadsheet program to do so.
     asks_to_compute: bool,
+    /// In the order of the sheets.
+    hidden: Vec<Option<HiddenColumns>>,
 }
 
 fn damaged(error: impl Display) -> String {
@@ -30,7 +35,8 @@ impl<R: Read + Seek> Workbook<R> {
     pub(crate) fn open(mut file: R) -> Result<Self, String> {
         check_unpacked_size(&mut file)?;
         let asks_to_compute = asks_to_compute(&mut file);
-        Ok(Self { file: Xlsx::new(file).map_err(damaged)?, asks_to_compute })
+        let hidden = HiddenColumns::of_sheets(&mut file).unwrap_or_default();
+        Ok(Self { file: Xlsx::new(file).map_err(damaged)?, asks_to_compute, hidden })
     }
 
     /// Returns the wanted sheet's name, or those of all visible ones.
@@ -73,7 +79,15 @@ impl<R: Read + Seek> Workbook<R> {
             grid = fill_merged(grid.rows, merged)?;
         }
         name.clone_into(&mut grid.name);
+        grid.hidden = self.hidden_columns(name).ok_or(
+            "it is not clear which of its columns are hidden: copy the sheet into a new workbook, or save it as CSV",
+        )?;
         Ok(grid)
+    }
+
+    fn hidden_columns(&self, name: &str) -> Option<HiddenColumns> {
+        let position = self.file.sheets_metadata().iter().position(|sheet| sheet.name == name)?;
+        self.hidden.get(position)?.clone()
     }
 
     /// A workbook that a program has written may have formulas that nobody has computed. XlsxWriter gives them all the value 0.

@@ -149,7 +149,7 @@ impl LocalInput {
             }
             _ => AttemptError::Rejected(format!("{id}: {error}")),
         };
-        let material = store.client.material(id).await.map_err(fetch_error)?;
+        let material = store.client.material(id).await.map_err(fetch_error)?.without_attached();
         let reserved = store.space.with_room(|| store.space.try_reserve(material.size)).await;
         let reservation = reserved.map_err(|error| AttemptError::Rejected(error.to_string()))?;
         let folder = folder.join("fetched");

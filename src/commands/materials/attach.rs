@@ -58,7 +58,7 @@ pub(crate) struct AttachArgs {
     /// Do not attach this column; can be repeated
     #[arg(long, value_name = "COLUMN")]
     omit: Vec<String>,
-    /// Attach only this column; can be repeated
+    /// Attach only this column, even if it is hidden; can be repeated
     #[arg(long, value_name = "COLUMN")]
     only: Vec<String>,
     /// Take only the rows with this value, such as those of one reader

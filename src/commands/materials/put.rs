@@ -26,7 +26,6 @@ use microtome_client::{
 use microtome_proto::{
     Timestamp,
     intake::{MismatchQuery, SLIDES_MAX},
-    space::PUBLIC,
 };
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
@@ -43,16 +42,13 @@ pub(crate) struct PutArgs {
     /// Media type of the files; by default inferred from their names. With it, each file is stored by itself
     #[arg(long, value_name = "TYPE")]
     media_type: Option<String>,
-    /// Space to upload to
+    /// Space to upload to; by default that of your token, if it names one
     #[arg(long, value_name = "NAME")]
     space: Option<String>,
     /// Path of the file in the space, or a prefix for all paths if it ends in a slash; an existing file is replaced
     /// once the upload is complete
     #[arg(long = "path", value_name = "PATH")]
     key: Option<String>,
-    /// If your token names a space, make the files visible only there, not in 'public'
-    #[arg(long)]
-    private: bool,
     /// Hash the files first and skip those that are already stored; always enabled for folders. Resuming does not need it
     #[arg(long)]
     once: bool,
@@ -67,12 +63,12 @@ pub(crate) struct PutArgs {
 
 /// Uploads the files, one after the other.
 pub(crate) async fn run(context: &Context, args: PutArgs) -> anyhow::Result<()> {
-    let PutArgs { files, media_type, space, key, private, once, store, wait, folder } = args;
+    let PutArgs { files, media_type, space, key, once, store, wait, folder } = args;
     new_space::announce(context, space.as_deref()).await?;
     let separate_files = folder.separate_files || media_type.is_some();
     let transfers = context.transfers().with_separate_files(separate_files);
     let (store, folder) = (store.resolve(context).await?, folder.resolve()?);
-    let options = PutOptions { media_type, space, key, private, once, wait, store, folder };
+    let options = PutOptions { media_type, space, key, once, wait, store, folder };
     let files: Vec<_> = files.into_iter().flat_map(expand_wildcards).collect();
     let files = if separate_files { files.iter().collect() } else { slide_files::without_members(&files) };
     if files.len() > 1 && options.key.as_ref().is_some_and(|key| !key.ends_with('/')) {
@@ -163,12 +159,6 @@ async fn store_one(
             folder @ Stored::Folder(_) => return Ok(folder),
             Stored::File(material) => *material,
         };
-    if options.space.is_none() && material.terms.space.as_deref() == Some(PUBLIC) {
-        note(&format!(
-            "{} is in the space 'public', which is not private: your token sends it there unless you give --space or --private",
-            material.name
-        ));
-    }
     if options.wait && !put::is_replicated(&material) {
         let (path, id) = (path.display(), &material.id);
         let message = || format!("interrupted: {path} is stored as {id}, and replication continues in the background");

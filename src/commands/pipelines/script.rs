@@ -37,7 +37,6 @@ pub(crate) async fn install(context: &Context, path: &Path, space: Option<String
     let package = script.write_package(&temporary.path().join("package"), &home, &pipelines)?;
     let installation = Installation {
         upload: PutOptions {
-            private: home.space.is_none(),
             space: home.space.map(|(space, _)| space),
             media_type: Some(media_type::SCRIPT_PACKAGE.to_owned()),
             ..PutOptions::default()

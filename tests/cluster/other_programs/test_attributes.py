@@ -1,4 +1,4 @@
-"""Who gets attached attributes, where they travel, and what filters make of them."""
+"""Who gets attributes, where they travel, and what filters make of them."""
 
 import json
 import random
@@ -7,7 +7,7 @@ import sqlite3
 import boto3
 import pytest
 import requests
-from study_files import attach, attributes, select, store
+from study_files import attach, attributes, select, store, workbook
 from test_lost_cases import recover, restore, wait_until_described
 from two_sites import sites
 
@@ -88,14 +88,60 @@ def test_a_change_takes_the_right_to_rename_and_is_audited_without_values(shared
 def test_links_and_key_pairs_get_them_only_on_request(shared):
     shared.scan("a.svs", "--space", "linked", "--attribute", "batch=7")
     attach(shared, "linked", "name,dx,Patient ID\na,ILC,00123\n")
-    for flags, headers in ([], {"batch": "7"}), (["--attributes"], {"batch": "7", "dx": "ILC"}):
-        link = shared.run("shares", "add", "linked", *flags).rstrip("/")
+    for flags, headers in ([], {}), (["--attributes"], {"batch": "7", "dx": "ILC"}):
+        link = shared.run("shares", "add", "linked", "--hide=nothing", *flags).rstrip("/")
         assert ("00123" in requests.get(f"{link}/a.svs.attributes.json").text) == bool(flags)
         pair = shared.json("shares", "add-key", "linked", *flags)
         session = boto3.Session(pair["id"], pair["secret_key"], region_name="us-east-1")
         head = session.client("s3", endpoint_url=shared.url).head_object(Bucket="linked", Key="a.svs")
         assert (head["Metadata"], head.get("MissingMeta", 0)) == (headers, len(flags))
     assert shared.says("shares", "add", "linked", "--attributes", "--hide", "identifiers")[0] == 4
+
+
+def test_what_came_with_the_upload_is_as_protected_as_what_was_set(shared):
+    """Anonymous readers, tokens for one file and every key pair got a patient's id that `put --attribute` had sent."""
+    material = shared.scan("a.svs", "--space", "atlas", "--attribute", "patient=P4711", "--attribute", "stain=CD20")
+    shared.run("materials", "set", material, "--attribute", "dx=ILC")
+    shared.run("spaces", "set", "atlas", "--visibility", "anonymous")
+    viewer = {"token": shared.run("cluster", "token", "--role", "viewer", "--material", material)}
+
+    def read(path, **query):
+        return requests.get(f"{shared.url}/v1/{path}", params=query, timeout=60)
+
+    answers = [
+        read(f"materials/{material}"),
+        read(f"materials/{material}", **viewer),
+        read("spaces/atlas/files"),
+        read("selection", space="atlas", described="true"),
+        read("materials", space="atlas"),
+        read("search/materials", space="atlas"),
+    ]
+    assert all(material in answer.text for answer in answers[:3])
+    upload = requests.head(f"{shared.url}/v1/uploads/{material}", params=viewer, allow_redirects=True, timeout=60)
+    assert "Upload-Metadata" not in upload.headers
+    for answer in answers:
+        assert not [word for word in ("P4711", "CD20", "ILC") if word in answer.text], answer.url
+    for condition in "patient = P4711", "stain = CD20", 'words("P4711")':
+        assert material not in read("selection", space="atlas", filter=condition).text
+        assert material in str(select(shared, "reader", space="atlas", filter=condition)["items"])
+
+    for flags, expected in ([], {}), (["--write"], {"patient": "P4711", "stain": "CD20"}):
+        pair = shared.json("shares", "add-key", "atlas", *flags)
+        session = boto3.Session(pair["id"], pair["secret_key"], region_name="us-east-1")
+        head = session.client("s3", endpoint_url=shared.url).head_object(Bucket="atlas", Key="a.svs")
+        assert head["Metadata"] == expected
+    shared.run("spaces", "export", "atlas", "atlas")
+    assert json.loads((shared.folder / "atlas/a.svs.info").read_text())["metadata"] == expected
+
+
+def test_a_hidden_column_is_attached_only_if_it_is_named(shared):
+    store(shared, "hiding", "a.svs")
+    book = workbook(Patients=[["name", "Patient name", "Grade"], ["a", "Ada", 2]])
+    book["Patients"].column_dimensions["B"].hidden = True
+    assert "hidden columns are left out: Patient name" in attach(shared, "hiding", book)
+    assert attributes(shared, "hiding") == [{"Grade": "2"}]
+    attach(shared, "hiding", book, "--only", "Patient name")
+    assert attributes(shared, "hiding") == [{"Grade": "2", "Patient name": "Ada"}]
 
 
 @pytest.mark.parametrize("scope", ["--all", "study"])

@@ -145,8 +145,8 @@ def test_the_manual_names_a_schedule_by_a_real_id(cluster):
 def test_goup_path_is_the_tokens_and_no_partner_gets_the_shared_folder(cluster, tmp_path):
     # Root may give files to any group, and others only to their own.
     partner = str(61001 if os.getuid() == 0 else max([os.getgid(), *os.getgroups()]))
-    for private in (True, False):
-        forged = {"name": "a", "size": 0, "private": private, "metadata": {"goup-path": "other"}}
+    for space in (partner, "public"):
+        forged = {"name": "a", "size": 0, "space": space, "metadata": {"goup-path": "other"}}
         created = cluster.request("/v1/materials", "POST", cluster.run("cluster", "token", "--space", partner), json=forged)
         assert created.json()["metadata"] == {"goup-path": partner}
     cluster.run("spaces", "export", partner, tmp_path, "--layout", "tusd", "--group", "{space}")

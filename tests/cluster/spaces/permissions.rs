@@ -5,7 +5,10 @@ use crate::support::{
     harness::{Cluster, loopback, token},
     slides,
 };
-use microtome_proto::token::{Claims, Role, Signer, now_s};
+use microtome_proto::{
+    token::{Claims, Role, Signer, now_s},
+    tus::format_metadata,
+};
 use reqwest::{Method, header};
 use serde_json::{Value, json};
 
@@ -112,7 +115,39 @@ async fn check_only_admins_configure(cluster: &Cluster, member: &str) {
     assert_eq!(outcome(cluster, Method::GET, &url, Some(&other)).await, rejection(404, "not_found"));
 }
 
-/// `private` selects the token's space or the public one. goup's name for a space is ignored, and ours must be allowed.
+/// An upload with a token for one space went to `public`, where everybody with a login read it.
+#[tokio::test(flavor = "multi_thread")]
+async fn only_the_claim_of_goup_on_the_route_of_goup_makes_an_upload_public() {
+    let cluster = cluster().await;
+    let space_of = async |claim: &str, server: &str, path: &str, metadata: &[(&str, &str)]| {
+        let claims = json!({ "sub": "dan", "iat": now_s(), "exp": now_s() + 3_600, claim: "lab" });
+        let key = jsonwebtoken::EncodingKey::from_secret(SECRET.as_bytes());
+        let token = jsonwebtoken::encode(&jsonwebtoken::Header::default(), &claims, &key).unwrap();
+        let request = cluster.http.post(format!("{server}{path}")).bearer_auth(token);
+        let request = request.header("Tus-Resumable", "1.0.0").header("Upload-Length", 5);
+        let metadata = format_metadata([("filename", "a")].into_iter().chain(metadata.iter().copied()));
+        let created = cluster.send(&request.header("Upload-Metadata", metadata)).await;
+        assert_eq!(created.status(), 201);
+        let id = created.headers()[header::LOCATION].to_str().unwrap().rsplit('/').next().unwrap().parse().unwrap();
+        cluster.client.material(&id).await.unwrap().terms.space.unwrap()
+    };
+    for (claim, path, metadata, space) in [
+        ("goup_path", "/files/", &[][..], "public"),
+        ("goup-path", "/files/", &[("private", "false")], "public"),
+        ("goup-path", "/files/", &[("private", "true")], "lab"),
+        ("goup-path", "/files/", &[("space", "lab")], "lab"),
+        ("goup-path", "/v1/uploads", &[("private", "false")], "lab"),
+        ("space", "/files/", &[], "lab"),
+        ("space", "/files/", &[("private", "false")], "lab"),
+        ("space", "/v1/uploads", &[], "lab"),
+        ("space", "/v1/uploads", &[("space", "public")], "public"),
+    ] {
+        let found = space_of(claim, &cluster.coordinators[0].url, path, metadata).await;
+        assert_eq!(found, space, "{claim} {path} {metadata:?}");
+    }
+}
+
+/// goup's name for a space is ignored, and ours must be allowed.
 #[tokio::test(flavor = "multi_thread")]
 async fn the_token_takes_precedence_over_upload_metadata() {
     let cluster = cluster().await;
@@ -132,17 +167,10 @@ async fn the_token_takes_precedence_over_upload_metadata() {
         let id = upload.rsplit('/').next().unwrap().parse().unwrap();
         cluster.client.material(&id).await.unwrap().terms.space.unwrap()
     };
-    // goup-path other, private true, false
-    for (metadata, space) in [
-        ("filename YQ==", "public"),
-        ("filename YQ==,private dHJ1ZQ==", "partners/dan"),
-        ("private dHJ1ZQ==,goup-path b3RoZXI=", "partners/dan"),
-        ("private ZmFsc2U=,goup-path b3RoZXI=", "public"),
-    ] {
-        assert_eq!(space_of(&create(metadata).await).await, space, "{metadata}");
-    }
+    // goup-path other
+    assert_eq!(space_of(&create("goup-path b3RoZXI=").await).await, "partners/dan");
     // Only the uploader can continue the upload, but cannot read it back.
-    let own = create("private dHJ1ZQ==").await;
+    let own = create("filename YQ==").await;
     let others = [
         in_space(Role::Uploader, "eve", "partners/dan"),
         in_space(Role::Member, "dan", "other"),

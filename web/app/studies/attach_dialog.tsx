@@ -102,12 +102,7 @@ function AttachDialog({
     <Dialog title={`Attach ${file.name}`} kind="attach" close={close} footer={footer}>
       {preview.value && <Report report={preview.value} />}
       {!preview.value && !preview.error && <p role="status">Reading the sheet …</p>}
-      <ErrorText
-        text={preview.error?.replace(
-          /--([a-z-]+)/g,
-          (option, name: string) => `“${TITLES[name.replace("-", "_")] ?? option}”`,
-        )}
-      />
+      <ErrorText text={preview.error && withTitles(preview.error)} />
       <Disclosure title="How to read the sheet" kind="sheet-options" opens={preview.error !== undefined}>
         <div>
           {Object.keys(TITLES).map((name) => (
@@ -122,6 +117,10 @@ function AttachDialog({
       </Disclosure>
     </Dialog>
   );
+}
+
+function withTitles(message: string): string {
+  return message.replace(/--([a-z-]+)/g, (option, name: string) => `“${TITLES[name.replace("-", "_")] ?? option}”`);
 }
 
 function effectOf(report: AttachReport | undefined): string {
@@ -170,7 +169,7 @@ function Report({ report }: { report: AttachReport }): Child {
       <ChangedValues columns={report.overwritten ?? []} />
       {report.notes.map((note) => (
         <p key={note} class="muted">
-          {capitalise(note)}.
+          {capitalise(withTitles(note))}.
         </p>
       ))}
       {report.descriptions?.length ? (

@@ -116,7 +116,6 @@ async fn import_path(context: &Context, options: &ImportOptions) -> anyhow::Resu
                 key: options.key.as_deref(),
                 store: &options.store,
                 options: &options.folder,
-                private: false,
                 wait: false,
             };
             store_folder(context, &folder).await

@@ -118,7 +118,6 @@ pub(crate) struct Transfer<'a> {
     total: Arc<TotalProgress>,
     jobs: usize,
     local_node: Option<LocalNode>,
-    pub(super) private: bool,
     wait: bool,
 }
 
@@ -135,7 +134,6 @@ impl<'a> Transfer<'a> {
             total: TotalProgress::new(context, name),
             jobs: 4,
             local_node: None,
-            private: false,
             wait: false,
         }
     }
@@ -147,11 +145,6 @@ impl<'a> Transfer<'a> {
             local_node: options.local_node.clone().map(LocalNode::new),
             ..self
         }
-    }
-
-    /// Makes the files visible only in the uploader's space.
-    pub(crate) fn with_private(self, private: bool) -> Self {
-        Self { private, ..self }
     }
 
     /// Waits for each file to be fully replicated.
@@ -336,7 +329,6 @@ impl<'a> Transfer<'a> {
             media_type: attributes.media_type.or(media_type),
             space: item.space.as_deref().map(str::to_owned),
             key: item.key.clone(),
-            private: self.private.then_some(true),
             metadata: attributes.metadata,
             blake3: known_hash.map(|hash| hash.to_string()),
             path: attributes.path,

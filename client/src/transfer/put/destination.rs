@@ -25,9 +25,8 @@ impl TransferTarget<'_> {
     pub(super) fn destination(&self) -> String {
         let space = self.space.map(|space| &**space).unwrap_or_default();
         let case = self.transfer.store.case.as_ref().map(|case| format!(" {case}")).unwrap_or_default();
-        let private = if self.transfer.private { " private" } else { "" };
         let name = self.key.unwrap_or(self.name);
-        format!("{} {space}/{name}{case}{private}", self.transfer.context.servers.join(","))
+        format!("{} {space}/{name}{case}", self.transfer.context.servers.join(","))
     }
 
     pub(super) fn remote_file(&self, remote: &dyn RemoteContent, size: u64, version: &str) -> FileKey {

@@ -54,7 +54,6 @@ pub(crate) struct FolderUpload<'a> {
     pub(crate) key: Option<&'a str>,
     pub(crate) store: &'a StorageOptions,
     pub(crate) options: &'a FolderOptions,
-    pub(crate) private: bool,
     pub(crate) wait: bool,
 }
 
@@ -113,7 +112,6 @@ pub(crate) async fn store_folder(context: &Context, folder: &FolderUpload<'_>) -
     let source = local_fs::absolute(folder.path).unwrap_or_else(|_| folder.path.to_owned());
     let mut transfer = Transfer::new(context, folder.store, &source.to_string_lossy(), &name)
         .with_options(folder.options)
-        .with_private(folder.private)
         .with_wait(folder.wait);
     let space = folder.space.map(Arc::<str>::from);
     if let Some(space) = &space {
@@ -148,7 +146,7 @@ mod tests {
     fn prefix(path: &str, key: Option<&str>) -> String {
         let (store, options) = (StorageOptions::default(), FolderOptions::default());
         let (store, options, path) = (&store, &options, Path::new(path));
-        FolderUpload { path, space: None, key, store, options, private: false, wait: false }.prefix().unwrap()
+        FolderUpload { path, space: None, key, store, options, wait: false }.prefix().unwrap()
     }
 
     #[test]

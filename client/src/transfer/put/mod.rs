@@ -52,8 +52,6 @@ pub struct PutOptions {
     pub space: Option<String>,
     /// The key in the space, or a prefix if it ends in a slash.
     pub key: Option<String>,
-    /// Whether to use the uploader's own space instead of `public`.
-    pub private: bool,
     /// Whether to hash a file first, and skip it if it is stored. The files of a folder always are.
     pub once: bool,
     /// Whether each file of a folder waits for all its replicas.
@@ -97,7 +95,6 @@ pub async fn store(context: &Context, options: &PutOptions, path: &Path) -> anyh
         key: options.key.as_deref(),
         store: &options.store,
         options: &options.folder,
-        private: options.private,
         wait: options.wait,
     };
     Box::pin(store_folder(&context.clone().with_postponing(false), &folder)).await.map(Stored::Folder)
@@ -147,9 +144,8 @@ pub(crate) async fn send_file(
     let destination = [&options.space, &key].map(|part| part.as_deref().unwrap_or_default());
     let destination =
         if destination.concat().is_empty() { String::new() } else { format!(" {}", destination.join("/")) };
-    let private = if options.private { " private" } else { "" };
     let case = options.store.case.as_ref().map(|case| format!(" {case}")).unwrap_or_default();
-    let destination = format!("{}{destination}{case}{private}", context.servers.join(","));
+    let destination = format!("{}{destination}{case}", context.servers.join(","));
     let mut parts = Vec::new();
     let (file, source): (_, Arc<dyn Source>) = if let Some(slide) = slide {
         // Under a stated key, a slide is exported into a folder of its own, where programs expect it.
@@ -195,7 +191,6 @@ pub(crate) async fn send_file(
         media_type: if is_one_file { options.media_type.clone() } else { Some(media_type::SLIDE_ZIP.to_owned()) },
         space: options.space.clone(),
         key,
-        private: options.private.then_some(true),
         path: past.path,
         parts,
         continues: past.continues,

@@ -99,9 +99,7 @@ impl Replication<'_> {
         request.population = self.options.population;
         request.metadata = self.marker.metadata_for(file);
         request.space.clone_from(&target_space);
-        if let Some(space) = &target_space {
-            // Otherwise a token for another space would send the file to the public one.
-            request.private = Some(space != microtome_proto::space::PUBLIC);
+        if target_space.is_some() {
             // Only in a case can the name of its folder speak against its place.
             request.path = None;
         }

@@ -225,15 +225,7 @@ async fn process(
     let reused = earlier.map_or(0, |earlier| earlier.reused + 1);
     let key = key_of(reused);
     let key = key.as_deref();
-    let folder = FolderUpload {
-        path,
-        space: Some(space),
-        key,
-        store: &store,
-        options: &folder_options,
-        private: false,
-        wait: false,
-    };
+    let folder = FolderUpload { path, space: Some(space), key, store: &store, options: &folder_options, wait: false };
     if let Some(earlier) = earlier {
         let prefix = FolderUpload { key: key_of(earlier.reused).as_deref(), ..folder }.prefix()?;
         let upload =

@@ -139,7 +139,7 @@ impl ClusterSnapshot<'_> {
                 Some(_) => Action::Delete,
             };
             if caller.may(self.view, action, Resource::Material(&id, &record))? {
-                found.push(self.present_record(&Subject::anonymous(), &id, record)?);
+                found.push(self.present_record(caller, &id, record)?.without_attached());
             }
         }
         Ok(found)

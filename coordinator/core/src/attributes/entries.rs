@@ -7,7 +7,7 @@ use microtome_proto::{
 };
 use std::collections::{BTreeMap, BTreeSet};
 
-pub(super) type Metadata = BTreeMap<String, String>;
+pub(crate) type Metadata = BTreeMap<String, String>;
 
 pub(crate) fn is_attached(stored_name: &str) -> bool {
     stored_name.starts_with(ATTACHED_MARK)
@@ -15,18 +15,6 @@ pub(crate) fn is_attached(stored_name: &str) -> bool {
 
 pub(crate) fn shown_name(stored_name: &str) -> &str {
     stored_name.trim_start_matches(ATTACHED_MARK)
-}
-
-/// Returns the entries as a reader gets them. An attached one hides what a sender has sent under its name since.
-pub fn shown(stored: &Metadata, sees_attached: bool) -> Metadata {
-    let mut shown = Metadata::new();
-    // The mark sorts first.
-    for (name, value) in stored {
-        if sees_attached || !is_attached(name) {
-            shown.entry(shown_name(name).to_owned()).or_insert_with(|| value.clone());
-        }
-    }
-    shown
 }
 
 /// What a sender states does not remove what people have attached.

@@ -1,4 +1,4 @@
-//! Changes a file's metadata after its upload. Such attached entries have fewer readers than the file.
+//! Changes a file's attributes after its upload, and says [who sees them](visibility).
 //!
 //! Values are stored as the text that was typed. What that text means is [described](records::PlaceColumns) once for a place.
 
@@ -9,3 +9,4 @@ pub mod entries;
 pub mod records;
 mod survey;
 pub mod undo;
+pub mod visibility;

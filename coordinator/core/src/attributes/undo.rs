@@ -99,7 +99,7 @@ impl UndoPlan {
         let mut columns = BTreeMap::<String, OverwrittenColumn>::new();
         let mut set_since = 0;
         let files = all.files.iter().chain(&trashed.files);
-        for file in files.filter(|file| file.rights.sees_attached && file.last_sheet() == Some(sheet)) {
+        for file in files.filter(|file| file.rights.sees_all_attributes() && file.last_sheet() == Some(sheet)) {
             let earlier = state.briefly(|view| view.get_record::<EarlierValues>(&file.id))?;
             let Some(earlier) = earlier.filter(|it| it.sheet == sheet) else { continue };
             set_since += earlier.set_since;

@@ -117,38 +117,57 @@ fn describe(view: &dyn StateReader, id: &MaterialId, record: &MaterialRecord) ->
     Ok(intake)
 }
 
-/// Returns the stain that a case's tray shows to its team.
+/// Returns the stain that a case's tray shows to its team if the file has no attribute `stain`.
 pub(crate) fn stain_of(
     view: &dyn StateReader,
     record: &MaterialRecord,
     case: Option<&CaseRecord>,
 ) -> Result<Option<String>, StateError> {
-    let mut shown = SlideIntake::default();
-    match case {
-        _ if record.kind() != MaterialKind::Slide => {}
-        Some(case) => {
-            let readings = SlideReader::for_case(view, &case.team, &case.name)?.read(view, record)?;
-            add_block_and_stain(&mut shown, record, &readings, &case.name);
-            // Only guests are limited to the common stains.
-            if shown.stain.is_none() {
-                shown.stain = readings.into_iter().find_map(|reading| reading.number.stain);
-            }
-        }
-        None => add_block_and_stain(&mut shown, record, &[], ""),
+    if record.kind() != MaterialKind::Slide {
+        return Ok(None);
     }
-    Ok(shown.stain)
+    let (common, readings) = guess_stain(view, record, case)?;
+    // Only guests are limited to the common stains.
+    Ok(common.or_else(|| readings.into_iter().find_map(|reading| reading.number.stain)))
+}
+
+/// A guest gets no attribute, so of the tray's stain only what the slide tells by itself. A corrected stain is left out.
+pub(crate) fn stain_for_guest(
+    view: &dyn StateReader,
+    record: &MaterialRecord,
+    in_tray: Option<String>,
+) -> Result<Option<String>, StateError> {
+    if stated_stain(record).is_none() {
+        return Ok(in_tray);
+    }
+    let (guessed, _) = guess_stain(view, record, case_of(view, record)?.as_ref())?;
+    Ok(if guessed == in_tray { guessed } else { None })
+}
+
+/// Returns the common stain that a slide's announcement, barcode or name gives, and what was read.
+fn guess_stain(
+    view: &dyn StateReader,
+    record: &MaterialRecord,
+    case: Option<&CaseRecord>,
+) -> Result<(Option<String>, Vec<Reading>), StateError> {
+    let readings = match case {
+        Some(case) => SlideReader::for_case(view, &case.team, &case.name)?.read(view, record)?,
+        None => Vec::new(),
+    };
+    let words = block_and_stain::name_words(&record.spec.name, case.map_or("", |case| &case.name));
+    Ok((block_and_stain::stain(None, &readings, &words), readings))
+}
+
+fn stated_stain(record: &MaterialRecord) -> Option<&str> {
+    let mut entries = record.spec.terms.metadata.iter();
+    let stated = entries.find(|(key, value)| key.eq_ignore_ascii_case("stain") && !value.trim().is_empty());
+    stated.map(|(_, value)| value.as_str())
 }
 
 fn add_block_and_stain(shown: &mut SlideIntake, record: &MaterialRecord, readings: &[Reading], number: &str) {
     let words = block_and_stain::name_words(&record.spec.name, number);
-    let stated = record
-        .spec
-        .terms
-        .metadata
-        .iter()
-        .find(|(key, value)| key.eq_ignore_ascii_case("stain") && !value.trim().is_empty());
     shown.block = block_and_stain::block(readings, &words);
-    shown.stain = block_and_stain::stain(stated.map(|(_, value)| value.as_str()), readings, &words);
+    shown.stain = block_and_stain::stain(stated_stain(record), readings, &words);
 }
 
 pub(crate) fn intake_of(

@@ -2,10 +2,13 @@
 
 use super::records::{MaterialRecord, Materials, MaterialsByAge};
 use crate::{
-    access::{Action, Resource, Subject},
+    access::{Resource, Subject},
     accounts::{owners::owner_name, records::MaterialsByCase},
     archive::views::archive_status,
-    attributes::entries::{is_attached, shown, shown_name},
+    attributes::{
+        entries::{is_attached, shown_name},
+        visibility::VisibleAttributes,
+    },
     deletions::records::KeptIds,
     listing::{
         material_filter::MaterialFilter,
@@ -41,15 +44,16 @@ impl ClusterSnapshot<'_> {
         Ok(self.view.get_record::<Materials>(id)?.is_some_and(|record| record.is_partial()))
     }
 
-    /// Returns a material, including a hidden one and a deleted one that still has replicas. It lacks its attached attributes.
+    /// Returns a material, including a hidden one and a deleted one that still has replicas. It has the attributes that its
+    /// sender gave, so it may answer a change, but no reader.
     ///
     /// # Errors
     /// Fails if the state cannot be read.
     pub fn material(&self, id: &MaterialId) -> Result<Option<Material>, StateError> {
-        self.material_for(&Subject::anonymous(), id)
+        Ok(self.material_for(&Subject::administrator(), id)?.map(|material| material.without_attached()))
     }
 
-    /// Like [`Self::material`], with the attached attributes if the caller may read them.
+    /// Like [`Self::material`], with the attributes that the caller sees.
     pub fn material_for(&self, caller: &Subject, id: &MaterialId) -> Result<Option<Material>, StateError> {
         let Some(mut record) = self.view.get_record::<Materials>(id)? else { return Ok(None) };
         // What a standby has set aside is shown as it is, in the trash.
@@ -83,13 +87,12 @@ impl ClusterSnapshot<'_> {
         mut record: MaterialRecord,
         statuses: &NodeStatuses<'_>,
     ) -> Result<Material, StateError> {
-        let names = record.spec.terms.metadata.keys().filter(|name| is_attached(name));
-        let mut attached: Vec<_> = names.map(|name| shown_name(name).to_owned()).collect();
-        if !attached.is_empty() {
-            if !caller.may(self.view, Action::ReadAttributes, Resource::Material(&id, &record))? {
-                attached.clear();
-            }
-            record.spec.terms.metadata = shown(&record.spec.terms.metadata, !attached.is_empty());
+        let mut attached = Vec::new();
+        if !record.spec.terms.metadata.is_empty() {
+            let visible = VisibleAttributes::of(self.view, caller, Resource::Material(&id, &record))?;
+            let names = record.spec.terms.metadata.keys().filter(|name| is_attached(name) && visible.includes(name));
+            attached.extend(names.map(|name| shown_name(name).to_owned()));
+            record.spec.terms.metadata = visible.shown(&record.spec.terms.metadata);
         }
         let owner = owner_name(self.view, record.spec.owner.as_ref())?;
         let lifetime = Lifetime::of(self.view, &record)?;

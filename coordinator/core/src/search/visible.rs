@@ -10,6 +10,7 @@ use crate::{
         owners::{owner_name, subject_name, user_of},
         records::{CaseRecord, Users},
     },
+    attributes::visibility::VisibleAttributes,
     listing::material_filter::MaterialFilter,
     search::material_group::IndexedMaterial,
     selection::rows::{DescriptionReader, FileRights, SelectedFile},
@@ -70,8 +71,8 @@ impl<'a> VisibleIndex<'a> {
                     cached(&mut senders[group.sender], || searched_names(view, owner.as_ref()))?;
                     let place = Place { case: case.map(|(id, _)| id.clone()), space, owner };
                     let may = |action| caller.may(view, action, Resource::FilesIn(&place));
-                    let of_files =
-                        FileRights { sees_attached: may(Action::ReadAttributes)?, may_change: may(Action::Change)? };
+                    let attributes = VisibleAttributes::of(view, caller, Resource::FilesIn(&place))?;
+                    let of_files = FileRights { attributes, may_change: may(Action::Change)? };
                     let rights = GroupRights { sees_trash: may(Action::Delete)?, of_files };
                     *answer.insert((may(action)?, rights))
                 }

@@ -4,8 +4,9 @@ use super::result_cache::ResultCache;
 use crate::{
     access::{Action, Resource, Subject},
     attributes::{
-        entries::{is_attached, shown_name},
+        entries::shown_name,
         records::{ColumnPlace, PlaceColumns},
+        visibility::VisibleAttributes,
     },
     intake::views::stain_of,
     materials::records::{MaterialRecord, Materials, MaterialsByAge},
@@ -39,7 +40,7 @@ pub struct Row {
     pub space: String,
     pub case: String,
     pub case_id: Option<CaseId>,
-    /// As the tray has it, without attached attributes.
+    /// As the tray has it, without the attribute `stain`.
     pub stain: String,
     pub barcodes: Vec<String>,
     pub kind: MaterialKind,
@@ -77,8 +78,14 @@ pub(crate) struct Descriptions {
 /// What a caller may do with a file, besides reading it.
 #[derive(Debug, Clone, Copy)]
 pub struct FileRights {
-    pub(crate) sees_attached: bool,
+    pub(crate) attributes: VisibleAttributes,
     pub may_change: bool,
+}
+
+impl FileRights {
+    pub(crate) fn sees_all_attributes(self) -> bool {
+        self.attributes == VisibleAttributes::All
+    }
 }
 
 /// Reads each place's descriptions once.
@@ -212,8 +219,9 @@ impl SelectedFile {
         if record.is_deleted() || !caller.may(view, Action::Read, Resource::Material(id, &record))? {
             return Ok(None);
         }
-        let may = |action| caller.may(view, action, Resource::Material(id, &record));
-        let rights = FileRights { sees_attached: may(Action::ReadAttributes)?, may_change: may(Action::Change)? };
+        let file = Resource::Material(id, &record);
+        let attributes = VisibleAttributes::of(view, caller, file)?;
+        let rights = FileRights { attributes, may_change: caller.may(view, Action::Change, file)? };
         let mut block = RowBlock::default();
         block.add(view, id.clone(), record)?;
         let descriptions = places.of(view, &block)?;
@@ -233,9 +241,9 @@ impl SelectedFile {
         brief
     }
 
-    /// Whether it has attributes, which the caller may not all see.
+    /// Whether it has attributes that the caller sees.
     pub fn has_attributes(&self) -> bool {
-        !self.cells.is_empty()
+        self.cells.iter().any(|(number, _)| self.rights.attributes.includes(&self.block.names[*number as usize]))
     }
 
     pub fn place(&self) -> &ColumnPlace {
@@ -254,13 +262,13 @@ impl SelectedFile {
 
     /// The stain from its name or label. A sheet's own column gets no such guess.
     pub fn guessed_stain(&self) -> &str {
-        if self.rights.sees_attached && self.description("stain").is_some() { "" } else { &self.stain }
+        if self.rights.sees_all_attributes() && self.description("stain").is_some() { "" } else { &self.stain }
     }
 
     /// Returns the value under the first of these stored names that the file has.
     pub(crate) fn attribute(&self, spellings: &[String]) -> Option<&str> {
         for name in spellings {
-            if (self.rights.sees_attached || !is_attached(name))
+            if self.rights.attributes.includes(name)
                 && let Some(number) = self.block.names.get_index_of(name)
                 && let Some(cell) = self.cells.iter().position(|(own, _)| *own as usize == number)
             {
@@ -274,7 +282,7 @@ impl SelectedFile {
         let mut all = BTreeMap::new();
         for (cell, (number, _)) in self.cells.iter().enumerate() {
             let name = &self.block.names[*number as usize];
-            if self.rights.sees_attached || !is_attached(name) {
+            if self.rights.attributes.includes(name) {
                 all.entry(shown_name(name)).or_insert(self.value(cell));
             }
         }

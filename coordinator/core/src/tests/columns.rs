@@ -5,12 +5,13 @@ use super::{
     support::{TestCluster, create, under},
 };
 use crate::{
-    access::Subject,
+    access::{Resource, Scope, Subject},
     attributes::{
         apply::AttributeRows,
         describing::{Describing, NewValues},
         records::EarlierValues,
         undo::UndoPlan,
+        visibility::VisibleAttributes,
     },
     command::Command,
     deletions::commands::DeletionCommand,
@@ -23,7 +24,9 @@ use crate::{
 use microtome_proto::{
     MaterialId, NodeId,
     page::PageQuery,
+    redaction::Redaction,
     selection::{Selection, SelectionOrder},
+    share::ShareTarget,
     table::{ColumnKind, TableEnd, TableLine, TableRow},
 };
 use serde_json::{Value, json};
@@ -250,6 +253,33 @@ fn a_stain_from_a_name_fills_no_column_of_a_sheet() {
     assert_eq!(study.table("", json!({})).0[0].get("stain"), None);
     assert_eq!([study.keys("stain = HE"), study.keys("stain is empty")], ["01", "03"]);
     assert!(study.select("stain = HE").notes[0].contains("only by their name"));
+}
+
+/// Everybody who read a file got the attributes that had come with it, and could find it by them.
+#[test]
+fn sent_attributes_have_no_more_readers_than_attached_ones() {
+    let mut study = Study::new();
+    let id = study.slides[1].clone();
+    let mut record = study.world.material(&id);
+    record.spec.terms.metadata.insert("patient".to_owned(), "P4711".to_owned());
+    study.world.put::<Materials>(&id, &record);
+    study.attach(&[("grade", "1|2|3|4")]);
+    let record = study.world.material(&id);
+    let target = ShareTarget::Space("lab".to_owned());
+    let share =
+        |attributes| Scope::Share { target: target.clone(), writes: false, hide: Redaction::Nothing, attributes };
+    for (scope, expected) in [
+        (Scope::Everything, "grade patient"),
+        (share(true), "grade patient"),
+        (share(false), ""),
+        (Scope::Material { id: id.clone(), even_in_trash: false }, ""),
+        (Scope::Uploads, "patient"),
+    ] {
+        let caller = ADMIN.within(scope);
+        let visible = VisibleAttributes::of(&study.world.view, &caller, Resource::Material(&id, &record)).unwrap();
+        let names: Vec<_> = visible.shown(&record.spec.terms.metadata).into_keys().collect();
+        assert_eq!(names.join(" "), expected, "{caller:?}");
+    }
 }
 
 #[test]

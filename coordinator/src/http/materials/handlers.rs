@@ -235,7 +235,8 @@ impl App {
     /// Returns a material from the local state. After the caller's own write this is up to date without another quorum
     /// round trip, because that write and all earlier ones have been applied here.
     pub(crate) fn local_material(&self, id: &MaterialId) -> Result<Material, Problem> {
-        self.material_for(&Subject::anonymous(), id)
+        let found = self.read_local(|snapshot| snapshot.material(id))?;
+        found.ok_or_else(|| Problem::new(Code::NotFound, format!("there is no material {id}")))
     }
 
     fn material_for(&self, caller: &Subject, id: &MaterialId) -> Result<Material, Problem> {

@@ -54,9 +54,9 @@ impl App {
         if params.case.is_some() && params.space.is_some() {
             return Err(bad_request("'case' and 'space' are mutually exclusive"));
         }
-        let space = match &params.case {
-            Some(_) => None,
-            None => space(subject, params),
+        let space = match (&params.case, &params.space) {
+            (None, None) => subject.token_space().map(str::to_owned),
+            (_, named) => named.clone(),
         };
         let metadata = with_sender(params.metadata.clone(), subject, space.as_deref());
         let mut is_write_only = false;
@@ -182,21 +182,9 @@ pub(crate) fn ends_at(seconds: u64) -> Timestamp {
     Timestamp::now().plus_millis(seconds.saturating_mul(1_000))
 }
 
-/// Chooses the space for a material. The caller checks the right to upload there.
-///
-/// If only the token names a space, goup's rule applies: a file is public unless it is said to be private.
-fn space(subject: &Subject, params: &CreateMaterial) -> Option<String> {
-    if params.space.is_some() {
-        return params.space.clone();
-    }
-    let own = subject.token_space()?;
-    Some(if params.private == Some(true) { own } else { PUBLIC }.to_owned())
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::core::state::reader::MemoryState;
     use microtome_proto::Code;
 
     #[test]
@@ -206,25 +194,5 @@ mod tests {
         assert_eq!(overwrite_condition(None, true).unwrap(), Some(Condition::Nothing));
         assert_eq!(overwrite_condition(named.clone(), true).unwrap(), named);
         assert_eq!(overwrite_condition(Some(Condition::Something), true).unwrap_err().code, Code::Forbidden);
-    }
-
-    #[test]
-    fn only_an_upload_that_names_no_space_follows_the_rule_of_goup() {
-        let lab = Subject::of_owner(&MemoryState::new(), Some(&Owner { space: "lab".to_owned(), name: String::new() }))
-            .unwrap();
-        let params = |space: Option<&str>, private| CreateMaterial {
-            space: space.map(str::to_owned),
-            private,
-            ..CreateMaterial::default()
-        };
-        let chosen = |name, private| space(&lab, &params(name, private)).unwrap();
-        assert_eq!(chosen(None, None), "public");
-        assert_eq!(chosen(None, Some(false)), "public");
-        assert_eq!(chosen(None, Some(true)), "lab");
-        assert_eq!(chosen(Some("lab"), None), "lab");
-        assert_eq!(chosen(Some("other"), Some(true)), "other");
-        assert_eq!(chosen(Some("Lab"), None), "Lab");
-        assert_eq!(space(&Subject::administrator(), &params(Some("any"), None)).as_deref(), Some("any"));
-        assert_eq!(space(&Subject::administrator(), &params(None, Some(true))), None);
     }
 }

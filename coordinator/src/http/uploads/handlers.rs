@@ -22,10 +22,14 @@ use microtome_proto::{
     limits::UPLOAD_METADATA_KEPT_LEN_MAX,
     material::{CreateMaterial, Material},
     proxy,
+    space::PUBLIC,
     tus::{self, Concat, InvalidConcat},
 };
 use microtome_server::{Scheme, auth::Caller};
 use std::time::Duration;
+
+/// Where the clients of tusd and goup create uploads.
+pub(super) const TUSD_PATH: &str = "/files/";
 
 /// Timeout for querying an upload's offset.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
@@ -148,6 +152,7 @@ pub(crate) async fn create(State(app): Shared, request: Parts) -> Result<Respons
     {
         None => {
             let params = app.with_stored_names(caller, parse_creation(headers)?)?;
+            let params = with_rule_of_goup(params, &request, caller);
             let mut details = UploadDetails {
                 terms: app.storage_options(caller, &params, headers)?,
                 notify: app.notification_address(caller),
@@ -163,6 +168,7 @@ pub(crate) async fn create(State(app): Shared, request: Parts) -> Result<Respons
         }
         Some((concat_header, Ok(Concat::Final(parts)))) => {
             let params = app.with_stored_names(caller, parse_concatenation(headers)?)?;
+            let params = with_rule_of_goup(params, &request, caller);
             let details = UploadDetails {
                 terms: app.storage_options(caller, &params, headers)?,
                 notify: app.notification_address(caller),
@@ -181,6 +187,16 @@ pub(crate) async fn create(State(app): Shared, request: Parts) -> Result<Respons
     let mut response = (StatusCode::CREATED, [(header::LOCATION, upload_url(&material)?)]).into_response();
     response.headers_mut().extend(created.upload_expires.map(|at| (HeaderName::from_static(tus::EXPIRES), at)));
     Ok(response)
+}
+
+/// goup's clients, known by its claim and its route, expect a file to be public unless it is said to be private.
+fn with_rule_of_goup(mut params: CreateMaterial, request: &Parts, caller: &Caller) -> CreateMaterial {
+    let is_partner = caller.bearer().is_some_and(|bearer| bearer.has_goup_claim && bearer.owner().is_some());
+    let names_no_place = params.space.is_none() && params.case.is_none();
+    if is_partner && request.uri.path() == TUSD_PATH && names_no_place && params.private != Some(true) {
+        params.space = Some(PUBLIC.to_owned());
+    }
+    params
 }
 
 /// Returns the tus URL of a material's upload.

@@ -28,8 +28,8 @@ pub(crate) fn api_tag() -> ApiTag {
         operations: vec![
             capabilities("/v1/uploads", "showAbilities"),
             create("/v1/uploads", "createUpload", "Creates an upload"),
-            capabilities("/files/", "showAbilitiesAsTusd"),
-            create("/files/", "createUploadAsTusd", "Creates an upload at the path that tusd clients use"),
+            capabilities(handlers::TUSD_PATH, "showAbilitiesAsTusd"),
+            create(handlers::TUSD_PATH, "createUploadAsTusd", "Creates an upload at the path that tusd clients use"),
             Operation::options("/v1/uploads/{id}", "showUploadAbilities", "Shows the tus capabilities for an upload")
                 .handler(Requires::Nothing, Gives::Nothing, handlers::options)
                 .forwarding(Forwarding::None)

@@ -18,7 +18,7 @@ const INPUTS_MAX = 1_000;
 const TOO_MANY = `At most ${count(INPUTS_MAX)} slides can be analysed at once.`;
 /** Further ones are found by searching. */
 const [SLIDES_LISTED_MAX, CASES_LISTED_MAX] = [100, 20];
-/** The default space for uploads. */
+/** Everybody may read it, and it exists before its first file. */
 const PUBLIC = "public";
 /** Id of the list that suggests spaces. */
 export const SPACE_LIST = "spaces";
