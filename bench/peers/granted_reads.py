@@ -39,7 +39,7 @@ def cluster(program: str, slide: str) -> Iterator[Cluster]:
         user = post(administrator, "/v1/login", name="reader", password=SECRET)["access_token"]
         material = json.loads(run(program, "put", slide, "--wait", "--server", url, "--token", user, "--json"))["id"]
         token = post(user, f"/v1/materials/{material}/tokens", expires_in_s=900)["token"]
-        link = post(user, "/v1/shares", target={"material": material}, expires_in_s=900)["path"]
+        link = post(user, "/v1/shares", target={"material": material}, hide="nothing", expires_in_s=900)["path"]
         yield [first, second], {
             "native tile, material token": [f"http://{node}/tiles/{material}/0/4_4.jpg?token={token}"],
             "16 KiB of a file, share link": ["--header", "Range: bytes=0-16383", f"http://{node}{link}{Path(slide).name}"],

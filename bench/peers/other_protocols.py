@@ -94,7 +94,7 @@ def main(program: str, slide: str, rounds: str = "3") -> None:
     with tempfile.TemporaryDirectory() as folder, contextlib.chdir(folder), start("coordinator") as first, start("node", "--coordinator", url) as second:
         material = microtome("put", slide, "--space", "lab")["id"]
         print("| measure | first | second | ratio |\n|---|---|---|---|")
-        compare_pixels(ports["node"], [first, second], material, microtome("shares", "add", material)["url"], Path(slide).name, int(rounds))
+        compare_pixels(ports["node"], [first, second], material, microtome("shares", "add", material, "--hide=nothing")["url"], Path(slide).name, int(rounds))
         compare_s3(ports, microtome("shares", "add-key", "lab", "--write"), int(rounds))
 
 

@@ -36,9 +36,11 @@ impl Link {
             target,
             expires_in_s: 86_400,
             label: None,
-            hide: Redaction::Nothing,
+            hide: Some(Redaction::Nothing),
             s3: None,
             attributes: false,
+            annotations: false,
+            pictures: Vec::new(),
         };
         let (created, material) = (cluster.create_share(&request).await?, cluster.material(id).await?);
         let path = created.path.context("no link")?.0 + &microtome_proto::text::percent_encoded(&material.name);
@@ -87,7 +89,7 @@ impl Link {
 
 /// Reads only the start of the response, which is all of an error.
 async fn request(stream: &mut TcpStream, path: &str, headers: &str, status: &str) -> anyhow::Result<()> {
-    stream.write_all(format!("GET {path} HTTP/1.1\r\nhost: node\r\n{headers}\r\n").as_bytes()).await?;
+    stream.write_all(format!("GET {path} HTTP/1.1\r\nhost: localhost\r\n{headers}\r\n").as_bytes()).await?;
     let mut response = vec![0; 16 << 10];
     let len = stream.read(&mut response).await?;
     let response = String::from_utf8_lossy(&response[..len]);

@@ -95,6 +95,6 @@ impl Client {
         id: &CaseId,
         new: &CreateConsultation,
     ) -> Result<CreatedConsultation, ClientError> {
-        self.send_json(&generated_requests::create_consultation(id, new)?.once()).await
+        self.send_json(&generated_requests::create_consultation(id, new)?.idempotent()).await
     }
 }

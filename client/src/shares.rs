@@ -4,6 +4,7 @@ use crate::{Client, ClientError, generated_requests};
 use microtome_proto::{
     ShareId,
     grant::Grant,
+    link_contents::{LinkContents, PreviewLink},
     page::Page,
     share::{CreateShare, CreatedShare, Share},
 };
@@ -15,6 +16,14 @@ impl Client {
     /// Error codes include `forbidden` and `not_found`.
     pub async fn create_share(&self, request: &CreateShare) -> Result<CreatedShare, ClientError> {
         self.send_json(&generated_requests::create_share(request)?.idempotent()).await
+    }
+
+    /// `POST /v1/link/preview`.
+    ///
+    /// # Errors
+    /// Error codes include `forbidden` and `not_found`.
+    pub async fn preview_link(&self, link: &PreviewLink) -> Result<LinkContents, ClientError> {
+        self.send_json(&generated_requests::preview_link(link)?).await
     }
 
     /// `GET /v1/shares`.

@@ -1,7 +1,8 @@
 //! Links that open a whole case for somebody without an account.
 
 use crate::{
-    MaterialId, ShareId, Timestamp, account::Confidential, annotation::AnnotationChange, redaction::Redaction,
+    MaterialId, ShareId, Timestamp, account::Confidential, annotation::AnnotationChange, link_contents::LinkContents,
+    redaction::Redaction,
 };
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -40,6 +41,10 @@ pub struct CreateConsultation {
     /// Whether a guest from whom identifiers are hidden sees the names, comments and authors of others' annotations.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub comments: bool,
+    /// Plain pictures that the guest sees although something is hidden. Their pixels are given out unchecked.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = crate::link_contents::INCLUDED_PICTURES_MAX))]
+    pub pictures: Vec<MaterialId>,
 }
 
 /// A new consultation.
@@ -51,6 +56,9 @@ pub struct CreatedConsultation {
     pub path: Confidential,
     /// When it ends.
     pub expires_at: Timestamp,
+    /// What it gives out and leaves out.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub contents: Option<LinkContents>,
 }
 
 /// `POST /v1/consultation/unlock`.
@@ -94,6 +102,10 @@ pub struct Consultation {
     #[serde(default)]
     #[schemars(skip_serializing_if = "crate::optional_in_schema")]
     pub missing: u64,
+    /// The number of the case's files that the guest does not get.
+    #[serde(default)]
+    #[schemars(skip_serializing_if = "crate::optional_in_schema")]
+    pub left_out: u64,
 }
 
 /// A slide of a consultation.
@@ -103,10 +115,6 @@ pub struct ConsultedSlide {
     pub id: MaterialId,
     /// Its path under `slides/` and `files/`.
     pub name: String,
-    /// Whether it names another case or patient.
-    #[serde(default)]
-    #[schemars(skip_serializing_if = "crate::optional_in_schema")]
-    pub mismatch: bool,
     /// Its part and block, such as `A1`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub block: Option<String>,

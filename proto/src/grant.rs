@@ -2,7 +2,7 @@
 
 use crate::Timestamp;
 use schemars::JsonSchema;
-use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use serde::{Deserialize, Serialize};
 
 /// The kind of a grant.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -12,11 +12,8 @@ pub enum GrantKind {
     Session,
     /// A token of a service account.
     ServiceToken,
-    /// A link to one slide in the viewer.
-    GuestLink,
-    /// A link to a whole case. JSON has it as a guest link whose scope begins with `view`.
-    #[serde(rename = "guest_link", skip_deserializing)]
-    #[schemars(skip)]
+    /// A consultation.
+    #[serde(rename = "guest_link")]
     Consultation,
     /// A link to files.
     ShareLink,
@@ -26,8 +23,6 @@ pub enum GrantKind {
 
 /// A credential, without its secret.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(remote = "Self")]
-#[schemars(rename = "Grant")]
 pub struct Grant {
     /// The id of the session or share.
     pub id: String,
@@ -52,23 +47,6 @@ pub struct Grant {
     pub suspended: Option<String>,
 }
 
-// With `remote = "Self"`, the derived code is in inherent functions, so that reading can add a step.
-impl Serialize for Grant {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        Self::serialize(self, serializer)
-    }
-}
-
-impl<'de> Deserialize<'de> for Grant {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let mut grant = Self::deserialize(deserializer)?;
-        if grant.kind == GrantKind::GuestLink && grant.scope.starts_with("view ") {
-            grant.kind = GrantKind::Consultation;
-        }
-        Ok(grant)
-    }
-}
-
 /// Something that depends on a user, and needs a decision when their access ends: `GET /v1/users/{id}/leftovers`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[non_exhaustive]
@@ -85,25 +63,5 @@ impl Leftover {
     /// One that lets nobody in.
     pub fn new(id: &impl ToString, text: String) -> Self {
         Self { id: id.to_string(), text, gives_access: false }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use serde_json::{from_value, json};
-
-    #[test]
-    fn a_consultation_is_a_guest_link_only_in_json() {
-        for (scope, kind) in [("view and annotate case-1", GrantKind::Consultation), ("read m-1", GrantKind::GuestLink)]
-        {
-            let at = Timestamp::from_millis(0);
-            let sent = json!({
-                "id": "sh-1", "kind": "guest_link", "parent": "ada", "scope": scope, "created_at": at, "expires_at": at,
-            });
-            let grant: Grant = from_value(sent.clone()).unwrap();
-            assert_eq!(grant.kind, kind);
-            assert_eq!(json!(grant), sent);
-        }
     }
 }

@@ -37,6 +37,7 @@ pub mod ids;
 pub mod intake;
 pub mod internal;
 pub mod limits;
+pub mod link_contents;
 pub mod material;
 pub mod media_type;
 pub mod node;

@@ -12,6 +12,12 @@ pub const PROTOCOL: u32 = 11;
 pub const ONE_TRASH: u32 = 11;
 /// A second node takes an upload while it arrives, and the upload is acknowledged once both have it.
 pub const TWO_COPIES: u32 = 11;
+/// Disabling an account, or replacing its password, ends its links, key pairs, invitations and tokens for good.
+pub const FINAL_SHUTOUT: u32 = 11;
+/// The audit log's entry for a list of several cases has their numbers.
+pub const NUMBERS_OF_READ_CASES: u32 = 11;
+/// A link can show annotations and include plain pictures.
+pub const FULLER_LINKS: u32 = 11;
 
 /// What version 0.9.0 calls its protocol in raft's messages and in the answer to a registration. So do older versions:
 /// only a coordinator's status, a node's report and `GET /v1/cluster` tell them apart.

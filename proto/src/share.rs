@@ -1,6 +1,8 @@
 //! Shares: links and S3 key pairs, which give programs access to files without a login.
 
-use crate::{CaseId, MaterialId, ShareId, Timestamp, account::Confidential, redaction::Redaction};
+use crate::{
+    CaseId, MaterialId, ShareId, Timestamp, account::Confidential, link_contents::LinkContents, redaction::Redaction,
+};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::fmt;
@@ -53,15 +55,22 @@ pub struct CreateShare {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = crate::limits::NAME_LEN_MAX))]
     pub label: Option<String>,
-    /// What to hide. The space's policy applies if it is stricter.
-    #[serde(default, skip_serializing_if = "Redaction::is_nothing")]
-    pub hide: Redaction,
+    /// Defaults to `identifiers` for a link, and to `nothing` for a key pair. The space's policy applies if it is stricter.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub hide: Option<Redaction>,
     /// Creates an S3 key pair instead of a link. The target must be a space, or all spaces.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub s3: Option<S3Access>,
-    /// Also gives out attached attributes: a key pair in headers, and a link at `FILE.attributes.json`.
+    /// Also gives out attributes: a key pair in headers, and a link at `FILE.attributes.json`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub attributes: bool,
+    /// Lets the readers of a link see annotations. If identifiers are hidden, they get only outlines and classes.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub annotations: bool,
+    /// Plain pictures that a link shows although it hides something. Their pixels are given out unchecked.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = crate::link_contents::INCLUDED_PICTURES_MAX))]
+    pub pictures: Vec<MaterialId>,
 }
 
 /// A share, without its secret.
@@ -79,6 +88,12 @@ pub struct Share {
     /// Set for an S3 key pair, whose access key is the id.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub s3: Option<S3Access>,
+    /// Whether its readers see annotations.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub annotations: bool,
+    /// The plain pictures that its creator has included.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub pictures: Vec<MaterialId>,
     /// The creator's name. Empty if tokens are not checked.
     pub created_by: String,
     /// When it was created.
@@ -102,6 +117,9 @@ pub struct CreatedShare {
     /// The secret key of an S3 key pair.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub secret_key: Option<Confidential>,
+    /// What a link gives out and leaves out.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub contents: Option<LinkContents>,
 }
 
 /// Returns the bucket under which a key pair for one space has it. S3 clients accept only few characters.

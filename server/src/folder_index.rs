@@ -9,8 +9,8 @@ use microtome_proto::text::percent_encoded;
 use std::collections::BTreeSet;
 
 /// Responds with the index of the folder `path`. The names of folders end with a slash. If `uri` does not, the response
-/// is a redirect, because the links are relative.
-pub fn respond(uri: &Uri, path: &str, names: &BTreeSet<String>) -> Response {
+/// is a redirect, because the links are relative. `left_out` is the number of files that the link does not give out.
+pub fn respond(uri: &Uri, path: &str, names: &BTreeSet<String>, left_out: u64) -> Response {
     if !uri.path().ends_with('/') {
         return (StatusCode::MOVED_PERMANENTLY, [(header::LOCATION, format!("{}/", uri.path()))]).into_response();
     }
@@ -21,9 +21,14 @@ pub fn respond(uri: &Uri, path: &str, names: &BTreeSet<String>) -> Response {
         format!("<li><a href=\"{href}{slash}\">{}</a></li>\n", escaped(name))
     };
     let (title, links) = (format!("Index of /{}", escaped(path)), names.iter().map(link).collect::<String>());
+    let remark = match left_out {
+        0 => String::new(),
+        1 => "<p>This link leaves out 1 file.</p>\n".to_owned(),
+        count => format!("<p>This link leaves out {count} files.</p>\n"),
+    };
     let page = format!(
         "<!doctype html>\n<html lang=\"en\">\n<meta charset=\"utf-8\">\n<title>{title}</title>\n<h1>{title}</h1>\n\
-         <ul>\n{links}</ul>\n</html>\n"
+         <ul>\n{links}</ul>\n{remark}</html>\n"
     );
     let headers = [
         (header::CACHE_CONTROL, "no-store"),

@@ -5,17 +5,20 @@ use crate::{
         Context,
         arguments::{names, password_input},
         materials::find::parse_variant,
+        shares::confirm_contents,
     },
     terminal::{note, time},
 };
 use clap::Args;
 use microtome_proto::{
-    CaseId, Timestamp,
+    CaseId, MaterialId, Timestamp,
     account::{Case, Confidential},
     consultation::CreateConsultation,
     intake::{Mismatch, MismatchQuery, SLIDES_MAX},
+    link_contents::PreviewLink,
     material::Material,
     redaction::Redaction,
+    share::ShareTarget,
 };
 use std::path::PathBuf;
 
@@ -49,6 +52,9 @@ pub(crate) struct ConsultArgs {
     /// What to hide: nothing, label or identifiers [default: identifiers]
     #[arg(long, value_parser = parse_variant::<Redaction>)]
     hide: Option<Redaction>,
+    /// Show this plain picture although the link hides something; check that it shows no label. Can be repeated
+    #[arg(long = "include-picture", value_name = "MATERIAL")]
+    pictures: Vec<MaterialId>,
     /// Ask the guest for the passcode in this file
     #[arg(long, value_name = "FILE")]
     passcode_file: Option<PathBuf>,
@@ -64,8 +70,12 @@ pub(crate) struct ConsultArgs {
 }
 
 pub(crate) async fn consult(context: &Context, options: ConsultArgs) -> anyhow::Result<()> {
-    let ConsultArgs { case, label, question, days, hide, passcode_file, downloads, annotate, show_comments } = options;
+    let ConsultArgs { case, label, question, days, hide, pictures, passcode_file, downloads, annotate, show_comments } =
+        options;
     let passcode = passcode_file.map(|file| password_input::get(Some(&file), "")).transpose()?.map(Confidential);
+    let case = names::case(context, &case).await?;
+    let preview = PreviewLink { target: ShareTarget::Case(case.clone()), hide, pictures, consultation: true };
+    confirm_contents(context, &preview).await?;
     let new = CreateConsultation {
         expires_in_s: u64::from(days) * 86_400,
         label,
@@ -75,8 +85,9 @@ pub(crate) async fn consult(context: &Context, options: ConsultArgs) -> anyhow::
         annotates: annotate,
         question,
         comments: show_comments,
+        pictures: preview.pictures,
     };
-    let created = context.client.create_consultation(&names::case(context, &case).await?, &new).await?;
+    let created = context.client.create_consultation(&case, &new).await?;
     let wanted_end = Timestamp::now().plus_millis(new.expires_in_s * 1_000);
     if created.expires_at.plus_millis(CLOCK_TOLERANCE_MS) < wanted_end {
         note(&format!(

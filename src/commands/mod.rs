@@ -82,7 +82,8 @@ impl Cli {
 // Lists these after each command's own options.
 #[command(next_display_order = 100)]
 struct GlobalArgs {
-    /// URL of any coordinator or node; separate several with commas; by default 127.0.0.1:7400
+    /// Address of any coordinator or node, with TLS unless it begins with http:// or is on loopback; separate several
+    /// with commas; by default 127.0.0.1:7400
     #[arg(long, global = true, value_name = "URL", env = "MICROTOME_SERVER", value_delimiter = ',',
           value_parser = address_as_typed)]
     server: Vec<String>,
@@ -255,18 +256,9 @@ impl Context {
             destination,
             display: Arc::default(),
         };
-        if uses_login {
-            context.warn_if_unencrypted();
-        }
         match credentials {
             Some(credentials) => context.with_login(credentials).await,
             None => Ok(context),
-        }
-    }
-
-    fn warn_if_unencrypted(&self) {
-        if let Some(warning) = self.destination.warning() {
-            note(&format!("warning: {warning}"));
         }
     }
 

@@ -7,9 +7,10 @@ use crate::{
 };
 use clap::{Args, Subcommand};
 use comfy_table::Cell;
+use microtome_client::ClientError;
 use microtome_proto::{
-    Code, ShareId,
-    material::Content,
+    Code, MaterialId, ShareId,
+    link_contents::{HIDDEN_BY_DEFAULT, PreviewLink},
     redaction::Redaction,
     share::{CreateShare, CreatedShare, S3Access, Share, ShareTarget, bucket_name},
 };
@@ -23,7 +24,7 @@ pub(crate) struct ShareArgs {
     /// Share the case with this name or ID instead
     #[arg(long, conflicts_with = "target")]
     case: Option<String>,
-    /// How long the link works, such as 12h or 30d
+    /// How long the link works, such as 15min, 12h or 30d
     #[arg(long = "for", value_name = "DURATION", default_value = "7d", value_parser = parse_duration)]
     lifetime: Duration,
     /// Purpose or recipient of the link; shown by 'microtome shares ls'
@@ -31,9 +32,15 @@ pub(crate) struct ShareArgs {
     label: Option<String>,
     /// What to hide: nothing, label (also the macro image), or identifiers (also names, barcodes, dates and serial
     /// numbers)
-    #[arg(long, value_name = "WHAT", default_value_t)]
+    #[arg(long, value_name = "WHAT", default_value_t = HIDDEN_BY_DEFAULT)]
     hide: Redaction,
-    /// Also give out the attributes that were attached after the upload, at FILE.attributes.json
+    /// Show this plain picture although the link hides something; check that it shows no label. Can be repeated
+    #[arg(long = "include-picture", value_name = "MATERIAL")]
+    pictures: Vec<MaterialId>,
+    /// Also show the annotations; while identifiers are hidden, only their outlines and classes
+    #[arg(long)]
+    annotations: bool,
+    /// Also give out the files' attributes, at FILE.attributes.json
     #[arg(long)]
     attributes: bool,
 }
@@ -54,7 +61,7 @@ pub(crate) struct S3KeyArgs {
     /// What to hide: nothing, label or identifiers
     #[arg(long, value_name = "WHAT", default_value_t)]
     hide: Redaction,
-    /// Also give out the attributes that were attached after the upload, as far as they fit into headers
+    /// Also give out the files' attributes, as far as they fit into headers
     #[arg(long, conflicts_with = "write")]
     attributes: bool,
 }
@@ -86,38 +93,67 @@ pub(super) async fn run(context: &Context, command: SharesCommand) -> anyhow::Re
     }
 }
 
-async fn create(
-    context: &Context,
-    ShareArgs { target, case, lifetime, label, hide, attributes }: ShareArgs,
-) -> anyhow::Result<()> {
-    let (case, target) = (names::optional(context, case.as_deref(), names::case).await?, target.unwrap_or_default());
-    let by_id = target.parse().map(ShareTarget::Material).or_else(|_| target.parse().map(ShareTarget::Case)).ok();
-    let create = async |target| {
-        let request =
-            CreateShare { target, expires_in_s: lifetime.as_secs(), label: label.clone(), hide, s3: None, attributes };
-        context.client.create_share(&request).await
+/// Names what a link would leave out, and asks a person whether to make it all the same.
+pub(super) async fn confirm_contents(context: &Context, link: &PreviewLink) -> anyhow::Result<()> {
+    let contents = match context.client.preview_link(link).await {
+        Ok(contents) => contents,
+        // The request that makes the link says what is missing.
+        Err(error) if error.code() == Some(Code::NotFound) => return Ok(()),
+        Err(error) => return Err(error.into()),
     };
-    let space = ShareTarget::Space(target.clone());
+    for file in &contents.left_out_files {
+        if file.may_include {
+            note(&format!("left out: {file}; '--include-picture {}' includes it", file.material));
+        } else {
+            note(&format!("left out: {file}"));
+        }
+    }
+    if contents.left_out > 0 && contents.files > 0 {
+        note(&format!("the link leaves out {} of {} files", contents.left_out, contents.left_out + contents.files));
+        anyhow::ensure!(context.terminal.goes_on()?, "no link was made");
+    }
+    Ok(())
+}
+
+async fn create_link(context: &Context, target: ShareTarget, options: &ShareArgs) -> anyhow::Result<CreatedShare> {
+    let hide = Some(options.hide);
+    let preview = PreviewLink { target: target.clone(), hide, pictures: options.pictures.clone(), consultation: false };
+    confirm_contents(context, &preview).await?;
+    let request = CreateShare {
+        target,
+        expires_in_s: options.lifetime.as_secs(),
+        label: options.label.clone(),
+        hide,
+        s3: None,
+        attributes: options.attributes,
+        annotations: options.annotations,
+        pictures: preview.pictures,
+    };
+    Ok(context.client.create_share(&request).await?)
+}
+
+fn is_unknown_target(error: &anyhow::Error) -> bool {
+    let code = error.downcast_ref::<ClientError>().and_then(ClientError::code);
+    matches!(code, Some(Code::NotFound | Code::Forbidden))
+}
+
+async fn create(context: &Context, options: ShareArgs) -> anyhow::Result<()> {
+    let case = names::optional(context, options.case.as_deref(), names::case).await?;
+    let target = options.target.clone().unwrap_or_default();
+    let by_id = target.parse().map(ShareTarget::Material).or_else(|_| target.parse().map(ShareTarget::Case)).ok();
+    let space = ShareTarget::Space(target);
     let created = match by_id {
-        None => create(case.map_or(space, ShareTarget::Case)).await?,
+        None => create_link(context, case.map_or(space, ShareTarget::Case), &options).await?,
         // The name of a space can look like an id: case-studies.
-        Some(by_id) => match create(by_id).await {
-            Err(error) if matches!(error.code(), Some(Code::NotFound | Code::Forbidden)) => {
-                create(space).await.map_err(|_| error)?
-            }
+        Some(by_id) => match create_link(context, by_id, &options).await {
+            Err(error) if is_unknown_target(&error) => match create_link(context, space, &options).await {
+                Err(other) if is_unknown_target(&other) => return Err(error),
+                created => created?,
+            },
             created => created?,
         },
     };
-    note_if_shortened(&created.share, lifetime);
-    note_unverified_files(context, &created.share).await;
-    if let ShareTarget::Material(id) = &created.share.target
-        && !hide.is_nothing()
-        && let Ok(material) = context.client.material(id).await
-        && !matches!(material.content, Some(Content::Slide { .. }))
-    {
-        let name = &material.name;
-        note(&format!("{name} is not known to be a slide, so the link is empty: --hide gives out only slides"));
-    }
+    note_if_shortened(&created.share, options.lifetime);
     let url = context.client.page_url_for_others(created.path.as_ref().map_or("", |path| &path.0)).await;
     if context.terminal.json {
         let mut document = serde_json::to_value(&created)?;
@@ -131,8 +167,9 @@ async fn create(
         Redaction::Label => format!("the slides of {target}, without their labels,"),
         Redaction::Identifiers => format!("the de-identified slides of {target}"),
     };
+    let annotations = if created.share.annotations { " and their annotations" } else { "" };
     note(&format!(
-        "anyone with this link can read {files} until {}; it is shown only once, and \
+        "anyone with this link can read {files}{annotations} until {}; it is shown only once, and \
          'microtome shares rm {id}' revokes it",
         time(*expires_at)
     ));
@@ -145,7 +182,16 @@ async fn create_s3_key(
 ) -> anyhow::Result<()> {
     let target = space.map_or(ShareTarget::AllSpaces, ShareTarget::Space);
     let s3 = Some(if write { S3Access::Write } else { S3Access::Read });
-    let request = CreateShare { target, expires_in_s: lifetime.as_secs(), label, hide, s3, attributes };
+    let request = CreateShare {
+        target,
+        expires_in_s: lifetime.as_secs(),
+        label,
+        hide: Some(hide),
+        s3,
+        attributes,
+        annotations: false,
+        pictures: Vec::new(),
+    };
     let created = context.client.create_share(&request).await?;
     let (CreatedShare { share, secret_key, .. }, endpoint) = (&created, context.client.page_url(""));
     note_if_shortened(share, lifetime);
@@ -203,6 +249,7 @@ async fn list(context: &Context) -> anyhow::Result<()> {
         vec![
             Cell::new(&share.id),
             Cell::new(match share.s3 {
+                None if share.annotations => "link with annotations",
                 None => "link",
                 Some(S3Access::Read) => "S3 read",
                 Some(S3Access::Write) => "S3 write",

@@ -31,7 +31,9 @@ async fn a_repeated_request_gets_what_the_first_attempt_has_created() {
     let first = || lost.lock().unwrap().take();
 
     cluster.client.put_space("lab", &from_value(json!({})).unwrap()).await.unwrap();
-    let link = json!({ "target": { "space": "lab" }, "expires_in_s": 600 });
+    std::fs::write(cluster.dir.path().join("a"), "text").unwrap();
+    cluster.command_json(&["put", "a", "--space", "lab", "--population", "1", "--token", &token(SECRET)]);
+    let link = json!({ "target": { "space": "lab" }, "hide": "nothing", "expires_in_s": 600 });
     let keys = json!({ "target": "all_spaces", "expires_in_s": 600, "s3": "read" });
     for share in [&link, &keys] {
         assert_eq!(json!(client().create_share(&from_value(share.clone()).unwrap()).await.unwrap()), first());

@@ -46,7 +46,7 @@ fn write_slides(cluster: &Cluster) -> &Path {
 
 fn share(cluster: &Cluster, files: &[&str]) -> String {
     assert!(cluster.command(&[&["put", "--space", "lab", "--path", "März 2026/"], files].concat()).status.success());
-    cluster.command_json(&["shares", "add", "lab"])["url"].as_str().unwrap().to_owned()
+    cluster.command_json(&["shares", "add", "lab", "--hide", "nothing"])["url"].as_str().unwrap().to_owned()
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -257,7 +257,7 @@ async fn earlier_credentials_wait_for_the_review_which_can_revoke_them() {
         .put_space("open", &serde_json::from_value(json!({ "visibility": "anonymous" })).unwrap())
         .await
         .unwrap();
-    let (share, old_token) = (document(&["shares", "add", "lab"]), token(SECRET));
+    let (share, old_token) = (document(&["shares", "add", "lab", "--hide", "nothing"]), token(SECRET));
     let expect = async |cluster: &Cluster, expected| {
         let link = share["url"].as_str().unwrap();
         eventually(&format!("{expected:?}"), || async {

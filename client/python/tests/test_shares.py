@@ -9,6 +9,7 @@ import openslide
 import pytest
 from generated_slides import PROFILE
 from local_cluster import eventually
+from PIL import Image
 
 import microtome
 from microtome._transport import Request
@@ -28,10 +29,21 @@ def test_a_share_is_listed_and_revoked(client, stored):
         client.share(material, space="lab", expires_in=DAY)
 
 
+def test_a_link_hides_identifiers_and_names_what_it_leaves_out(cluster, client, stored, tmp_path):
+    cluster.store(stored("rgb.svs")[0], space="mixed", key="a.svs")
+    Image.new("RGB", (64, 64), "pink").save(tmp_path / "photo.png")
+    cluster.store(tmp_path / "photo.png", space="mixed", key="photo.png")
+    [picture] = client.preview_share(space="mixed")["left_out_files"]
+    with pytest.warns(UserWarning, match=r"leaves out 1 of 2 files: photo.png \(picture\)"):
+        assert client.share(space="mixed", expires_in=DAY).json["hide"] == "identifiers"
+    share = client.share(space="mixed", expires_in=DAY, pictures=[picture["material"]], annotations=True)
+    assert (share.json["contents"]["files"], share.json["annotations"]) == (2, True)
+
+
 def test_a_slide_behind_a_link_needs_no_login(cluster, client, stored):
     path, _ = stored("ycbcr.svs")
     cluster.store(path, space="linked", key="2026/a b ä.svs", population=1)
-    link = client.share(space="linked", expires_in=DAY).url
+    link = client.share(space="linked", expires_in=DAY, hide="nothing").url
     local = openslide.OpenSlide(path)
     # One of the nodes lacks the slide.
     for server in [cluster.url, *(node.url for node in cluster.nodes)]:
@@ -60,7 +72,7 @@ def test_a_link_hides_the_label_and_keeps_the_pixels(hide, cluster, client, stor
 
 def test_an_open_slide_never_shows_the_file_that_replaced_it(cluster, client, stored):
     cluster.store(stored("rgb.svs")[0], space="replaced", key="a.svs")
-    url = client.share(space="replaced", expires_in=DAY).url + "a.svs"
+    url = client.share(space="replaced", expires_in=DAY, hide="nothing").url + "a.svs"
     # Regions from the node are not cached.
     slide = pickle.loads(pickle.dumps(microtome.Slide(url, decode="node")))
     before = slide.read_array((0, 0), 600)
@@ -76,7 +88,7 @@ def test_an_open_slide_never_shows_the_file_that_replaced_it(cluster, client, st
 
 
 def test_a_revoked_link_fails_without_showing_its_token(client, stored):
-    share = client.share(stored("deflate.svs")[1], expires_in=DAY)
+    share = client.share(stored("deflate.svs")[1], expires_in=DAY, hide="nothing")
     slide = microtome.Slide(share.url + "deflate.svs")
     with pytest.raises(microtome.ApiError) as missing:
         microtome.Slide(share.url + "other.svs")

@@ -4,9 +4,10 @@
 
 use crate::{
     command::Command, deletions::commands::DeletionCommand, pipelines::commands::PipelineCommand,
-    retention::commands::RetentionCommand, s3::commands::S3Command, spaces::commands::SpaceCommand,
+    retention::commands::RetentionCommand, s3::commands::S3Command, shares::commands::ShareCommand,
+    spaces::commands::SpaceCommand,
 };
-use microtome_proto::protocol::{OLDEST_SUPPORTED, ONE_TRASH, TWO_COPIES};
+use microtome_proto::protocol::{FULLER_LINKS, OLDEST_SUPPORTED, ONE_TRASH, TWO_COPIES};
 
 impl Command {
     /// Returns the protocol version that all coordinators must support before this command is proposed. Otherwise their
@@ -30,6 +31,9 @@ impl Command {
             Self::Space(SpaceCommand::Configure { patch, .. }) if patch.acknowledges_first_copy.is_some() => TWO_COPIES,
             Self::CreateMaterial(upload) if upload.is_single_request => ONE_TRASH,
             Self::RecordDisk { .. } => ONE_TRASH,
+            Self::Share(ShareCommand::Create { record, .. }) if record.annotations || !record.pictures.is_empty() => {
+                FULLER_LINKS
+            }
             Self::FoundCluster { .. }
             | Self::RaiseProtocol { .. }
             | Self::IndexScopes { .. }

@@ -61,6 +61,11 @@ async fn file(
     request: &Parts,
 ) -> Result<Response, Problem> {
     let (Parts { method, uri, headers, .. }, material) = (request, &shared.material);
+    if shared.is_included_picture {
+        let detail = "the file of a plain picture cannot be redacted. It is given out only as tiles: use the link's \
+                      slides/, zarr/ or dicomweb/";
+        return Err(Problem::new(Code::Forbidden, detail));
+    }
     let mut response = match (&shared.inner_path, node.transfers.readable(material)) {
         (_, None) => return Ok(redirect_to_replica(node, material, uri).await),
         (None, Some(blob)) => {
@@ -77,7 +82,7 @@ async fn file(
             }
             Some((_, archive)) => {
                 let entries = entries(archive.files().keys(), inner_path);
-                let index = (!entries.is_empty()).then(|| folder_index::respond(uri, &link.path, &entries));
+                let index = (!entries.is_empty()).then(|| folder_index::respond(uri, &link.path, &entries, 0));
                 return index.ok_or_else(|| link.not_found());
             }
             None => return Ok(redirect_to_replica(node, material, uri).await),
@@ -93,7 +98,7 @@ async fn file(
     headers.insert(header::CACHE_CONTROL, HeaderValue::from_static("private, no-cache"));
     headers.extend([super::file::NOSNIFF]);
     headers.extend(HeaderValue::try_from(shared.created_at.to_http_date()).map(|date| (header::LAST_MODIFIED, date)));
-    Ok(shared_bytes::download_by_link(node, link, shared, request, response))
+    shared_bytes::download_by_link(node, link, shared, request, response).await
 }
 
 /// Returns the files and folders directly in `folder`.

@@ -142,6 +142,9 @@ pub struct SharedMaterial {
     pub created_at: Timestamp,
     /// Set if a case is shared.
     pub case: Option<SharedCase>,
+    /// Whether it is a plain picture, which the policy would withhold if the share's creator had not included it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_included_picture: bool,
 }
 
 /// A case, as a share shows it.

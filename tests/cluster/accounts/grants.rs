@@ -20,7 +20,8 @@ async fn until_refused(url: &str) {
 
 /// Returns the address of a file on the node, with a new token from `route`.
 async fn on_node(cluster: &Cluster, maker: &str, id: &str, route: &str) -> String {
-    let issued = call_api(cluster, maker, &format!("POST /v1/materials/{id}/{route}"), json!({})).await;
+    let wanted = json!({ "purpose": "download" });
+    let issued = call_api(cluster, maker, &format!("POST /v1/materials/{id}/{route}"), wanted).await;
     let url = format!("{}/v1/materials/{id}/file?token={}", cluster.nodes[0].url, issued["token"].as_str().unwrap());
     assert_eq!(status(&url).await, 200);
     url
@@ -34,14 +35,14 @@ async fn grants_are_listed_and_end_with_their_parents() {
     let members = json!({ "user:u-2": "manager", "user:u-3": "writer", "user:u-4": "manager" });
     call_api(&cluster, &admin, "PUT /v1/spaces/lab", json!({ "members": members })).await;
     let id = put(&cluster, "a", b"text", &["--space", "lab"]);
-    let ((link_id, link), guest) =
-        (share(&cluster, &["lab", "--token", &ada]), on_node(&cluster, &ada, &id, "guest-links").await);
+    let (link_id, link) = share(&cluster, &["lab", "--token", &ada]);
+    let (_, to_file) = share(&cluster, &[&id, "--token", &ada]);
     run(&cluster, &["shares", "add-key", "lab", "--token", &ada]);
     let listed = |by: &str, field: &str| -> Vec<String> {
         let grants = run(&cluster, &["account", "grants", "--token", by]);
         grants.as_array().unwrap().iter().map(|grant| grant[field].as_str().unwrap().to_owned()).collect()
     };
-    assert_eq!(listed(&ada, "kind"), ["s3_key", "guest_link", "share_link", "session"]);
+    assert_eq!(listed(&ada, "kind"), ["s3_key", "share_link", "share_link", "session"]);
     assert_eq!(listed(&bob, "parent"), ["bob"]);
     let ids = listed(&ada, "id");
     for foreign in [&link_id, &ids[3]] {
@@ -56,13 +57,13 @@ async fn grants_are_listed_and_end_with_their_parents() {
     );
     assert_eq!(status(&link).await, 200, "a link outlasts the login");
     run(&cluster, &["account", "grants", "--end", &ids[1]]);
-    until_refused(&guest).await;
+    until_refused(&to_file).await;
 
     // What a service token makes ends with it.
     let service =
         call_api(&cluster, &admin, "POST /v1/users/u-4/tokens", json!({ "label": "x", "expires_in_s": 3_600 })).await;
     let scanner = service["access_token"].as_str().unwrap();
-    let made = run(&cluster, &["shares", "add", "lab", "--for", "90d", "--token", scanner]);
+    let made = run(&cluster, &["shares", "add", "lab", "--hide", "nothing", "--for", "90d", "--token", scanner]);
     let end = |time: &Value| serde_json::from_value::<Timestamp>(time.clone()).unwrap();
     assert!(end(&made["expires_at"]).millis_since(end(&made["created_at"])) <= 3_600_000, "{made}");
     let schedule = json!({ "name": "yearly", "cron": "0 0 1 7 *", "batch": { "pipeline": "tissue", "space": "lab" } });
@@ -86,8 +87,6 @@ async fn grants_are_listed_and_end_with_their_parents() {
         let fired = call_api(&cluster, &admin, &format!("POST /v1/schedules/{schedule}/run"), Value::Null).await;
         assert!(fired["last_batch"].is_null() && fired["reason"].as_str().unwrap().contains(reason), "{fired}");
     }
-    let under_policy = cluster.http.post(format!("{}/v1/materials/{id}/guest-links", cluster.coordinators[0].url));
-    assert_eq!(cluster.send(&under_policy.bearer_auth(&admin)).await.status(), 403);
 
     let viewer = on_node(&cluster, &admin, &id, "tokens").await;
     cluster.coordinators[0].kill();

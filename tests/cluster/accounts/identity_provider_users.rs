@@ -65,8 +65,8 @@ async fn provider_members_get_an_account_and_uploaders_do_not() {
         })
         .await;
     }
-    // Uploads are visible to all unless private. Private ones go to the token's space.
-    let private = json!({ "name": "c.bin", "size": 3, "population": 1, "private": true });
+    // An upload goes to the token's space.
+    let private = json!({ "name": "c.bin", "size": 3, "population": 1 });
     let private = put(&cluster, &bob, private, b"abe").await;
     let material = call_api(&cluster, &bob, &format!("GET /v1/materials/{private}"), Value::Null).await;
     assert_eq!(material["space"], "lab");
@@ -76,7 +76,7 @@ async fn provider_members_get_an_account_and_uploaders_do_not() {
         let partner = signed(&json!({ "sub": "9", claim: "partners" }));
         let url = format!("{}/v1/me", cluster.coordinators[0].url);
         assert_eq!(get(&cluster, &url, &partner).await, rejection(403, "forbidden"), "{claim}");
-        let sent = json!({ "name": "d.bin", "size": 3, "population": 1, "private": true });
+        let sent = json!({ "name": "d.bin", "size": 3, "population": 1 });
         let sent = put(&cluster, &partner, sent, b"abf").await;
         let material = call_api(&cluster, &token(SECRET), &format!("GET /v1/materials/{sent}"), Value::Null).await;
         assert_eq!(material["space"], "partners", "{claim}");

@@ -19,8 +19,10 @@ pub(super) fn put(cluster: &Cluster, name: &str, bytes: &[u8], arguments: &[&str
     run(cluster, &[&["put", name], arguments].concat())["id"].as_str().unwrap().to_owned()
 }
 
+/// Makes a link that hides nothing, unless it has `--hide`.
 pub(super) fn share(cluster: &Cluster, arguments: &[&str]) -> (String, String) {
-    let created = run(cluster, &[&["shares", "add"], arguments].concat());
+    let default: &[&str] = if arguments.contains(&"--hide") { &[] } else { &["--hide", "nothing"] };
+    let created = run(cluster, &[&["shares", "add"], arguments, default].concat());
     let text = |field: &str| created[field].as_str().unwrap().to_owned();
     (text("id"), text("url"))
 }
@@ -136,16 +138,17 @@ async fn a_link_works_only_while_its_creator_may_share() {
     assert_eq!(status(&case).await, 403);
     eventually("the end of the material token", || async { (saw(status(&on_node).await) == 403).then_some(()) }).await;
     run(&cluster, &["users", "set", "ada", "--disabled", "false"]);
-    eventually("the return of the material token", || async { (saw(status(&on_node).await) == 200).then_some(()) })
-        .await;
+    assert_eq!([status(&case).await, status(&on_node).await], [403, 403], "they have ended for good");
 
     let (_, brief) = share(&cluster, &["lab", "--for", "1s"]);
     eventually("the expiry", || async { (saw(status(&brief).await) == 403).then_some(()) }).await;
 
     // The name looks like the id of a case.
     call_api(&cluster, &admin, "PUT /v1/spaces/case-studies", json!({})).await;
+    let only_file = put(&cluster, "b", b"b", &["--space", "case-studies"]);
     let (_, space) = share(&cluster, &["case-studies"]);
     assert_eq!(status(&space).await, 200);
+    run(&cluster, &["rm", &only_file, "--for-good", "--yes"]);
     for request in ["DELETE /v1/spaces/case-studies", "PUT /v1/spaces/case-studies"] {
         call_api(&cluster, &admin, request, json!({})).await;
     }

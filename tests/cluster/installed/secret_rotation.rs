@@ -28,7 +28,7 @@ fn clients_work_after_each_restart_of_a_rotation() {
     first.run("cp /etc/microtome/cluster-ca.pem ca.pem; cp ca.pem old-ca.pem; microtome users add scanner --service");
     page.run(4, first);
     first.run("microtome spaces set lab; microtome put upload --space lab --path a --wait");
-    first.run("microtome shares add lab > link; microtome shares add-key lab > s3-key");
+    first.run("microtome shares add lab --hide nothing > link; microtome shares add-key lab > s3-key");
     let curl = "curl -fsSL --retry 20 --retry-delay 1";
     let post = |path: &str, body: Value| format!("{curl} --cacert ca.pem --json '{body}' {url}{path}");
     let login = serde_json::json!({ "name": "admin", "password": first.run("cat password").trim() });

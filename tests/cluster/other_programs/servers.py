@@ -134,7 +134,9 @@ class Cluster:
         return material
 
     def dicomweb(self, *target):
-        return self.json("shares", "add", *target)["url"].replace("/files/", "/dicomweb")
+        """The link hides nothing, unless it has `--hide`."""
+        default = [] if "--hide" in target else ["--hide", "nothing"]
+        return self.json("shares", "add", *target, *default)["url"].replace("/files/", "/dicomweb")
 
 
 @contextlib.contextmanager

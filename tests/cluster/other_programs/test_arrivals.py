@@ -81,7 +81,7 @@ def test_a_completed_slide_keeps_its_identity_notes_links_and_tissue(room, is_he
     room.move(first["id"], "case-1")
     annotate(room, first["id"])
     room.by("reader", f"POST materials/{first['id']}/notes", text=name, to="senior").raise_for_status()
-    link = room.json("shares", "add", first["id"])["url"]
+    link = room.json("shares", "add", first["id"], "--hide=nothing")["url"]
     token = room.by("reader", f"POST materials/{first['id']}/tokens").json()["token"]
     if is_held:
         room.run("materials", "hold", "--legal", "Claim", first["id"])
@@ -141,7 +141,7 @@ def test_the_id_of_a_repeat_leads_to_its_original(room):
 def test_a_link_keeps_its_policy_when_its_slide_leaves_the_space(room):
     room.write("Smith.svs", slide("Smith"))
     material = room.put("Smith.svs", "--space", "hidden")
-    link = room.json("shares", "add", material)["url"]
+    link = room.json("shares", "add", material, "--hide=nothing")["url"]
     room.run("spaces", "set", "hidden", "--hide", "identifiers")
     room.move(material, "case-1")
     listing = requests.get(link).text

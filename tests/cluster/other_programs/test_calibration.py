@@ -62,7 +62,7 @@ def test_the_manual_corrects_an_impossible_size(site):
 
 def test_descriptions_regions_and_links_follow_and_the_file_stays(site, monkeypatch):
     material = store(site, "followed", svs(0.5))
-    link = site.json("shares", "add", material)["url"]
+    link = site.json("shares", "add", material, "--hide=nothing")["url"]
     region = f"/regions/{material}?x=400&y=400&w=64&h=64&format=raw&mpp="
     before = [site.request(region + mpp) for mpp in "12"]
     monkeypatch.syspath_prepend(DOCS.parent / "client/python/src")

@@ -104,7 +104,7 @@ def test_a_lost_site_costs_no_work(tmp_path_factory):
         add_people_and_rules(first)
         add_files(first)
         read_a_case(first, "S26-00001")
-        link = first.json("shares", "add", "scans")["url"].removeprefix(first.url)
+        link = first.json("shares", "add", "study", "--hide=nothing")["url"].removeprefix(first.url)
         pair = first.by("senior", "POST shares", target={"space": "study"}, s3="read", expires_in_s=3600).json()
         eventually(lambda: all(file["state"] == "ready" for file in first.get("materials")["items"]))
         eventually(lambda: not first.counts_by_kind()[PENDING_INTAKE])

@@ -45,7 +45,7 @@ def test_each_slide_is_one_material_whose_files_keep_their_paths(room, name, com
     files = tree(room.folder / name)
     s3 = room.s3(name)
     bucket = s3.list_buckets()["Buckets"][0]["Name"]
-    link = room.json("shares", "add", name)["url"]
+    link = room.json("shares", "add", name, "--hide=nothing")["url"]
     for path, content in files.items():
         assert room.request(f"/v1/spaces/{name}/files/{path}").content == content
         assert s3.get_object(Bucket=bucket, Key=path, Range="bytes=1-")["Body"].read() == content[1:]

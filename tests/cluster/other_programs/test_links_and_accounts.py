@@ -27,16 +27,16 @@ def test_a_link_keeps_the_policy_with_which_it_was_made(lab):
     """It listed real names once the space's policy was lifted."""
     add_space(lab, "study", hide="identifiers")
     lab.put("Doe.svs", "--space", "study")
-    link = lab.json("shares", "add", "study")["url"]
+    link = lab.json("shares", "add", "study", "--hide=nothing")["url"]
     lab.run("spaces", "set", "study", "--hide", "nothing")
     assert "Doe" not in requests.get(link).text
     assert "slide-" in requests.get(link).text
-    assert "Doe" in requests.get(lab.json("shares", "add", "study")["url"]).text
+    assert "Doe" in requests.get(lab.json("shares", "add", "study", "--hide=nothing")["url"]).text
 
 
 def test_a_new_space_does_not_inherit_the_link_of_a_removed_one(lab):
     earlier = {name: lab.put("Doe.svs", "--space", name) for name in ["removed", "kept"]}
-    links = {name: lab.json("shares", "add", name)["url"] for name in earlier}
+    links = {name: lab.json("shares", "add", name, "--hide=nothing")["url"] for name in earlier}
     lab.run("rm", earlier["removed"])
     lab.run("spaces", "rm", "removed", "--yes")
     for name in earlier:
@@ -49,7 +49,8 @@ def test_a_new_space_does_not_inherit_the_link_of_a_removed_one(lab):
 def test_a_stopped_link_is_listed_with_the_policy_of_its_space(lab):
     """It seemed to hide nothing."""
     add_space(lab, "course", members={"team:t-1": "manager"})
-    lab.run("shares", "add", "course", "--label", "stopped", "--token", lab.tokens["senior"])
+    lab.put("Doe.svs", "--space", "course")
+    lab.run("shares", "add", "course", "--hide=nothing", "--label", "stopped", "--token", lab.tokens["senior"])
     lab.run("spaces", "set", "course", "--hide", "label", "--no-member", "team:lab")
     assert [it["hide"] for it in lab.json("shares", "ls") if it.get("label") == "stopped"] == ["label"]
 

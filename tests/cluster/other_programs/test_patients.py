@@ -184,9 +184,10 @@ def test_a_patient_is_found_by_the_whole_id_for_those_who_may_see_it(ward):
 def test_the_log_tells_guests_tables_and_wrong_passwords(ward):
     tile = f"/tiles/{ward.slide}/0/0_0.jpg"
     ward.request(tile, token=ward.tokens["reader"]).raise_for_status()
-    guest = ward.by("reader", f"POST materials/{ward.slide}/guest-links").json()["token"]
-    requests.get(f"{ward.url}{tile}?token={guest}").raise_for_status()
-    viewers = {"reader", "guest link of reader"}
+    link = ward.json("shares", "add", ward.slide, "--hide=label", "--token", ward.tokens["senior"])["url"]
+    name = ward.get(f"materials/{ward.slide}")["name"]
+    requests.get(link.replace("/files/", f"/slides/{name}/-/tiles/0/0_0.jpg")).raise_for_status()
+    viewers = {"reader", "link of senior"}
     eventually(lambda: viewers <= {it.get("by_name") for it in ward.log("--action", "view_material")})
 
     ward.run("materials", "table", "--filter", "diagnosis is not empty", "--token", ward.tokens["reader"])
@@ -229,7 +230,7 @@ def test_access_ends_when_it_is_ended(tmp_path_factory):
         ward.write("password", f"new {PASSWORD}".encode())
         printed = ward.says("users", "set", "senior", "--password-file", "password", "--email", "a@lab.example")[1]
         assert "password go to a@lab.example" in printed
-        assert len(re.findall("for 'MARKLABEL' .* still works", printed)) == 2, printed
+        assert "ended for good" in printed and not re.search("MARKLABEL.* still works", printed), printed
 
 
 def test_after_an_erasure_markers_are_only_where_the_receipt_says(tmp_path_factory):

@@ -104,7 +104,7 @@ def test_a_script_from_its_first_run_to_a_colleagues(lab):
     packed = {path for path in zipfile.ZipFile(lab.folder / "package.zip").namelist() if not path.endswith("/")}
     own = {"pipeline.toml", "form.json", "run_script.py"}
     assert packed - own == {f"script/{name}", "requirements.txt", ".python-version"}
-    link = lab.json("shares", "add", "study")["url"].rstrip("/")
+    link = lab.json("shares", "add", "study", "--hide=nothing")["url"].rstrip("/")
     listing = requests.get(f"{link}/").text
     assert "notes.txt" in listing and "pipeline" not in listing and "environment" not in listing
     assert requests.get(f"{link}/pipeline.{package}.zip").status_code == 404

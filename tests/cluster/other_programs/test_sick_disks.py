@@ -20,7 +20,7 @@ def test_all_readers_go_round_a_disk_that_hangs_and_return_later(tmp_path):
     with SickDisks(tmp_path, "ab", nodes=2) as cluster:
         cluster.scan_until("ab", 2)
         material = cluster.on("b")[0]
-        link = urlsplit(cluster.json("shares", "add", material)["url"]).path
+        link = urlsplit(cluster.json("shares", "add", material, "--hide=nothing")["url"]).path
         cluster.restart()
         # The slide is open, so its tiles get as far as the processors.
         assert cluster.at_node(f"/dzi/{material}.dzi").ok

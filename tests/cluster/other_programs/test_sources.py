@@ -76,7 +76,7 @@ def test_links_s3_redaction_search_and_runs(lab, source):
     assert lab.by("outsider", f"POST sources/{source.space}/scans").status_code == 403
     lab.s3(source.space).download_file(source.space, "2026/findable.svs", str(lab.folder / "by-s3"))
     assert (lab.folder / "by-s3").read_bytes() == slide(2)
-    assert requests.get(lab.json("shares", "add", material)["url"] + "findable.svs").content == slide(2)
+    assert requests.get(lab.json("shares", "add", material, "--hide=nothing")["url"] + "findable.svs").content == slide(2)
     lab.run("materials", "set", material, "--pixel-size", "5")
     eventually(lambda: lab.get(f"materials/{material}/slide")["mpp_x"] == 5)
     link = lab.json("shares", "add", material, "--hide=identifiers")["url"]
@@ -408,6 +408,8 @@ def test_a_missing_file_is_named_as_the_cause(lab, source):
 
 def test_links_count_what_is_not_yet_verified(lab, source):
     case = lab.json("cases", "add", "lab", "S26-90")["id"]
+    lab.write("first.svs", slide(90))
+    lab.put("first.svs", "--case", "S26-90")
     link = lab.by("reader", f"POST cases/{case}/consultations", expires_in_s=600).json()["path"].split("#")[1]
     key = requests.post(f"{lab.url}/v1/consultation/unlock", json={"link": link}).json()
 
@@ -416,10 +418,11 @@ def test_links_count_what_is_not_yet_verified(lab, source):
 
     with lab.without_hashing():
         [material] = source.attach(a=1)
-        assert "1 of 1 files" in lab.says("shares", "add", source.space, "--hide=label")[1]
+        assert "is not yet known to be a slide" in lab.says("shares", "add", source.space, "--hide=label")[1]
         lab.move(material, case)
-        assert (consulted()["slides"], consulted()["missing"]) == ([], 1)
-    [shown] = eventually(lambda: consulted()["slides"])
+        assert (len(consulted()["slides"]), consulted()["missing"]) == (1, 1)
+    eventually(lambda: len(consulted()["slides"]) == 2)
+    shown = consulted()["slides"][0]
     assert not consulted().get("missing")
     eventually(lambda: requests.get(f"{lab.url}/t/{key['key']}/slides/{shown['name']}/-/dzi/8/0_0.jpg").ok)
 

@@ -126,15 +126,15 @@ def test_a_rule_is_told_which_sources_and_characters_count(room):
     assert room.get("teams/t-1/intake") == rule
 
 
-def test_a_slide_in_doubt_is_marked_for_a_guest_and_left_out_of_a_link(room):
+def test_a_slide_in_doubt_is_left_out_of_a_consultation_and_a_link(room):
     room.scan("S26-00050_A1.svs")
     room.scan("S26-00050_A2.svs", "S26-00051", "--case", "S26-00050")
     link = room.run("cases", "consult", "S26-00050").split("#")[1]
     key = requests.post(f"{room.url}/v1/consultation/unlock", json={"link": link}).json()
     shown = requests.post(f"{room.url}/v1/consultation/case", json=key)
-    assert [slide["mismatch"] for slide in shown.json()["slides"]] == [False, True]
+    assert (len(shown.json()["slides"]), shown.json()["left_out"]) == (1, 1)
     assert "S26" not in shown.text
-    url = room.json("shares", "add", room.json("cases", "show", "S26-00050")["id"])["url"]
+    url = room.json("shares", "add", room.json("cases", "show", "S26-00050")["id"], "--hide=nothing")["url"]
     assert "_A2" not in requests.get(url).text
     assert [requests.get(f"{url}S26-00050_A{block}.svs").status_code for block in (1, 2)] == [200, 404]
 

@@ -115,7 +115,7 @@ class Credentials:
         login = cluster.request("/v1/login", "POST", json={"name": "ada", "password": "a long password"})
         narrow = cluster.request(f"/v1/materials/{self.material}/tokens", "POST", json={"expires_in_s": 900})
         self.tokens = [cluster.token, login.json()["access_token"], narrow.json()["token"]]
-        self.link = cluster.json("shares", "add", "lab")["path"]
+        self.link = cluster.json("shares", "add", "lab", "--hide=nothing")["path"]
         self.pair = cluster.json("shares", "add-key", "lab", "--write")
 
     def assert_accepted_everywhere(self):

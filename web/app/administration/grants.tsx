@@ -15,25 +15,20 @@ import { tableSection } from "./layout.tsx";
 const KINDS: Record<GrantKind, string> = {
   session: "Login",
   service_token: "Service token",
-  guest_link: "Guest link",
+  guest_link: "Consultation",
   share_link: "Share link",
   s3_key: "S3 key pair",
 };
 
-/** The API lists a consultation as a guest link. Its scope alone begins with "view". */
-function kindOf({ kind, scope }: Grant): string {
-  return kind === "guest_link" && scope.startsWith("view ") ? "Consultation" : KINDS[kind];
-}
-
 export function GrantsPart(): Child {
-  const revoke = (grant: Grant) => confirm(`Revoke ${grant.label ?? `this ${kindOf(grant).toLowerCase()}`}?`, "It stops working within seconds.", "Revoke", () => api.delete(`/v1/grants/${grant.id}`));
+  const revoke = (grant: Grant) => confirm(`Revoke ${grant.label ?? `this ${KINDS[grant.kind].toLowerCase()}`}?`, "It stops working within seconds.", "Revoke", () => api.delete(`/v1/grants/${grant.id}`));
   return tableSection<Grant>({
     label: "Grants",
     source: serverPages(api, "/v1/grants"),
     id: ({ id }) => id,
     columns: [
-      ["Purpose", (grant) => grant.label ?? kindOf(grant)],
-      ["Kind", kindOf],
+      ["Purpose", (grant) => grant.label ?? KINDS[grant.kind]],
+      ["Kind", (grant) => KINDS[grant.kind]],
       ["Of", ({ parent }) => nameOfLogin(parent)],
       ["Allows", ({ scope, suspended }) => (suspended ? `nothing now, because ${suspended}` : <Scope text={scope} />)],
       ["Created", (grant) => localTime(grant.created_at)],

@@ -5,7 +5,8 @@ import { Edit } from "../api/edits.ts";
 import { serverPages } from "../api/paging.ts";
 import { inputProblem, Problem } from "../api/problem.ts";
 import { folderPath } from "../files/folder_path.ts";
-import { createS3Key, HIDDEN, SHARE_ACTION, shareFiles } from "../files/share_dialog.ts";
+import { HIDDEN } from "../files/link_contents.tsx";
+import { createS3Key, SHARE_ACTION, shareFiles } from "../files/share_dialog.ts";
 import { bytes, count, duration, localTime } from "../format.ts";
 import { isAdministrator } from "../live/identity.ts";
 import { api, navigate } from "../services.ts";
@@ -73,7 +74,7 @@ export function SpaceDetails({ id: name }: { id: string }): Child {
   const actions: Actions = [
     !needsLink && ["Open the files", () => navigate(folderPath(name))],
     !needsLink && ["Trash", () => navigate(trashPath(name))],
-    (manages || needsLink) && [SHARE_ACTION, () => shareFiles(api, { space: name }, name, space.hide)],
+    (manages || needsLink) && [SHARE_ACTION, () => shareFiles(api, { space: name }, name)],
     (space.hide !== undefined || manages || mayRead) && ["S3 key pair", () => createS3Key(api, name)],
     isAdministrator() && ["Edit", () => editSpace(space)],
     isAdministrator() && ["Delete", () => confirm(`Delete ${name}?`, "Only an empty space can be deleted. Its links, key pairs and schedules end with it.", "Delete", remove)],

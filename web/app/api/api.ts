@@ -17,7 +17,6 @@ interface CallOptions {
   /** Idempotency key, shared by all retries of a write. */
   key?: string;
   signal?: AbortSignal;
-  bearer?: string;
   /** The version of the record that may be changed. */
   version?: string | null;
 }
@@ -58,9 +57,9 @@ export class Api {
     for (const url of this.lastResponse.keys()) if (!this.servers.includes(url)) this.lastResponse.delete(url);
   }
 
-  /** Returns the same object as the previous call if the response is unchanged. `bearer` replaces the page's token. */
-  async get<T>(path: string, bearer?: string): Promise<T> {
-    const text = await (bearer === undefined ? this.read(path) : this.call("GET", path, asText, { bearer }));
+  /** Returns the same object as the previous call if the response is unchanged. */
+  async get<T>(path: string): Promise<T> {
+    const text = await this.read(path);
     const cached = this.cache.get(path);
     if (cached?.text === text) return cached.value as T;
     const value = JSON.parse(text) as T;
@@ -135,8 +134,8 @@ export class Api {
   }
 
   private async call<T>(method: string, path: string, readBody: (response: Response) => Promise<T>, options: CallOptions = {}): Promise<T> {
-    const { body, key, signal, bearer, version } = options;
-    const headers: Record<string, string> = { Accept: "application/json, */*;q=0.5", ...DIRECT, ...authorization(bearer) };
+    const { body, key, signal, version } = options;
+    const headers: Record<string, string> = { Accept: "application/json, */*;q=0.5", ...DIRECT, ...authorization() };
     if (body !== undefined) headers["Content-Type"] = body instanceof Blob ? "application/octet-stream" : "application/json";
     if (key !== undefined) headers["Idempotency-Key"] = key;
     if (version) headers["If-Match"] = version;

@@ -4,6 +4,7 @@ import { signal } from "@preact/signals";
 import type { AnnotationApi } from "../viewer/annotations/server_versions.ts";
 import type { Api } from "./api.ts";
 import type { AnnotationPage, Consultation } from "./generated.ts";
+import { visitedSlides } from "./visit.ts";
 
 const KEY = "microtome.consultation";
 
@@ -28,8 +29,13 @@ export function consultedPath(tree: "slides" | "files", name: string): string {
 export function guestAnnotations(api: Api, id: string): AnnotationApi {
   const request = { key: consultationKey(), slide: consulted.value?.slides.find((slide) => slide.id === id)?.name ?? id };
   const none: AnnotationPage = { items: [], may_change: false, more: false, version: 0 };
+  const read = async <T>(since: number): Promise<T> => {
+    const ofLink = visitedSlides.peek()?.get(id)?.annotations;
+    if (ofLink) return api.post<T>("/v1/link/annotations", { ...ofLink, since });
+    return consulted.value?.annotates ? api.post<T>("/v1/consultation/annotations", { ...request, since }) : (none as T);
+  };
   return {
-    get: async <T>(path: string) => (consulted.value?.annotates ? api.post<T>("/v1/consultation/annotations", { ...request, since: Number(/since=(\d+)/.exec(path)?.[1]) }) : (none as T)),
+    get: (path) => read(Number(/since=(\d+)/.exec(path)?.[1])),
     post: (_, body) => api.post("/v1/consultation/changes", { ...request, ...(body as object) }),
   };
 }

@@ -8,9 +8,6 @@ const LINK_TOKEN_KEY = "microtome.token";
 /** Id of the login that the link's token must not outlive. */
 const LINK_LOGIN_KEY = "microtome.token-login";
 const LINK_PATH_KEY = "microtome.token-path";
-const LINK_RESULTS_KEY = "microtome.token-results";
-/** The part of a guest link's fragment that describes its overlays, with a token for each. */
-export const RESULTS_PARAMETER = "results";
 
 /** Stored as one value, so that no tab reads half of an update. */
 export interface Login {
@@ -49,13 +46,6 @@ export function takeTokenFromUrl(): void {
   sessionStorage.setItem(LINK_TOKEN_KEY, given);
   sessionStorage.setItem(LINK_PATH_KEY, address.pathname);
   address.searchParams.delete("token");
-  const fragment = new URLSearchParams(address.hash.slice(1));
-  const results = fragment.get(RESULTS_PARAMETER);
-  if (results !== null) {
-    sessionStorage.setItem(LINK_RESULTS_KEY, results);
-    fragment.delete(RESULTS_PARAMETER);
-    address.hash = String(fragment);
-  }
   history.replaceState(history.state, "", address);
 }
 
@@ -68,13 +58,8 @@ export function linkPath(): string | undefined {
   return sessionStorage.getItem(LINK_PATH_KEY) ?? undefined;
 }
 
-/** The overlays that came with the link's token, as JSON. */
-export function linkResults(): string | undefined {
-  return sessionStorage.getItem(LINK_RESULTS_KEY) ?? undefined;
-}
-
 export function clearLinkToken(): void {
-  for (const key of [LINK_TOKEN_KEY, LINK_LOGIN_KEY, LINK_PATH_KEY, LINK_RESULTS_KEY]) sessionStorage.removeItem(key);
+  for (const key of [LINK_TOKEN_KEY, LINK_LOGIN_KEY, LINK_PATH_KEY]) sessionStorage.removeItem(key);
 }
 
 /** Ties the link's token to the browser's login, and drops it if that login has ended, even while the tab was closed. */

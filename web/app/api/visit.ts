@@ -1,4 +1,5 @@
-// A visit is a tab that shows one set of slides and nothing else: no runs, results, annotations or notes.
+// A visit is a tab that shows one set of slides and nothing else: no runs, results or notes. It has annotations
+// only if its link does.
 //
 // The page decides when it loads whether it is one. So nothing that a login has fetched is ever beside a redacted slide.
 
@@ -22,6 +23,8 @@ export interface VisitedSlide {
   path: string;
   /** Where the image API has this slide. */
   base: string;
+  /** How to ask for its annotations, if the link shows them. */
+  annotations?: { key: string; slide: string };
 }
 
 /** A new login forgets it. */
@@ -30,6 +33,9 @@ export const LINK_PAGE = "/shared";
 
 /** By id. Undefined until the first of them have arrived. */
 export const visitedSlides = signal<ReadonlyMap<string, VisitedSlide> | undefined>(undefined);
+
+/** The number of files that the link does not give out. */
+export const leftOutOfVisit = signal(0);
 
 export function linkInAddress(): string | undefined {
   return new URLSearchParams(location.hash.slice(1)).get("link") ?? undefined;

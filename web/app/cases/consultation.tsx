@@ -1,11 +1,12 @@
-// Creates a guest link to a case, and shows the case to its guest.
+// Creates a consultation, and shows the case to its guest.
 
 import { useState } from "preact/hooks";
 import { consultationKey, consulted, unlockConsultation } from "../api/consultation.ts";
 import type { Case, Consultation, CreatedConsultation, SentConsultation } from "../api/generated.ts";
 import { linkForOthers } from "../api/link_for_others.ts";
 import { asProblem, type Problem } from "../api/problem.ts";
-import { HIDDEN } from "../files/share_dialog.ts";
+import { repeatablePost } from "../api/repeated_post.ts";
+import { leftOutText, linkContents } from "../files/link_contents.tsx";
 import { whyOffline } from "../files/sources.ts";
 import { localTime, plural } from "../format.ts";
 import { Frame } from "../frame/frame.tsx";
@@ -13,7 +14,7 @@ import { failureText } from "../runs/run_format.ts";
 import { api, navigate, openMaterial, store } from "../services.ts";
 import { Button, type Child, Chip, ErrorText, MessageCard } from "../ui/controls.tsx";
 import { openForm, showSecret } from "../ui/dialog.tsx";
-import { amount, checkbox, choice, DAY_S, prose, text } from "../ui/dialog_fields.tsx";
+import { amount, checkbox, DAY_S, prose, text } from "../ui/dialog_fields.tsx";
 import { entriesOf } from "../ui/fields.tsx";
 import { takeFocus, useListener, useLive } from "../ui/hooks.ts";
 import { namesHidden } from "../ui/privacy.ts";
@@ -27,6 +28,7 @@ const EVERY_MS = 5_000;
 export async function createConsultation({ id, name }: Case): Promise<void> {
   const offline = (openTray() ?? []).filter(({ material }) => whyOffline(material)).length;
   const warnings = offline > 0 ? [`Offline, and so not shown to the guest for now: ${plural(offline, "slide")}.`] : [];
+  const create = repeatablePost<CreatedConsultation>(api, `/v1/cases/${id}/consultations`);
   const created = await openForm({
     title: `Consultation on ${name}`,
     text: [...warnings, "The link opens the case's slides without an account. You can end it under Manage, Grants.", "The guest reads your question as you write it, whatever the link hides."],
@@ -34,16 +36,16 @@ export async function createConsultation({ id, name }: Case): Promise<void> {
       label: text("For whom"),
       question: prose("Question"),
       expires_in_s: amount("Valid for (days)", DAY_S, 7, 90),
-      hide: choice("Hide", HIDDEN, "identifiers"),
+      contents: linkContents(api, { target: { case: id }, consultation: true }),
       passcode: text("Passcode", { optional: true, hint: "At least 6 characters. Send it another way than the link" }),
       annotates: checkbox("Let them annotate", false, "They then see your annotations too"),
       comments: checkbox("Show our comments and authors", false, "Even if identifiers are hidden. A comment may name the patient"),
       downloads: checkbox("Let them download"),
     },
     action: "Create the link",
-    send: ({ passcode, question, ...rest }) => api.post<CreatedConsultation>(`/v1/cases/${id}/consultations`, { ...rest, ...(passcode && { passcode }), ...(question && { question }) }),
+    send: ({ passcode, question, contents, ...rest }) => create({ ...rest, ...contents, ...(passcode && { passcode }), ...(question && { question }) }),
   });
-  if (created) await showSecret("Consultation link", await linkForOthers(api, created.path));
+  if (created) await showSecret("Consultation link", await linkForOthers(api, created.path), leftOutText(created.contents?.left_out));
 }
 
 /** The whole page of a guest. */
@@ -72,7 +74,7 @@ export function GuestPage(): Child {
   return (
     <main class="stage-message">
       <MessageCard icon="slide" title="Consultation">
-        {problem?.code !== "wrong_login" ? <p>{problem ? failureText(problem.detail) : consulted.value ? "The case has no slides yet." : "Opening …"}</p> : (
+        {problem?.code !== "wrong_login" ? <p>{problem ? failureText(problem.detail) : consulted.value ? `There are no slides here now. ${leftOutText(consulted.value.left_out)}` : "Opening …"}</p> : (
           <form class="login" onSubmit={submit}>
             <input name="passcode" type="password" aria-label="Passcode" placeholder="Passcode" autocomplete="off" required ref={takeFocus} />
             <Button type="submit" kind="primary">Open the case</Button>

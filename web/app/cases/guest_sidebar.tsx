@@ -2,6 +2,7 @@
 
 import { consultationKey, consultedPath } from "../api/consultation.ts";
 import type { Consultation } from "../api/generated.ts";
+import { leftOutText } from "../files/link_contents.tsx";
 import { localTime, plural } from "../format.ts";
 import { api } from "../services.ts";
 import { Button, type Child, Disclosure } from "../ui/controls.tsx";
@@ -18,7 +19,7 @@ import { openTray, type TraySlide, trayLabel } from "./tray/tray_slides.ts";
 const DRAFT = "opinion";
 
 export function GuestSidebar({
-  of: { name, question, opinions = [], downloads, expires_at: end },
+  of: { name, question, opinions = [], downloads, expires_at: end, left_out: leftOut },
 }: {
   of: Consultation;
 }): Child {
@@ -45,6 +46,7 @@ export function GuestSidebar({
             </>
           )}
           <p class="muted">This link ends on {localTime(end)}.</p>
+          {Boolean(leftOut) && <p class="muted">{leftOutText(leftOut)}</p>}
         </div>
         <div class="file-results">
           <Tray slides={openTray() ?? []} layout="rows" controls={download} />

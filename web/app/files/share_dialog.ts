@@ -1,41 +1,45 @@
 // Creates share links and S3 key pairs, with which other people and programs use files.
 
 import type { Api } from "../api/api.ts";
-import type { CreatedShare, CreateShare, Redaction, S3Access, ShareTarget } from "../api/generated.ts";
+import type { CreatedShare, CreateShare, S3Access, ShareTarget } from "../api/generated.ts";
 import { linkForOthers } from "../api/link_for_others.ts";
+import { repeatablePost } from "../api/repeated_post.ts";
 import { openForm, showSecret } from "../ui/dialog.tsx";
-import { amount, choice, DAY_S, text } from "../ui/dialog_fields.tsx";
+import { amount, checkbox, choice, DAY_S, text } from "../ui/dialog_fields.tsx";
+import { leftOutText, linkContents } from "./link_contents.tsx";
 
 export const SHARE_ACTION = "Share the files";
-export const HIDDEN: Record<Redaction, string> = {
-  nothing: "Nothing",
-  label: "Label and macro image",
-  identifiers: "Label, names, barcodes and dates",
-};
+const UNITS = { days: "Days", hours: "Hours", minutes: "Minutes" };
+const MINUTES_PER_UNIT = { days: 1_440, hours: 60, minutes: 1 };
 const S3_ACCESS: Record<S3Access, string> = { read: "Read", write: "Read, write and delete" };
 
 const REVOKING = "You can revoke it under Manage, Grants.";
 
-function create(api: Api, { label, ...body }: CreateShare): Promise<CreatedShare> {
-  return api.post<CreatedShare>("/v1/shares", { ...body, ...(label ? { label } : {}) });
+function creator(api: Api): (share: CreateShare) => Promise<CreatedShare> {
+  const post = repeatablePost<CreatedShare>(api, "/v1/shares");
+  return ({ label, ...body }) => post({ ...body, ...(label ? { label } : {}) });
 }
 
-export async function shareFiles(api: Api, target: ShareTarget, name: string, hidden?: Redaction): Promise<void> {
+export async function shareFiles(api: Api, target: ShareTarget, name: string): Promise<void> {
+  const create = creator(api);
   const created = await openForm({
     title: `Share ${name}`,
-    text: ["Anybody with the link can view the slides in a browser, and download the files, without a login. If it hides anything, it has only the slides.", REVOKING],
+    text: ["Anybody with the link can view the slides in a browser, and download the files, without a login.", REVOKING],
     fields: {
       label: text("Purpose", { optional: true }),
-      hide: choice("Hide", HIDDEN, hidden),
-      expires_in_s: amount("Valid for (days)", DAY_S, 7, 3_650),
+      contents: linkContents(api, { target }),
+      annotations: checkbox("Show the annotations", false, "While names are hidden, only their outlines and classes"),
+      asMinutesS: amount("Valid for", 60, 7, 3_650),
+      unit: choice("Unit", UNITS),
     },
     action: "Create the link",
-    send: (values) => create(api, { target, ...values }),
+    send: ({ label, contents, annotations, asMinutesS, unit }) => create({ target, label, annotations, ...contents, expires_in_s: asMinutesS * MINUTES_PER_UNIT[unit] }),
   });
-  if (created?.path) await showSecret("Share link", await linkForOthers(api, created.path));
+  if (created?.path) await showSecret("Share link", await linkForOthers(api, created.path), leftOutText(created.contents?.left_out));
 }
 
 export async function createS3Key(api: Api, space: string): Promise<void> {
+  const create = creator(api);
   const created = await openForm({
     title: `S3 key pair for ${space}`,
     text: ["With it, S3 programs use this space as a bucket, with at most your own rights.", REVOKING],
@@ -45,7 +49,7 @@ export async function createS3Key(api: Api, space: string): Promise<void> {
       expires_in_s: amount("Valid for (days)", DAY_S, 90, 3_650),
     },
     action: "Create the key pair",
-    send: (values) => create(api, { target: { space }, ...values }),
+    send: (values) => create({ target: { space }, ...values }),
   });
   if (!created) return;
   const endpoint = new URL(api.server || location.origin).origin;

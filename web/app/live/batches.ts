@@ -92,6 +92,8 @@ export class Batches {
   }
 
   private async refresh(): Promise<void> {
+    // Whoever has only slides would be refused.
+    if (this.store.state.access === "slide") return;
     try {
       await this.synced.refresh(async () => {
         const page = await this.api.get<Page<Batch>>(`/v1/batches?limit=${PAGE}`);
@@ -103,6 +105,7 @@ export class Batches {
   }
 
   private async refreshSchedules(): Promise<void> {
+    if (this.store.state.access === "slide") return;
     try {
       this.store.patch({ schedules: (await this.api.get<Page<Schedule>>("/v1/schedules")).items });
     } catch {

@@ -89,6 +89,8 @@ export class Pipelines {
   }
 
   private async refresh(): Promise<void> {
+    // Whoever has only slides would be refused.
+    if (this.store.state.access === "slide") return;
     try {
       this.store.patch({ pipelines: (await this.api.get<Page<Pipeline>>("/v1/pipelines")).items });
     } catch {

@@ -127,6 +127,8 @@ export class Runs {
   }
 
   private async refresh(): Promise<void> {
+    // Whoever has only slides would be refused.
+    if (this.store.state.access === "slide") return;
     const isFirst = this.store.state.runs === undefined;
     try {
       await this.synced.refresh(async () => {

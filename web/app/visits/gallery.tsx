@@ -2,7 +2,8 @@
 
 import { useState } from "preact/hooks";
 import { guestMaterial } from "../api/guest_slides.ts";
-import { endVisit, type Visit, type VisitedSlide } from "../api/visit.ts";
+import { endVisit, leftOutOfVisit, type Visit, type VisitedSlide } from "../api/visit.ts";
+import { leftOutText } from "../files/link_contents.tsx";
 import { plural } from "../format.ts";
 import { closeDrawers } from "../frame/sidebars.ts";
 import { setParameters } from "../router.ts";
@@ -54,6 +55,7 @@ export function VisitGallery({ visit }: { visit: Visit }): Child {
             {!isListComplete.value && " so far"}
             {hide && `, without ${hide === "label" ? "labels" : "labels and names"}`}
           </p>
+          {leftOutOfVisit.value > 0 && <p>{leftOutText(leftOutOfVisit.value)}</p>}
           <Downloads visit={visit} />
         </div>
         {slides.length === 0 && isListComplete.value && (

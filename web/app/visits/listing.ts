@@ -4,7 +4,7 @@ import type { LinkedSlides, ReadingLink, SpaceFile } from "../api/generated.ts";
 import { serverPages } from "../api/paging.ts";
 import { ifAbsent } from "../api/problem.ts";
 import type { Material } from "../api/types.ts";
-import type { VisitedSlide } from "../api/visit.ts";
+import { leftOutOfVisit, type VisitedSlide } from "../api/visit.ts";
 import { api, store } from "../services.ts";
 
 const FILES_PER_PAGE = 1_000;
@@ -21,10 +21,12 @@ export async function* slidesOfLink(key: string): AsyncGenerator<VisitedSlide[]>
   let cursor: string | undefined;
   do {
     const page = await api.post<LinkedSlides>("/v1/link/slides", { key, cursor });
+    if (cursor === undefined) leftOutOfVisit.value = page.left_out ?? 0;
     yield page.items.map(({ id, path }) => ({
       id,
       path: readable(id, path),
       base: `/t/${encodeURIComponent(key)}/slides/${path.split("/").map(encodeURIComponent).join("/")}/-`,
+      ...(page.annotations && { annotations: { key, slide: path } }),
     }));
     cursor = page.next_cursor ?? undefined;
   } while (cursor !== undefined);

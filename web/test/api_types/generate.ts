@@ -19,7 +19,7 @@ const USED = `
   AnnotationPage AnnotationVersion ChangedAnnotations ImportReport FoundCasePage FoundMaterialPage
   Alerts PatchHold CreateShare CreatedShare Grant ResultCounts Provenance
   Colleague CreateNote NoteNotice PatchAssignment Trends IntakeRule PlannedFiling Mismatch LookupMatch AnnouncedCase Consultation CreatedConsultation LoginOptions BrowserLogin
-  LinkedSlides ReadingLink
+  LinkContents LinkedSlides ReadingLink
   SentConsultation BrowserKey AttachReport SelectionPage AttachSource Source Finding AnswerFindings AnsweredFindings
   ShapeAtPlace ShapeCounts ShapeProgress SlideResult CorrectedColumns UndoReport
 `.trim().split(/\s+/);

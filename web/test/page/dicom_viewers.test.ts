@@ -60,7 +60,7 @@ before(async () => {
   unpack("dicomweb-client@0.10.3", "package/build/dicomweb-client.js");
   browser = await launchBrowser(true);
   await cluster.start(smallSlide());
-  const share = await cluster.call<CreatedShare>("POST", "/v1/shares", { target: { material: cluster.material }, expires_in_s: 3_600 });
+  const share = await cluster.call<CreatedShare>("POST", "/v1/shares", { target: { material: cluster.material }, hide: "nothing", expires_in_s: 3_600 });
   dicomweb = cluster.server + share.path?.replace("/files/", "/dicomweb");
   server = createServer((request, response) => {
     const { pathname } = new URL(request.url ?? "", "http://localhost");

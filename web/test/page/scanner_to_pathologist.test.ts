@@ -182,13 +182,14 @@ test("a member files a doubtful slide after a question, and it stays marked", as
   for (const place of [".pane-title", ".list"]) await reader.locator(place).getByText("Names another case").waitFor();
 });
 
-test("a guest sees the mark, and a case shows which announced slides are missing", async () => {
+test("a guest does not get the marked slide, and a case shows which announced slides are missing", async () => {
   await reader.goto(`${cluster.server}/open?accession=S26-01202`);
   await press(reader, "Consultation link");
+  await reader.getByRole("dialog").getByText("names another case or patient").first().waitFor();
   await submit(reader, { "For whom": "Colleague" });
   const guest = await visit(browser, await reader.locator("dialog input[readonly]").inputValue());
-  await guest.locator(".list").getByText("Names another case").click();
-  await guest.locator(".pane-title").getByText("Names another case").waitFor();
+  await guest.getByText(/This link leaves out \d+ files?/).waitFor();
+  assert.equal(await guest.getByText("Names another case").count(), 0);
   await screenshot(guest, "94-guest-mark");
   await guest.close();
   await reader.reload();

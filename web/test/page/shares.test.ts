@@ -28,7 +28,7 @@ after(async () => {
 
 async function share(purpose: string, from = page): Promise<string> {
   await press(from, "Share the files");
-  await submit(from, { "Purpose (optional)": purpose });
+  await submit(from, { "Purpose (optional)": purpose, Hide: "Nothing" });
   return from.locator("dialog input[readonly]").inputValue();
 }
 
@@ -36,7 +36,6 @@ test("a slide, a case and a space are shared, and a link is revoked", async () =
   const [slide] = (await cluster.call<{ items: Material[] }>("GET", "/v1/materials")).items;
   await page.goto(`${cluster.server}/view/${slide?.id}`);
   await press(page, "Picture and link");
-  await page.getByText("Share outside the team").click();
   const link = await share("QuPath");
   await page.goto(link);
   await page.getByRole("link", { name: "Files to download" }).click();
@@ -46,7 +45,8 @@ test("a slide, a case and a space are shared, and a link is revoked", async () =
 
   const team = await cluster.call<Team>("POST", "/v1/teams", { name: "Pathology", administrator: "admin" });
   const created = await cluster.call<Case>("POST", "/v1/cases", { team: team.id, name: "S26-12" });
-  await cluster.call("PUT", "/v1/spaces/lab", {});
+  await cluster.put("of the case.txt", Buffer.from("A report"), "--case", created.id);
+  await cluster.put("of the space.txt", Buffer.from("A table"), "--space", "lab");
   for (const path of [`/cases/${created.id}`, "/manage/spaces/lab"]) {
     await page.goto(cluster.server + path);
     assert.equal((await fetch(await share(path))).status, 200);
@@ -93,8 +93,7 @@ test("only those who may change a slide see the button", async () => {
     const rights = ada.waitForResponse(/search\/materials.*before=/);
     await press(ada, "Picture and link");
     await (await rights).finished();
-    await ada.getByText("Share outside the team").click();
-    await ada.getByText("Create a guest link").waitFor();
+    await ada.getByRole("button", { name: "Copy the link" }).waitFor();
   };
   await openPanel();
   assert.equal(await ada.getByRole("button", { name: "Share the files" }).count(), 0);

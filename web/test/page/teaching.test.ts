@@ -113,7 +113,7 @@ test("a teacher gives a class a link without labels, and a student opens it on a
   await teacher.locator("[data-image=label] canvas").waitFor();
   await teacher.goto(`${cluster.server}/manage/spaces/course`);
   await press(teacher, "Share the files");
-  await submit(teacher, { "Purpose (optional)": "Class", Hide: "Label and macro image", "Valid for (days)": "120" });
+  await submit(teacher, { "Purpose (optional)": "Class", Hide: "Label and macro image", "Valid for": "120" });
   const link = await teacher.locator("dialog input[readonly]").inputValue();
 
   const phone = await visit(browser, link, undefined, PHONE);
@@ -271,19 +271,20 @@ test("a space that is open to everybody is browsed without a login, until it hid
 test("the list of a link goes on after a cursor, and ends without naming a hidden file", async () => {
   await addSpace("many", {});
   const target = { space: "many" };
+  await put("many", "a.svs");
   const { path } = await cluster.call<{ path: string }>("POST", "/v1/shares", {
     target,
     hide: "label",
     expires_in_s: 600,
   });
-  for (const key of ["a.svs", "b.svs"]) await put("many", key);
+  await put("many", "b.svs");
   await put("many", "c Lovelace.txt", Buffer.from("No slide"));
   const list = (cursor?: string): Promise<LinkedSlides> =>
     cluster.call("POST", "/v1/link/slides", { key: path.split("/")[2], cursor });
   const paths = async (cursor?: string): Promise<string[]> => (await list(cursor)).items.map((slide) => slide.path);
   await eventually(async () => assert.deepEqual(await paths(), ["a.svs", "b.svs"]));
   assert.deepEqual(await paths("a.svs"), ["b.svs"]);
-  assert.deepEqual(await list("b.svs"), { items: [] });
+  assert.deepEqual(await list("b.svs"), { items: [], annotations: false });
   await assert.rejects(list("x".repeat(5_000)), /cursor/);
 });
 
@@ -295,8 +296,8 @@ test("the gallery of a link has more slides than one answer of the server holds"
   }
   await addSpace("large", {});
   const share = { target: { space: "large" }, hide: "label", expires_in_s: 600 };
-  const { path } = await cluster.call<{ path: string }>("POST", "/v1/shares", share);
   cluster.command("put", folder, "--space", "large", "--population", "1", "--wait");
+  const { path } = await cluster.call<{ path: string }>("POST", "/v1/shares", share);
   const page = await visit(browser, cluster.server + path);
   const count = page.locator(".visit-status [role=status]");
   await eventually(async () => assert.match(await count.innerText(), /^1.005 slides$/));

@@ -2,16 +2,14 @@
 
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
-import type { Browser, Locator, Page } from "playwright-core";
+import type { Browser, Page } from "playwright-core";
 import type { SlideInfo } from "../../app/api/types.ts";
-import { parseOverlaySources } from "../../app/viewer/overlays/overlay_source.ts";
 import { AuthCluster, PASSWORD } from "./auth_cluster.ts";
 import { launchBrowser } from "./browser.ts";
 import { screenshot, TileLog, tilesInView, TIMEOUT_MS, waitForTissue } from "./canvas_and_tile_checks.ts";
 import { Demo } from "./demo.ts";
 import { showSidebar } from "./shared_steps.ts";
 import { smallSyntheticSlide } from "./synthetic_slide.ts";
-import { ViewerPage } from "./viewer_page.ts";
 import { eventually } from "./waiting.ts";
 
 declare global {
@@ -306,53 +304,22 @@ test("the page's token never appears in node URLs", async () => {
     assert.equal(seenTokens.size, 1, "one token for all of a material");
     assert.ok(!seenTokens.has(cluster.token) && !seenTokens.has("none"));
     assert.ok(!other.url().includes("token"));
-    const link = new URL((await other.locator("a.button", { hasText: "Original file" }).getAttribute("href")) ?? "");
-    assert.ok(seenTokens.has(link.searchParams.get("token") ?? ""));
+    const [forViewing = ""] = seenTokens;
+    const original = other.locator("a.button", { hasText: "Original file" });
+    await original.focus();
+    await original.and(other.locator('[href*="token="]')).waitFor();
+    const link = new URL((await original.getAttribute("href")) ?? "");
+    assert.equal((await fetch(`${link.origin}${link.pathname}?token=${forViewing}`)).status, 403);
+    const saved = other.waitForEvent("download");
+    await original.click();
+    assert.equal(await (await saved).failure(), null);
     assert.equal((await fetch(link, { method: "HEAD" })).status, 200);
-    await sharesWithGuest(new ViewerPage(other), cluster);
     await other.close();
     await logsInAndOut(cluster);
   } finally {
     await cluster.stop();
   }
 });
-
-/** Checks that a guest link shows the slide without a login, for the chosen time or until it is ended. */
-async function sharesWithGuest(owner: ViewerPage, cluster: AuthCluster): Promise<void> {
-  await showSidebar(owner.page, "Details and analysis");
-  await owner.page.locator("[data-run=tissue]").click();
-  const legend = (on: Page): Locator => on.locator(".legend .laid:not([aria-busy])");
-  await legend(owner.page).getByLabel("Blue mask").click();
-  await owner.page.keyboard.press("s");
-  await owner.page.getByText("Share outside the team").click();
-  await owner.page.getByLabel("Valid for").selectOption("5 min");
-  const [request] = await Promise.all([owner.page.waitForRequest(/\/guest-links$/), owner.button("Create a guest link").click()]);
-  assert.deepEqual(request.postDataJSON(), { expires_in_s: 300 });
-  const link = new URL(await owner.page.getByLabel("Guest link, until").inputValue());
-  await owner.expectAccessible("guest-link");
-  const guest = await browser.newPage();
-  guest.on("pageerror", (error) => errors.push(String(error)));
-  await guest.goto(link.href, { timeout: TIMEOUT_MS });
-  await waitForTissue(guest, CANVAS, 0.02);
-  assert.equal(await guest.locator(".login").count(), 0);
-  assert.equal(await legend(guest).innerText(), await legend(owner.page).innerText());
-  assert.equal(await legend(guest).getByLabel("Blue mask").getAttribute("aria-pressed"), "true");
-  assert.doesNotMatch(guest.url(), /token/);
-  await guest.reload();
-  await legend(guest).waitFor();
-  await screenshot(guest, "guest");
-  await guest.close();
-  const [mask] = parseOverlaySources(new URLSearchParams(link.hash.slice(1)).get("results") ?? "");
-  const mayRead = async (path: string, token?: string | null): Promise<boolean> =>
-    (await fetch(`${cluster.server}/v1/${path}`, { headers: { Authorization: `Bearer ${token}` } })).ok;
-  const access = (): Promise<boolean[]> => {
-    const token = link.searchParams.get("token");
-    return Promise.all([mayRead(`materials/${cluster.material}`, token), mayRead(`materials/${mask?.material}`, mask?.token), mayRead("runs", token)]);
-  };
-  assert.deepEqual(await access(), [true, true, false]);
-  await owner.button("End now").click();
-  await eventually(async () => assert.deepEqual(await access(), [false, false, false]));
-}
 
 /** Checks that a visitor must log in, stays logged in after a reload, and can log out. */
 async function logsInAndOut(cluster: AuthCluster): Promise<void> {

@@ -340,7 +340,14 @@ fn of_share(command: &ShareCommand) -> Coverage<'static> {
                 Some(S3Access::Read) => ", S3 key pair",
                 Some(S3Access::Write) => ", S3 key pair that may write",
             };
-            let detail = format!("{} until {}{kind}{hide}", record.target, record.expires_at);
+            let mut detail = format!("{} until {}{kind}{hide}", record.target, record.expires_at);
+            if record.annotations {
+                detail.push_str(", with annotations");
+            }
+            if !record.pictures.is_empty() {
+                let pictures: Vec<_> = record.pictures.iter().map(ToString::to_string).collect();
+                detail = format!("{detail}, including the pictures {}", pictures.join(", "));
+            }
             OldEntry(AuditEvent::new("create_share", share).with(detail))
         }
         ShareCommand::Revoke { share } => OldEntry(AuditEvent::new("revoke_share", share)),

@@ -80,7 +80,6 @@ pub(super) fn of_share(
         kind: match share.s3 {
             Some(_) => GrantKind::S3Key,
             None if share.consultation.is_some() => GrantKind::Consultation,
-            None if share.is_guest_link => GrantKind::GuestLink,
             None => GrantKind::ShareLink,
         },
         parent: subject_name(view, &share.created_by)?,

@@ -1,6 +1,7 @@
 //! What a consultation's guest and the case's team see of each other. A guest's words are notes, written by the share.
 
 use super::{
+    annotations::hide_texts_of_others,
     records::{ConsultationTerms, Shares},
     views::ValidShare,
 };
@@ -9,7 +10,7 @@ use crate::{
         owners::subject_name,
         records::{Cases, Users},
     },
-    intake::views::{files_of, slide_intakes},
+    intake::views::{files_of, slide_intakes, stain_for_guest},
     state::reader::{StateError, StateReader, TableReader as _},
     worklist::{
         progress,
@@ -23,11 +24,6 @@ use microtome_proto::{
     redaction::Redaction,
     share::ShareTarget,
 };
-use serde_json::Value;
-
-const TEAM: &str = "The team";
-const SHOWN_MEMBERS: [&str; 5] = ["type", "id", "geometry", "nucleusGeometry", "properties"];
-const SHOWN_PROPERTIES: [&str; 4] = ["objectType", "classification", "color", "isLocked"];
 
 /// A consultation whose link works.
 pub struct OpenConsultation {
@@ -57,17 +53,8 @@ impl OpenConsultation {
             return;
         }
         let guest = self.author();
-        // A colleague may have added a comment to the guest's own.
-        for annotation in annotations.iter_mut().filter(|annotation| annotation.author != guest) {
-            TEAM.clone_into(&mut annotation.author);
-            if annotation.created_by != guest {
-                TEAM.clone_into(&mut annotation.created_by);
-            }
-            let Some(feature) = &mut annotation.feature else { continue };
-            feature.retain(|member, _| SHOWN_MEMBERS.contains(&member.as_str()));
-            if let Some(Value::Object(properties)) = feature.get_mut("properties") {
-                properties.retain(|name, _| SHOWN_PROPERTIES.contains(&name.as_str()));
-            }
+        for annotation in annotations {
+            hide_texts_of_others(annotation, &guest);
         }
     }
 
@@ -91,6 +78,7 @@ impl OpenConsultation {
             question: self.terms.question.clone(),
             opinions: self.opinions(view)?,
             missing: progress::count_missing(view, &self.case)?.max(unread.len() as u64),
+            left_out: self.share.count_left_out(view)?,
         })
     }
 
@@ -106,9 +94,8 @@ impl OpenConsultation {
             slides.push(ConsultedSlide {
                 id: self.share.show(view, &slide)?.shown_id(),
                 name,
-                mismatch: intake.mismatch,
                 block: intake.block,
-                stain: intake.stain,
+                stain: stain_for_guest(view, &slide.1, intake.stain)?,
                 rescanned: rescanned.contains(&slide.0),
             });
         }

@@ -1,8 +1,8 @@
 //! The files and folders of a share.
 //!
 //! Files of a space appear under their keys. All other materials are in the top folder under their names. A slide of
-//! several files is a folder, whose contents only nodes know. A share that hides something has only slides, and one that
-//! hides identifiers has all of them in the top folder under aliases.
+//! several files is a folder, whose contents only nodes know. A share that hides something has only slides and the pictures
+//! that its creator has included. One that hides identifiers has all of them in the top folder under aliases.
 
 use super::{pseudonyms, slide_detection::is_slide, views::ValidShare};
 use crate::{
@@ -147,13 +147,13 @@ impl ValidShare {
         Ok(named)
     }
 
-    /// Returns the slides that a link to a case leaves out, because it cannot mark them as a consultation does.
-    fn in_doubt<'r>(
+    /// Returns the slides that a share of a case leaves out, because they name another case or patient.
+    pub(super) fn in_doubt<'r>(
         &self,
         view: &dyn StateReader,
         files: impl IntoIterator<Item = &'r Found>,
     ) -> Result<BTreeSet<MaterialId>, StateError> {
-        if !matches!(self.record.target, ShareTarget::Case(_)) || self.record.consultation.is_some() {
+        if !matches!(self.record.target, ShareTarget::Case(_)) {
             return Ok(BTreeSet::new());
         }
         Ok(objections(view, files.into_iter().filter(|(_, record)| record.is_scan()))?.into_keys().collect())
@@ -177,19 +177,27 @@ impl ValidShare {
     }
 
     fn newest(&self, view: &dyn StateReader) -> Result<Vec<Found>, StateError> {
-        let ids: Result<Vec<_>, _> = match &self.record.target {
+        let mut found = Vec::new();
+        for id in self.ids_in_target(view, SHARED_BY_NAME_MAX)? {
+            found.extend(self.readable(view, id)?);
+        }
+        Ok(found)
+    }
+
+    /// Returns the newest `count`, the newest first.
+    pub(super) fn ids_in_target(&self, view: &dyn StateReader, count: usize) -> Result<Vec<MaterialId>, StateError> {
+        match &self.record.target {
             ShareTarget::AllSpaces => Ok(Vec::new()),
             ShareTarget::Material(id) => Ok(vec![id.clone()]),
             ShareTarget::Case(case) => {
                 let prefix = key_encoding::numbered(case.as_str());
-                view.scan_records::<MaterialsByCase>(&prefix, None).take(SHARED_BY_NAME_MAX).map(id_of).collect()
+                view.scan_records::<MaterialsByCase>(&prefix, None).take(count).map(id_of).collect()
             }
             ShareTarget::Space(space) => {
                 let prefix = key_encoding::text(space);
-                view.scan_records::<MaterialsBySpace>(&prefix, None).take(SHARED_BY_NAME_MAX).map(id_of).collect()
+                view.scan_records::<MaterialsBySpace>(&prefix, None).take(count).map(id_of).collect()
             }
-        };
-        ids?.into_iter().filter_map(|id| self.readable(view, id).transpose()).collect()
+        }
     }
 
     /// Returns a material if it belongs to the share. Every way to a share's material goes through this check.
@@ -200,18 +208,40 @@ impl ValidShare {
 
     fn readable(&self, view: &dyn StateReader, id: MaterialId) -> Result<Option<Found>, StateError> {
         let Some(record) = view.get_record::<Materials>(&id)? else { return Ok(None) };
-        let terms = &record.spec.terms;
-        let is_in_tree = match (&self.record.target, &terms.key) {
+        if self.is_in_tree(view, &id, &record)? && self.gives_out(view, &id, &record)? {
+            return Ok(Some((id, record)));
+        }
+        Ok(None)
+    }
+
+    /// Returns whether a material is one of the target's files, whether or not the share gives it out.
+    pub(super) fn is_in_tree(
+        &self,
+        view: &dyn StateReader,
+        id: &MaterialId,
+        record: &MaterialRecord,
+    ) -> Result<bool, StateError> {
+        Ok(match (&self.record.target, &record.spec.terms.key) {
             (ShareTarget::Material(_), _) => record.is_complete() && !record.is_deleted(),
             (ShareTarget::Space(space), Some(key)) => {
-                view.get_record::<FilesByKey>(&(space.clone(), key.clone()))?.as_ref() == Some(&id)
+                view.get_record::<FilesByKey>(&(space.clone(), key.clone()))?.as_ref() == Some(id)
             }
-            // A guest gets no more than the consultation's page shows.
-            _ if self.record.consultation.is_some() => record.is_scan(),
             _ => record.is_complete_upload(),
-        };
-        let is_shared = is_in_tree && self.subject().may(view, Action::Read, Resource::Material(&id, &record))?;
-        Ok(is_shared.then_some((id, record)))
+        })
+    }
+
+    pub(super) fn gives_out(
+        &self,
+        view: &dyn StateReader,
+        id: &MaterialId,
+        record: &MaterialRecord,
+    ) -> Result<bool, StateError> {
+        // A guest gets no more than the consultation's page shows.
+        if self.record.consultation.is_some() && !record.is_scan() {
+            return Ok(false);
+        }
+        let hide = if self.includes_picture(view, id, record)? { Redaction::Nothing } else { self.hide };
+        self.subject_hiding(hide).may(view, Action::Read, Resource::Material(id, record))
     }
 
     /// The names inside an archive may be identifiers, and its files cannot be redacted.

@@ -117,6 +117,7 @@ impl ValidShare {
             share: self.id.clone(),
             material: material.clone(),
             inner_path: None,
+            is_included_picture: self.includes_picture(view, material, record)?,
             hide: self.hide,
             alias,
             name: if is_hidden { share.alias_name(record) } else { record.spec.name.clone() },

@@ -5,7 +5,7 @@ use crate::{
     state::tables::{is_default, table},
 };
 use microtome_proto::{
-    ShareId, Timestamp, UserId,
+    MaterialId, ShareId, Timestamp, UserId,
     account::Confidential,
     material::Owner,
     redaction::Redaction,
@@ -36,18 +36,24 @@ pub struct ShareRecord {
     /// The credential that made it.
     #[serde(default, skip_serializing_if = "is_default")]
     pub parent: Parent,
-    /// Whether this stands for a guest link. That of one slide has a material token.
+    /// Set for a consultation and a reader's own link, which need no right to share and are not listed as shares.
+    /// Version 0.9.0 also set it for the token of a guest.
     #[serde(default, skip_serializing_if = "is_default")]
     pub is_guest_link: bool,
-    /// Whether its maker has asked for the attached attributes.
+    /// Whether its maker has asked for the attributes.
     #[serde(default, skip_serializing_if = "is_default")]
     pub attributes: bool,
-    /// Set for a guest link to a case.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub annotations: bool,
+    /// The plain pictures that its maker has included.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub pictures: Vec<MaterialId>,
+    /// Set for a consultation.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub consultation: Option<ConsultationTerms>,
 }
 
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ConsultationTerms {
     pub passcode: Option<StoredPasswordHash>,
     pub downloads: bool,

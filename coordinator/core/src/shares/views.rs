@@ -4,6 +4,7 @@ use super::records::{ShareRecord, Shares};
 use crate::{
     access::{Action, Decision, Refusal, Resource, Scope, Subject, decide},
     accounts::owners::subject_name,
+    attributes::visibility::VisibleAttributes,
     cluster::records::is_from_before_restore,
     materials::records::Materials,
     shares::file_tree::Found,
@@ -46,7 +47,7 @@ pub fn policy(view: &dyn StateReader, creator: &Subject, record: &ShareRecord) -
 pub struct ValidShare {
     pub id: ShareId,
     pub record: ShareRecord,
-    creator: Subject,
+    pub(super) creator: Subject,
     /// The policy in force.
     pub hide: Redaction,
 }
@@ -86,13 +87,12 @@ impl ValidShare {
 
     /// Returns the subject of the requests that use this share.
     pub fn subject(&self) -> Subject {
+        self.subject_hiding(self.hide)
+    }
+
+    pub(super) fn subject_hiding(&self, hide: Redaction) -> Subject {
         let (target, writes) = (self.record.target.clone(), self.record.s3 == Some(S3Access::Write));
-        self.creator.clone().within(Scope::Share {
-            target,
-            writes,
-            hide: self.hide,
-            attributes: self.record.attributes,
-        })
+        self.creator.clone().within(Scope::Share { target, writes, hide, attributes: self.record.attributes })
     }
 
     /// Returns a file's metadata as this share gives it out.
@@ -104,8 +104,12 @@ impl ValidShare {
         if self.hide == Redaction::Identifiers {
             return Ok(BTreeMap::new());
         }
-        let sees_attached = self.subject().may(view, Action::ReadAttributes, Resource::Material(id, record))?;
-        Ok(crate::attributes::entries::shown(&record.spec.terms.metadata, sees_attached))
+        let visible = match self.record.s3 {
+            // S3 tools compare what they have sent with what is stored.
+            Some(S3Access::Write) => VisibleAttributes::Sent,
+            _ => VisibleAttributes::of(view, &self.subject(), Resource::Material(id, record))?,
+        };
+        Ok(visible.shown(&record.spec.terms.metadata))
     }
 
     /// Narrows an S3 key pair to one space, if it covers that.
@@ -137,13 +141,16 @@ pub fn present(view: &dyn StateReader, id: ShareId, record: ShareRecord) -> Resu
         Ok(hide) => hide,
         Err(_) => record.hide.max(policy_of_space(view, &record)?),
     };
-    let ShareRecord { target, label, s3, created_by, created_at, expires_at, used_at, .. } = record;
+    let ShareRecord { target, label, s3, annotations, pictures, created_by, created_at, expires_at, used_at, .. } =
+        record;
     Ok(Share {
         id,
         target,
         label,
         hide,
         s3,
+        annotations,
+        pictures,
         created_by: subject_name(view, &created_by)?,
         created_at,
         expires_at,

@@ -1,4 +1,4 @@
-//! Lists and ends grants, and creates guest links.
+//! Lists and ends grants.
 
 use crate::{
     core::{
@@ -6,28 +6,17 @@ use crate::{
         accounts::{commands::AccountCommand, records::Sessions},
         command::Command,
         grants::{leftovers, views},
-        shares::{commands::ShareCommand, records::ShareRecord, views::policy},
         state::reader::TableReader as _,
     },
-    http::{
-        Shared,
-        access::{RequestActor, forbidden},
-        accounts::tokens::lifetime_s,
-        shares,
-    },
+    http::{Shared, access::RequestActor, shares},
 };
 use axum::{Extension, extract::State, http::StatusCode};
 use microtome_proto::{
-    Code, MaterialId, Problem, ShareId, Timestamp, UserId,
+    Code, Problem, Timestamp, UserId,
     grant::{Grant, Leftover},
     page::Page,
-    share::ShareTarget,
-    token::{CreateToken, Grantor, IssuedToken, Parent},
 };
-use microtome_server::{
-    auth::{Caller, token_hash},
-    extract::{Json, Path},
-};
+use microtome_server::extract::Path;
 
 pub(super) async fn list(
     State(app): Shared,
@@ -64,28 +53,4 @@ pub(super) async fn end(
     }
     app.group.propose_by(by.0, Command::Account(AccountCommand::EndSession { user, session })).await?.into_result()?;
     Ok(StatusCode::NO_CONTENT)
-}
-
-pub(super) async fn create_guest_link(
-    State(app): Shared,
-    Extension(caller): Extension<Caller>,
-    Extension(subject): Extension<Subject>,
-    RequestActor(by): RequestActor,
-    Path(id): Path<MaterialId>,
-    body: Option<Json<CreateToken>>,
-) -> Result<(StatusCode, axum::Json<IssuedToken>), Problem> {
-    let (seconds, share) = (lifetime_s(body)?, ShareId::from_random(rand::random()));
-    let record =
-        ShareRecord { is_guest_link: true, ..app.new_share(&caller, ShareTarget::Material(id.clone()), seconds)? };
-    let hide = app.read(|snapshot| policy(snapshot.view, &subject, &record)).await??;
-    if !hide.is_nothing() {
-        return Err(forbidden(&format!(
-            "links to {id} must hide the {hide}, which a guest link cannot: share the file instead"
-        )));
-    }
-    let parent = Parent { share: Some(share.clone()), ..app.parent(&caller)? };
-    let issued = app.auth.material_token(&caller, &Grantor { parent, ..caller.grantor() }, &id, seconds)?;
-    let record = Box::new(ShareRecord { token_hash: token_hash(&issued.token), ..record });
-    app.group.propose_by(by, Command::Share(ShareCommand::Create { share, record })).await?.into_result()?;
-    Ok((StatusCode::CREATED, axum::Json(issued)))
 }

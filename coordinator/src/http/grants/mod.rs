@@ -1,4 +1,4 @@
-//! `/v1/grants`, and guest links.
+//! `/v1/grants`.
 
 pub(super) mod handlers;
 pub(super) mod routes;

@@ -7,7 +7,6 @@ use crate::{
         access::Requires,
         audit::clinical_data::Gives,
         openapi::{
-            common::material,
             handler_types::SchemaRef,
             route_declaration::{ApiTag, Operation, Parameter},
         },
@@ -19,7 +18,7 @@ use serde_json::json;
 pub(crate) fn api_tag() -> ApiTag {
     ApiTag {
         name: "Grants",
-        text: "Sessions, service tokens, guest links, share links and S3 key pairs. None allows more than its parent may do now.",
+        text: "Sessions, service tokens, consultations, share links and S3 key pairs. None allows more than its parent may do now.",
         operations: vec![
             Operation::get("/v1/grants", "listGrants", "Lists grants, the newest first")
                 .handler(Requires::Cluster(Action::See), Gives::Names, handlers::list)
@@ -35,17 +34,6 @@ pub(crate) fn api_tag() -> ApiTag {
                 )])
                 .returns_empty(204, "It no longer works.")
                 .errors(&[Code::NotFound]),
-            Operation::post(
-                "/v1/materials/{id}/guest-links",
-                "createGuestLink",
-                "Creates a material token for a guest",
-            )
-            .handler(Requires::Material(Action::Delegate), Gives::Nothing, handlers::create_guest_link)
-            .text("Unlike a token for one's own use, it is listed and audited, and refused where a policy applies.")
-            .with([material()])
-            .example(json!({ "expires_in_s": 900 }))
-            .returns(201, "The token.")
-            .errors(&[Code::NotFound, Code::Conflict, Code::Upgrading]),
         ],
     }
 }

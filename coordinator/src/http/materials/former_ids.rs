@@ -52,7 +52,7 @@ async fn follow_once(app: &App, mut request: Request, next: Next) -> Response {
     next.run(request).await
 }
 
-/// A guest link's token names one material. Its bearer gets a short one for the successor, which ends with the link.
+/// A token in the address names one material. Its bearer gets a short one for the successor, which ends with it.
 async fn with_guest_token(app: &App, former: &Uri, page: &Uri) -> Option<String> {
     let token = page.query()?.split('&').find_map(|pair| pair.strip_prefix("token="))?;
     let guest = app.auth.caller_of(Confidential(token.to_owned())).await.ok()?;

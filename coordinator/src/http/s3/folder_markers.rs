@@ -86,6 +86,7 @@ impl Bucket<'_> {
             etag: ETAG.to_owned(),
             created_at,
             case: None,
+            is_included_picture: false,
         };
         let file = S3File { key, media_type: Some("application/x-directory".to_owned()), metadata: Default::default() };
         Ok(S3Object {

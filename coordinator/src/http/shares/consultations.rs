@@ -1,7 +1,10 @@
 //! Consultations: shares of a case that open in the viewer. The link, with its passcode, is exchanged for the share's
 //! token. Both travel in bodies, which no proxy logs.
 
-use super::links::{ended_link, local_share, token_hash};
+use super::{
+    contents,
+    links::{ended_link, local_share, token_hash},
+};
 use crate::{
     core::{
         access::Action,
@@ -31,7 +34,11 @@ use crate::{
         annotations::handlers as annotating,
         audit::clinical_data::{Gives, READ_ANNOTATIONS, READ_CASE, Reader},
         leader_forwarding,
-        openapi::route_declaration::{ApiTag, Operation},
+        openapi::{
+            common::idempotency_key,
+            route_declaration::{ApiTag, Operation},
+        },
+        repeatable_request::{RepeatableRequest, has_ended},
         teams::routes::case,
         validate,
     },
@@ -39,7 +46,7 @@ use crate::{
 use axum::{
     Extension,
     extract::State,
-    http::{StatusCode, request::Parts},
+    http::{HeaderMap, StatusCode, request::Parts},
 };
 use microtome_proto::{
     CaseId, Code, MaterialId, Problem, ShareId, Timestamp,
@@ -51,7 +58,7 @@ use microtome_proto::{
     },
     internal::SharedPath,
     limits::PASSWORD_LEN_MAX,
-    redaction::Redaction,
+    link_contents::HIDDEN_BY_DEFAULT,
     share::ShareTarget,
 };
 use microtome_server::{
@@ -68,17 +75,22 @@ pub(crate) fn api_tag() -> ApiTag {
         &[Code::TokenRevoked, Code::NotFound, Code::Forbidden, Code::WrongLogin, Code::TooManyRequests];
     let guest = json!({ "key": "share-0123456789abc.secret", "slide": "a.svs" });
     let operations = vec![
-        Operation::post("/v1/cases/{id}/consultations", "createConsultation", "Creates a guest link to a case")
-            .handler(Requires::Case(Action::Delegate), Gives::Nothing, create)
-            .with([case()])
+        Operation::post("/v1/cases/{id}/consultations", "createConsultation", "Creates a consultation on a case")
+            .handler(Requires::Case(Action::Delegate), Gives::Names, create)
+            .text("One that would show no slide is refused with `conflict`.")
+            .with([case(), idempotency_key()])
             .example(json!({ "expires_in_s": 604_800 }))
             .returns(201, "The link. It is listed and ended like any grant.")
             .errors(&[Code::NotFound, Code::Conflict, Code::Upgrading]),
-        Operation::get("/v1/cases/{id}/consultations", "listConsultations", "Lists the working guest links to a case")
-            .handler(Requires::Case(Action::Annotate), Gives::Recorded, list_sent)
-            .with([case()])
-            .returns(200, "The consultations, without their links.")
-            .errors(&[Code::NotFound]),
+        Operation::get(
+            "/v1/cases/{id}/consultations",
+            "listConsultations",
+            "Lists the working consultations of a case",
+        )
+        .handler(Requires::Case(Action::Annotate), Gives::Recorded, list_sent)
+        .with([case()])
+        .returns(200, "The consultations, without their links.")
+        .errors(&[Code::NotFound]),
         Operation::post("/v1/consultation/opinions", "sendOpinion", "Sends a guest's opinion")
             .handler(Requires::Nothing, Gives::Nothing, send_opinion)
             .example(json!({ "key": guest["key"], "text": "The margin is free." }))
@@ -113,6 +125,7 @@ async fn create(
     Extension(caller): Extension<Caller>,
     RequestActor(by): RequestActor,
     Path(case): Path<CaseId>,
+    headers: HeaderMap,
     Json(new): Json<CreateConsultation>,
 ) -> Result<(StatusCode, axum::Json<CreatedConsultation>), Problem> {
     if !(1..=CONSULTATION_S_MAX).contains(&new.expires_in_s) {
@@ -137,8 +150,11 @@ async fn create(
     if app.read_state(|view| view.get_record::<Cases>(&case))?.is_none_or(|record| is_waiting_list(&record)) {
         return Err(validate::bad_request(format!("{case} is not one patient's case: file its slides first")));
     }
-    let id = ShareId::from_random(rand::random());
-    let link = format!("{id}.{:032x}", rand::random::<u128>());
+    // The state keeps a hash of the content. With the key in it, which only the client has, it tells no passcode.
+    let content = json!(["consultation", case, new, validate::idempotency_key(&headers)?]);
+    let mut request = RepeatableRequest::begin(&app, &caller, &headers, content).await?;
+    let id = ShareId::from_random(request.random() as u64);
+    let link = format!("{id}.{:032x}", request.random());
     let terms = ConsultationTerms {
         passcode,
         downloads: new.downloads,
@@ -148,22 +164,21 @@ async fn create(
     };
     let mut record = ShareRecord {
         is_guest_link: true,
-        hide: new.hide.unwrap_or(Redaction::Identifiers),
+        hide: new.hide.unwrap_or(HIDDEN_BY_DEFAULT),
+        pictures: contents::included_pictures(&app, new.pictures)?,
         label: new.label,
         consultation: Some(terms),
         ..app.new_share(&caller, ShareTarget::Case(case), new.expires_in_s)?
     };
     record.token_hash = token_hash(&record.consultation_key(&id, &link));
-    let (expires_at, subject) = (record.expires_at, app.subject(&caller)?);
+    let subject = app.subject(&caller)?;
     app.read_state(|view| policy(view, &subject, &record))??;
-    app.group
-        .propose_by(by, Command::Share(ShareCommand::Create { share: id.clone(), record: Box::new(record) }))
-        .await?
-        .into_result()?;
-    Ok((
-        StatusCode::CREATED,
-        axum::Json(CreatedConsultation { id, path: Confidential(format!("/consult#{link}")), expires_at }),
-    ))
+    let contents = Some(contents::check_new_link(&app, &record).await?);
+    let command = ShareCommand::Create { share: id.clone(), record: Box::new(record) };
+    request.propose(&app, by, Command::Share(command)).await?;
+    let expires_at = app.read_state(|view| view.get_record::<Shares>(&id))?.ok_or_else(has_ended)?.expires_at;
+    let path = Confidential(format!("/consult#{link}"));
+    Ok((StatusCode::CREATED, axum::Json(CreatedConsultation { id, path, expires_at, contents })))
 }
 
 fn ended() -> Problem {

@@ -43,6 +43,11 @@ struct LinkedSlides {
     /// Cursor of the next page. Absent on the last page.
     #[serde(skip_serializing_if = "Option::is_none")]
     next_cursor: Option<String>,
+    /// The number of files that the link leaves out. Only on the first page.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    left_out: Option<u64>,
+    /// Whether `POST /v1/link/annotations` is open.
+    annotations: bool,
 }
 
 /// A slide, as a link shows it.
@@ -90,10 +95,13 @@ async fn list(State(app): Shared, Json(asked): Json<ListLinkedSlides>) -> Result
     // The cursor is a path that is given out anyway. That of the last file read might be a hidden one.
     let next_cursor = if keyed.len() >= count { keyed.keys().next_back().cloned() } else { None };
     let mut items: Vec<_> = keyed.into_iter().filter_map(|(path, id)| Some(LinkedSlide { id: id?, path })).collect();
+    let annotations = app.read_state(|view| share.shows_annotations(view))?;
+    let mut left_out = None;
     if after.is_empty() {
-        items.extend(slides_by_name(&app, share).await?);
+        items.extend(slides_by_name(&app, share.clone()).await?);
+        left_out = Some(app.scan(move |snapshot| share.count_left_out(snapshot.view)).await?);
     }
-    Ok(axum::Json(LinkedSlides { items, next_cursor }))
+    Ok(axum::Json(LinkedSlides { items, next_cursor, left_out, annotations }))
 }
 
 async fn slides_by_name(app: &App, share: ValidShare) -> Result<Vec<LinkedSlide>, Problem> {

@@ -1,6 +1,6 @@
 //! Creates, lists and revokes shares.
 
-use super::links::token_hash;
+use super::{contents, links::token_hash};
 use crate::{
     core::{
         access::{Action, Resource, Subject},
@@ -27,6 +27,7 @@ use axum::{
 use microtome_proto::{
     Code, Problem, ShareId, Timestamp,
     account::Confidential,
+    link_contents::HIDDEN_BY_DEFAULT,
     page::Page,
     redaction::Redaction,
     share::{CreateShare, CreatedShare, S3Access, Share, ShareTarget},
@@ -53,35 +54,13 @@ pub(super) async fn create(
     headers: HeaderMap,
     Json(asked): Json<CreateShare>,
 ) -> Result<(StatusCode, axum::Json<CreatedShare>), Problem> {
-    let CreateShare { mut target, expires_in_s, label, hide, s3, attributes } = asked;
-    validate::lifetime("expires_in_s", Some(expires_in_s))?;
-    label.as_deref().map(|label| validate::name("label", label)).transpose()?;
-    if let ShareTarget::Material(id) = &mut target {
-        app.use_original_ids(std::slice::from_mut(id))?;
-    }
-    match (&mut target, s3) {
-        (_, Some(S3Access::Write)) if !hide.is_nothing() => {
-            return Err(validate::bad_request("a key pair that hides something cannot write"));
-        }
-        // Its copies would carry them as metadata that everybody gets.
-        (_, Some(S3Access::Write)) if attributes => {
-            return Err(validate::bad_request("a key pair with attached attributes cannot write"));
-        }
-        (ShareTarget::Space(name), _) => {
-            validate::space_name(name)?;
-            *name = app.stored_space(&caller, name)?;
-        }
-        (ShareTarget::AllSpaces, None) => {
-            return Err(validate::bad_request("only an S3 key pair can cover all spaces"));
-        }
-        (ShareTarget::Case(_) | ShareTarget::Material(_), Some(_)) => {
-            return Err(validate::bad_request("an S3 key pair covers a space, or all spaces"));
-        }
-        _ => {}
-    }
-    let mut request =
-        RepeatableRequest::begin(&app, &caller, &headers, json!(["share", target, expires_in_s, label, hide, s3]))
-            .await?;
+    validate_terms(&asked)?;
+    let content = json!(["share", asked]);
+    let CreateShare { target, expires_in_s, label, hide, s3, attributes, annotations, pictures } = asked;
+    let target = stored_target(&app, &caller, target, s3)?;
+    // A key pair is its creator's own way to the files.
+    let hide = hide.unwrap_or(if s3.is_some() { Redaction::Nothing } else { HIDDEN_BY_DEFAULT });
+    let mut request = RepeatableRequest::begin(&app, &caller, &headers, content).await?;
     let share = ShareId::from_random(request.random() as u64);
     let token = s3.is_none().then(|| format!("{share}.{:032x}", request.random()));
     let mut record = ShareRecord {
@@ -90,6 +69,8 @@ pub(super) async fn create(
         s3,
         label,
         attributes,
+        annotations,
+        pictures: contents::included_pictures(&app, pictures)?,
         ..app.new_share(&caller, target, expires_in_s)?
     };
     require_target(&app, &subject, &record).await?;
@@ -98,8 +79,11 @@ pub(super) async fn create(
         record.hide = app.read_state(|view| views::policy(view, &subject, &record))??;
     }
     if attributes && record.hide == Redaction::Identifiers {
-        return Err(validate::bad_request("this share hides identifiers, so it cannot give out attached attributes"));
+        return Err(validate::bad_request(
+            "this share hides identifiers, so it cannot give out attributes: hide only the label, or nothing",
+        ));
     }
+    let contents = if s3.is_none() { Some(contents::check_new_link(&app, &record).await?) } else { None };
 
     let command = ShareCommand::Create { share: share.clone(), record: Box::new(record) };
     request.propose(&app, by, Command::Share(command)).await?;
@@ -107,14 +91,57 @@ pub(super) async fn create(
     let path = token.map(|token| Confidential(format!("/t/{token}/files/")));
     let secret_key = s3.map(|_| record.s3_secret_key());
     let share = app.read_state(|view| views::present(view, share, record))?;
-    if !share.hide.is_nothing() {
+    if s3.is_some() && !share.hide.is_nothing() {
         crate::control::upload_inspections::catch_up(&app.control).await;
     }
-    Ok((StatusCode::CREATED, axum::Json(CreatedShare { share, path, secret_key })))
+    Ok((StatusCode::CREATED, axum::Json(CreatedShare { share, path, secret_key, contents })))
+}
+
+fn validate_terms(asked: &CreateShare) -> Result<(), Problem> {
+    validate::lifetime("expires_in_s", Some(asked.expires_in_s))?;
+    if let Some(label) = &asked.label {
+        validate::name("label", label)?;
+    }
+    let writes = asked.s3 == Some(S3Access::Write);
+    if writes && asked.hide.is_some_and(|hide| !hide.is_nothing()) {
+        return Err(validate::bad_request("a key pair that hides something cannot write"));
+    }
+    // Its copies would carry them as metadata that everybody gets.
+    if writes && asked.attributes {
+        return Err(validate::bad_request("a key pair with attributes cannot write"));
+    }
+    if asked.s3.is_some() && (asked.annotations || !asked.pictures.is_empty()) {
+        return Err(validate::bad_request("only a link shows annotations or includes pictures, and no key pair"));
+    }
+    Ok(())
+}
+
+/// Returns the target as the state names it.
+pub(super) fn stored_target(
+    app: &App,
+    caller: &Caller,
+    mut target: ShareTarget,
+    s3: Option<S3Access>,
+) -> Result<ShareTarget, Problem> {
+    match (&mut target, s3) {
+        (ShareTarget::Space(name), _) => {
+            validate::space_name(name)?;
+            *name = app.stored_space(caller, name)?;
+        }
+        (ShareTarget::AllSpaces, None) => {
+            return Err(validate::bad_request("only an S3 key pair can cover all spaces"));
+        }
+        (ShareTarget::Case(_) | ShareTarget::Material(_), Some(_)) => {
+            return Err(validate::bad_request("an S3 key pair covers a space, or all spaces"));
+        }
+        (ShareTarget::Material(id), None) => app.use_original_ids(std::slice::from_mut(id))?,
+        (ShareTarget::Case(_), None) | (ShareTarget::AllSpaces, Some(_)) => {}
+    }
+    Ok(target)
 }
 
 /// Requires that a new share's target exists, and that its creator has the right to it.
-async fn require_target(app: &App, subject: &Subject, record: &ShareRecord) -> Result<(), Problem> {
+pub(super) async fn require_target(app: &App, subject: &Subject, record: &ShareRecord) -> Result<(), Problem> {
     let target = &record.target;
     let exists = match (app.read(|snapshot| views::policy(snapshot.view, subject, record)).await?, target) {
         (Ok(_), ShareTarget::Space(name)) => app.read_local(|snapshot| snapshot.space(subject, name))?.is_some(),
@@ -138,6 +165,8 @@ impl App {
         let wanted = created_at.plus_millis(seconds * 1_000);
         Ok(ShareRecord {
             attributes: false,
+            annotations: false,
+            pictures: Vec::new(),
             token_hash: String::new(),
             seed: Confidential(hex::encode(rand::random::<[u8; 32]>())),
             hide: Redaction::Nothing,

@@ -65,11 +65,7 @@ pub(in crate::http) async fn serve(
             Reader::of_link(&app, &share, address).got_all(READ_ATTRIBUTES, [id.as_str()]);
             return Ok(axum::Json(attributes).into_response());
         }
-        return if is_bytes {
-            Ok(folder_index::respond(&uri, &link.path, &entries(&app, share, &link).await?))
-        } else {
-            Err(link.not_found())
-        };
+        return if is_bytes { index(&app, share, &link, &uri).await } else { Err(link.not_found()) };
     };
     // A search must not restore a slide.
     if matches!(representation, Representation::DicomSeries("instances" | "instances/")) && record.is_only_in_archive()
@@ -174,6 +170,15 @@ impl App {
         }
         Ok(())
     }
+}
+
+async fn index(app: &App, share: ValidShare, link: &SharedPath, uri: &Uri) -> Result<Response, Problem> {
+    let entries = entries(app, share.clone(), link).await?;
+    let mut left_out = 0;
+    if link.path.is_empty() {
+        left_out = app.scan(move |snapshot| share.count_left_out(snapshot.view)).await?;
+    }
+    Ok(folder_index::respond(uri, &link.path, &entries, left_out))
 }
 
 async fn entries(app: &App, share: ValidShare, link: &SharedPath) -> Result<BTreeSet<String>, Problem> {

@@ -1,6 +1,8 @@
 //! `/v1/shares`, and the links under `/t/`.
 
+mod annotations;
 pub(super) mod consultations;
+mod contents;
 mod dicom_search;
 pub(super) mod follower_redirects;
 mod gallery;

@@ -1,6 +1,6 @@
 //! `/v1/shares`.
 
-use super::{gallery, handlers, reading_link};
+use super::{annotations, contents, gallery, handlers, reading_link};
 use crate::{
     core::access::Action,
     http::{
@@ -30,7 +30,8 @@ pub(crate) fn api_tag() -> ApiTag {
 .with([idempotency_key()])
                 .text(
                     "A link takes the right to manage the space, to edit the case or to change the material. Those from \
-                     whom a space hides something may create links to it too. Every reader may create an S3 key pair.",
+                     whom a space hides something may create links to it too. Every reader may create an S3 key pair. \
+                     A link that would show nothing is refused with `conflict`.",
                 )
                 .example(json!({ "target": { "space": "lab" }, "expires_in_s": 2_592_000, "label": "QuPath" }))
                 .returns(201, "The share, and its link or secret key.")
@@ -40,7 +41,9 @@ pub(crate) fn api_tag() -> ApiTag {
                 .with([Parameter::path("id", "The share.", SchemaRef::of::<ShareId>(), "share-0123456789abc")])
                 .returns_empty(204, "The link no longer works.")
                 .errors(&[Code::NotFound]),
+            contents::route(),
             gallery::route(),
+            annotations::route(),
             reading_link::route(),
         ],
     }

@@ -1,4 +1,4 @@
 # A link to a space with one slide.
 microtome put slide.svs --space lab --path slide.svs --wait
-link=$(microtome shares add lab | grep -o 'http[^ ]*/files/')
+link=$(microtome shares add lab --hide nothing | grep -o 'http[^ ]*/files/')
 eventually 'curl -sfL "${link%files/}dicomweb/series" | grep 0020000E'

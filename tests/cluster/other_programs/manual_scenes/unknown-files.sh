@@ -2,7 +2,7 @@
 source "$(dirname "${BASH_SOURCE[0]}")/further_cluster.sh"
 start_cluster slides
 microtome put report.pdf --space lab --wait
-microtome shares add lab
+microtome shares add lab --hide nothing
 microtome cluster backup Monday.backup
 mv slide.svs liver.svs
 microtome put liver.svs --space lab --wait

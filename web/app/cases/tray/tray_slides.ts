@@ -68,9 +68,9 @@ export function trayOf(found: FoundCase, page?: SearchPage<FoundMaterial>): Tray
 function trayOfGuest({ slides }: Consultation): TraySlide[] {
   const seen = seenByGuest();
   const tray = inTrayOrder(
-    slides.map(({ id, block = "", stain = "", mismatch = false, rescanned = false }) => ({
+    slides.map(({ id, block = "", stain = "", rescanned = false }) => ({
       material: guestMaterial(api, id),
-      intake: { mismatch, pending: false, readings: [] },
+      intake: { mismatch: false, pending: false, readings: [] },
       block,
       stain,
       name: "",

@@ -1,4 +1,4 @@
-// Describes an overlay without its run, so that a guest link can carry it.
+// What the viewer needs of a run to show one of its outputs as an overlay.
 
 import type { Output, Pipeline, Run } from "../../api/analysis_types.ts";
 import { isMask } from "../../pixels/overlay_resampling.ts";
@@ -18,8 +18,6 @@ export interface OverlaySource {
   classes: LegendClass[];
   /** What the run's result says about the image's size and downsample. */
   geometry: unknown;
-  /** A guest's token for the material. */
-  token?: string;
 }
 
 export function overlayKey(run: Run, output: Output): string {
@@ -39,18 +37,4 @@ export function overlaySource(run: Run, output: Output, pipelines: Pipeline[] | 
     classes: legendOf(run.result),
     geometry: { width, height, downsample },
   };
-}
-
-/** Reads the overlays of a guest link. Anybody can write a link, so malformed ones are left out. */
-export function parseOverlaySources(json: string): OverlaySource[] {
-  try {
-    return (JSON.parse(json) as OverlaySource[]).flatMap((source) => {
-      const { key, name, material, title, token } = source;
-      const texts = [key, name, material, title, token, ...source.findings.flatMap(({ label, value }) => [label, value])];
-      const isValid = texts.every((text) => typeof text === "string") && /^m-[a-z0-9]+$/.test(material);
-      return isValid ? [{ ...source, ...(source.warnings !== undefined && { warnings: warningsOf({ warnings: source.warnings }) }), classes: legendOf({ legend: source.classes }) }] : [];
-    });
-  } catch {
-    return []; // Mail programs cut long links.
-  }
 }

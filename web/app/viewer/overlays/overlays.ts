@@ -141,8 +141,8 @@ export class Overlays {
   }
 
   private async drawShapes(overlay: Overlay): Promise<void> {
-    const { material, token } = overlay.source;
-    const { source } = await downloads.find(material, token);
+    const { material } = overlay.source;
+    const { source } = await downloads.find(material);
     if (!this.has(overlay)) return;
     const shapes: FetchedShapes = new FetchedShapes(this.viewer, material, source, {
       changed: () => this.change(overlay, { isDrawn: shapes.state === "outlines" || shapes.state === "dots" }),
@@ -167,8 +167,8 @@ export class Overlays {
   }
 }
 
-async function loadImage({ material, token }: OverlaySource): Promise<ImageBitmap> {
-  const file = await downloads.read(material, IMAGE_BYTES_MAX, token);
+async function loadImage({ material }: OverlaySource): Promise<ImageBitmap> {
+  const file = await downloads.read(material, IMAGE_BYTES_MAX);
   if (!file) throw inputProblem("The image is too large", "it is too large to display on the slide", "Download it.");
   return createImageBitmap(file);
 }

@@ -1,13 +1,12 @@
 // Keeps the overlays in the address, and shows those that a link names.
 
 import type { Run } from "../../api/analysis_types.ts";
-import { linkResults } from "../../api/credential_storage.ts";
 import { regionBounds, regionOf } from "../../runs/form/region_parameter.ts";
 import { navigate, runs, store } from "../../services.ts";
 import { notices } from "../../ui/notices.tsx";
 import type { Pane } from "../pane.tsx";
 import { onAddress, readAddress, writeAddress } from "../url_fragment.ts";
-import { overlayKey, parseOverlaySources } from "./overlay_source.ts";
+import { overlayKey } from "./overlay_source.ts";
 import { MASK_COLOURS, type Overlays } from "./overlays.ts";
 import { firstOverlaysOf } from "./shape_outputs.ts";
 
@@ -42,17 +41,15 @@ export function linkOverlays({ viewer, overlays }: Pane): void {
     if (store.state.slide) writeAddress(viewer, { overlay: overlayEntries(overlays) });
   };
   const show = async (): Promise<void> => {
-    const ofGuest = linkResults();
-    if (ofGuest === undefined && !(store.state.runs && store.state.pipelines)) return;
+    if (!(store.state.runs && store.state.pipelines)) return;
     const wanted = linked;
-    if (ofGuest === undefined && wanted.length > 0) await Promise.allSettled(wanted.flatMap((entry) => /^r-\w+/.exec(entry) ?? []).map((id) => runs.find(id)));
+    if (wanted.length > 0) await Promise.allSettled(wanted.flatMap((entry) => /^r-\w+/.exec(entry) ?? []).map((id) => runs.find(id)));
     if (wanted !== linked) return;
-    const sources = ofGuest === undefined ? runs.on(viewer.slide?.id).flatMap((run) => overlays.sourcesOf(run)) : parseOverlaySources(ofGuest);
+    const sources = runs.on(viewer.slide?.id).flatMap((run) => overlays.sourcesOf(run));
     for (const [key, share, hex] of linked.splice(0).map((entry) => entry.split(","))) {
       const source = sources.find((candidate) => candidate.key === key);
       const opacity = Math.min(1, Math.max(0.05, Number(share) / 100)) || undefined;
       if (source) void overlays.add(source, opacity, Object.values(MASK_COLOURS).find((colour) => colour === `#${hex}`));
-      else if (ofGuest !== undefined) notices.show("The analysis result is not shown, because the link is incomplete.", "warn");
       else notices.show("The link's analysis result is not shown, because it was deleted or you may not see it.", "warn");
     }
     write();
@@ -72,6 +69,6 @@ export function linkOverlays({ viewer, overlays }: Pane): void {
   });
 }
 
-export function overlayEntries(overlays: Overlays): string[] {
+function overlayEntries(overlays: Overlays): string[] {
   return [...overlays.active].map(([key, { opacity, colour }]) => [key, Math.round(opacity * 100), ...(colour ? [colour.slice(1)] : [])].join(","));
 }

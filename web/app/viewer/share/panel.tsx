@@ -7,7 +7,7 @@ import type { Material } from "../../api/types.ts";
 import { SHARE_ACTION, shareFiles } from "../../files/share_dialog.ts";
 import { copyLink } from "../../frame/connection_banner.tsx";
 import { api, isGuest, store, visit } from "../../services.ts";
-import { Button, type Child, Disclosure } from "../../ui/controls.tsx";
+import { Button, type Child } from "../../ui/controls.tsx";
 import { useSending } from "../../ui/dialog.tsx";
 import { Checkbox, Labelled, Select } from "../../ui/fields.tsx";
 import { useLoad } from "../../ui/hooks.ts";
@@ -15,7 +15,6 @@ import { notices } from "../../ui/notices.tsx";
 import { namesHidden } from "../../ui/privacy.ts";
 import type { PaneProps } from "../pane_controls.tsx";
 import { saveFile } from "../save_file.ts";
-import { GuestLinks } from "./guest_link.tsx";
 import { takePicture } from "./picture.ts";
 
 const WIDTHS = { "0": "As on the screen", "1000": "1000 pixels wide", "2000": "2000 pixels wide", "4000": "4000 pixels wide" };
@@ -47,14 +46,7 @@ export function SharePanel({ pane, layout }: PaneProps): Child {
       <Button aria-disabled={isSending} onClick={() => send(copy)}>Copy a picture</Button>
       <Button onClick={() => window.print()}>Print</Button>
       {(!isGuest || visit) && <Button onClick={copyLink}>Copy the link</Button>}
-      {!isGuest && (
-        <Disclosure kind="versions" title="Share outside the team">
-          <div class="control-group">
-            {material && mayShare && <Button onClick={() => shareFiles(api, { material: material.id }, material.name)}>{SHARE_ACTION}</Button>}
-            <GuestLinks key={pane.id} pane={pane} />
-          </div>
-        </Disclosure>
-      )}
+      {material && mayShare && <Button onClick={() => shareFiles(api, { material: material.id }, material.name)}>{SHARE_ACTION}</Button>}
     </>
   );
 }

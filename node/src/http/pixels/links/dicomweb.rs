@@ -58,7 +58,7 @@ pub(super) async fn respond(context: LinkRequest<'_>, rest: &str) -> Result<Resp
         is_original,
     });
     let missing = || not_found(&format!("DICOMweb resource '{rest}'"));
-    let bulk_data = |bytes| {
+    let bulk_data = |bytes| -> Result<Response, ImageRequestError> {
         Ok(Multipart::new(media_type::UNKNOWN, None)
             .respond(&[check_read::<Option<Bytes>>(opened.blob(), bytes)?.ok_or_else(missing)?]))
     };
@@ -75,8 +75,9 @@ pub(super) async fn respond(context: LinkRequest<'_>, rest: &str) -> Result<Resp
         ["instances", uid, "frames", list] => frames(context, &series, series.find(uid)?, list).await,
         ["instances", uid, "bulk", at, len] => {
             let (at, len) = number(at).zip(number(len)).ok_or_else(missing)?;
-            context.record_part(SlidePart::Metadata);
-            bulk_data(series.bulk_data(series.find(uid)?, at, len).await)
+            let response = bulk_data(series.bulk_data(series.find(uid)?, at, len).await)?;
+            context.record_part(SlidePart::Metadata).await?;
+            Ok(response)
         }
         ["icc"] => bulk_data(context.node.pixels.icc_profile(opened).await.map(|profile| profile.map(Bytes::from))),
         ["rendered" | "thumbnail"] => rendered(context, opened, None).await,
@@ -117,7 +118,7 @@ async fn files(
         _ => Multipart::new(INSTANCE_TYPE, None)
             .stream(stream::iter(members).then(move |member| Arc::clone(&owner).file(member))),
     };
-    Ok(shared_bytes::download_by_link(node, link, shared, request, response))
+    Ok(shared_bytes::download_by_link(node, link, shared, request, response).await?)
 }
 
 async fn frames(
@@ -150,8 +151,8 @@ async fn frames(
         }
     }
     match series.associated_name(member) {
-        Some(name) => context.record_part(SlidePart::of_image(name)),
-        None => context.record_viewing(),
+        Some(name) => context.record_part(SlidePart::of_image(name)).await?,
+        None => context.record_viewing().await?,
     }
     context.node.tiles_served.fetch_add(parts.len() as u64, Ordering::Relaxed);
     Ok(if syntax == JPEG_BASELINE {
@@ -220,5 +221,10 @@ async fn rendered(
         let plan = request.and_then(|request| iiif::Plan::new(&opened.slide, &request));
         ImageSpec::Iiif(plan.map_err(|refused| bad_request(refused.to_string()))?)
     };
-    Ok(([(header::CONTENT_TYPE, format.media_type())], context.render(opened, image).await?).into_response())
+    let part = match associated {
+        Some(name) => Some(SlidePart::of_image(name)),
+        None if context.request.uri.path().trim_end_matches('/').ends_with("/thumbnail") => Some(SlidePart::Thumbnail),
+        None => None,
+    };
+    Ok(([(header::CONTENT_TYPE, format.media_type())], context.render(opened, image, part).await?).into_response())
 }

@@ -9,7 +9,7 @@ pub(super) use dicomweb::try_native_frame;
 
 use super::{ImageRequestError, check_read, open_slide, redact_tile, reply, require_replica};
 use crate::{
-    http::shared_bytes::{record_access, record_part},
+    http::shared_bytes::record_access,
     node::Node,
     pixels::{ImageSpec, OpenedSlide, require_tissue},
 };
@@ -39,27 +39,31 @@ pub(in crate::http) struct LinkRequest<'a> {
 }
 
 pub(in crate::http) async fn respond(context: LinkRequest<'_>, representation: Representation<'_>) -> Response {
-    let result = match representation {
-        Representation::References => references::respond(context).await,
-        Representation::Slide(rest) => slide_api::respond(context, rest).await,
-        Representation::Zarr(version, key) => zarr::respond(context, version, key).await,
-        Representation::DicomSeries(rest) => dicomweb::respond(context, rest).await,
-        Representation::Bytes | Representation::DicomSearch(_) => Err(context.link.not_found().into()),
+    reply(context.node, &context.request.uri, represent(context, representation).await).await
+}
+
+async fn represent(
+    context: LinkRequest<'_>,
+    representation: Representation<'_>,
+) -> Result<Response, ImageRequestError> {
+    let mut response = match representation {
+        Representation::References => references::respond(context).await?,
+        Representation::Slide(rest) => slide_api::respond(context, rest).await?,
+        Representation::Zarr(version, key) => zarr::respond(context, version, key).await?,
+        Representation::DicomSeries(rest) => dicomweb::respond(context, rest).await?,
+        Representation::Bytes | Representation::DicomSearch(_) => return Err(context.link.not_found().into()),
     };
-    let result = result.map(|mut response| {
-        let headers = response.headers_mut();
-        // Images are recorded where they are read. All trees describe their slides in JSON.
-        if headers.get(header::CONTENT_TYPE).is_some_and(|value| value.as_bytes().ends_with(b"json")) {
-            context.record_part(SlidePart::Metadata);
-        }
-        if headers.get(header::CACHE_CONTROL).is_none_or(|value| value != "no-store") {
-            headers.insert(header::CACHE_CONTROL, CACHE);
-        }
-        // The ETags of images contain the original's hash.
-        headers.remove(header::ETAG);
-        response
-    });
-    reply(context.node, &context.request.uri, result).await
+    let headers = response.headers_mut();
+    // Images are recorded where they are read. All trees describe their slides in JSON.
+    if headers.get(header::CONTENT_TYPE).is_some_and(|value| value.as_bytes().ends_with(b"json")) {
+        context.record_part(SlidePart::Metadata).await?;
+    }
+    if headers.get(header::CACHE_CONTROL).is_none_or(|value| value != "no-store") {
+        headers.insert(header::CACHE_CONTROL, CACHE);
+    }
+    // The ETags of images contain the original's hash.
+    headers.remove(header::ETAG);
+    Ok(response)
 }
 
 impl LinkRequest<'_> {
@@ -67,24 +71,40 @@ impl LinkRequest<'_> {
     async fn open(self, selection: &Selection) -> Result<Arc<OpenedSlide>, ImageRequestError> {
         let opened =
             open_slide(self.node, &require_replica(self.node, self.shared.material.as_str())?, selection).await?;
-        require_tissue(&opened.slide, self.shared.hide)?;
+        if !self.shared.is_included_picture {
+            require_tissue(&opened.slide, self.shared.hide)?;
+        }
         Ok(opened)
     }
 
-    async fn render(self, opened: &Arc<OpenedSlide>, image: ImageSpec) -> Result<Bytes, ImageRequestError> {
-        match &image {
-            ImageSpec::Associated { name, .. } => self.record_part(SlidePart::of_image(name)),
-            _ => self.record_viewing(),
+    /// Without a `part`, the image is recorded as a viewing.
+    async fn render(
+        self,
+        opened: &Arc<OpenedSlide>,
+        image: ImageSpec,
+        part: Option<SlidePart>,
+    ) -> Result<Bytes, ImageRequestError> {
+        let bytes = check_read(opened.blob(), self.node.pixels.image(opened, image, None).await)?;
+        match part {
+            Some(part) => self.record_part(part).await?,
+            None => self.record_viewing().await?,
         }
-        check_read(opened.blob(), self.node.pixels.image(opened, image, None).await)
+        Ok(bytes)
     }
 
-    fn record_part(self, part: SlidePart) {
-        record_part(self.node, self.shared, part, &self.request.extensions);
+    async fn record_part(self, part: SlidePart) -> Result<(), Problem> {
+        record_access(self.node, self.shared, AccessKind::View, Some(part), &self.request.extensions).await
     }
 
-    fn record_viewing(self) {
-        record_access(self.node, self.shared, AccessKind::View, &self.request.extensions);
+    async fn record_viewing(self) -> Result<(), Problem> {
+        if self.has_viewing() {
+            return Ok(());
+        }
+        record_access(self.node, self.shared, AccessKind::View, None, &self.request.extensions).await
+    }
+
+    fn has_viewing(self) -> bool {
+        self.node.accesses.has_viewing(self.shared.material.as_str(), self.shared.share.as_str())
     }
 
     /// Returns this node's address for the client. The `Host` header of dicomweb-client lacks the port.
