@@ -4,10 +4,11 @@ use crate::{Auth, Metrics, Tls, middleware};
 use axum::{
     Router,
     handler::Handler,
-    http::{Method, Uri},
+    http::{Method, Uri, header},
+    response::IntoResponse,
     routing::get,
 };
-use microtome_proto::{Code, Problem};
+use microtome_proto::{Code, Problem, Timestamp};
 use std::sync::Arc;
 
 /// Readiness check for `/readyz`.
@@ -38,7 +39,7 @@ pub fn assemble<T: 'static>(
     let servers = servers.layer(middleware::from_fn_with_state(auth.clone(), crate::auth::server));
     let servers = servers.layer(middleware::from_fn_with_state(tls.clone(), crate::tls::require_tls));
     Router::new()
-        .route("/healthz", get(|| async { "ok\n" }))
+        .route("/healthz", get(alive))
         .route("/readyz", get(move || async move { ready().map(|()| "ready\n").map_err(not_ready) }))
         .merge(users)
         .merge(servers)
@@ -47,6 +48,12 @@ pub fn assemble<T: 'static>(
         .method_not_allowed_fallback(wrong_method)
         .layer(middleware::from_fn_with_state(metrics.clone(), Metrics::count))
         .layer(middleware::from_fn(crate::cors::allow_any_origin))
+}
+
+/// Coordinators compare clocks by this date. hyper's own would stand still after the clock was set back, until the clock
+/// had caught up with it.
+async fn alive() -> impl IntoResponse {
+    ([(header::DATE, Timestamp::of_machine().to_http_date())], "ok\n")
 }
 
 fn not_ready(reason: String) -> Problem {

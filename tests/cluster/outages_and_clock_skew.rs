@@ -5,13 +5,13 @@ use crate::support::{
     harness::{Cluster, eventually, noise, token, with_short_timers},
 };
 use microtome_proto::{
-    MaterialId, NodeId,
+    MaterialId, NodeId, Timestamp,
     material::{CreateMaterial, Material},
     node::Availability,
     page::PageQuery,
 };
 use std::collections::BTreeSet;
-use test_servers::Seen as _;
+use test_servers::{Seen as _, saw};
 
 fn holders(material: &Material) -> BTreeSet<NodeId> {
     material.replicas.iter().map(|replica| replica.node.clone()).collect()
@@ -93,6 +93,47 @@ async fn a_coordinator_whose_clock_jumps_ahead_deletes_nothing() {
     })
     .await;
     assert!(cluster.client.material(&id).await.is_ok());
+}
+
+/// Regression test: servers went on telling the time from before, so the cluster's time stood still and no link ended.
+#[tokio::test]
+async fn the_cluster_follows_clocks_that_are_set_back() {
+    let mut specs = with_short_timers("clocks", 3);
+    let Some(clocks) = Clocks::new(&mut specs) else { return };
+    for server in 0..specs.len() {
+        clocks.set(server, 3_600);
+    }
+    let cluster = Cluster::start_at(&specs[..1], &specs[1..], None).await;
+    let ms_ahead = async || {
+        let request = CreateMaterial { name: "a".to_owned(), size: 1, ..CreateMaterial::default() };
+        cluster.client.create_material(&request).await.unwrap().created_at.offset_from(Timestamp::now())
+    };
+    assert!(ms_ahead().await > 3_500_000);
+    let node_offsets = async || -> Option<Vec<i64>> {
+        cluster
+            .client
+            .nodes(&PageQuery::default())
+            .await
+            .seen()?
+            .items
+            .iter()
+            .map(|node| node.clock_offset_ms)
+            .collect()
+    };
+    // One machine after the other, so that the offsets show when the clocks have been compared.
+    clocks.set(0, 0);
+    clocks.set(1, 0);
+    eventually("only the last node is ahead", || async {
+        let ahead = node_offsets().await?.into_iter().filter(|offset| *offset > 3_500_000).count();
+        (saw(ahead) == 1).then_some(())
+    })
+    .await;
+    clocks.set(2, 0);
+    eventually("no node is ahead", || async {
+        saw(node_offsets().await?).iter().all(|offset| offset.abs() < 5_000).then_some(())
+    })
+    .await;
+    assert!(ms_ahead().await.abs() < 60_000);
 }
 
 #[tokio::test]

@@ -1,7 +1,7 @@
 //! Measures, reports and compensates for clock skew between servers. Expiry pauses while coordinators disagree.
 //!
-//! Each coordinator reads the time of the other coordinators and some nodes from the `Date` response header. The
-//! majority is assumed to be right. A coordinator that deviates adopts the majority's time
+//! Each coordinator reads the time of the other coordinators and some nodes from the `Date` header of `/healthz`.
+//! The majority is assumed to be right. A coordinator that deviates adopts the majority's time
 //! ([`Timestamp::follow_clock`]) and passes it on to the nodes.
 
 use super::Control;
@@ -167,6 +167,13 @@ impl Clocks {
         }
     }
 
+    /// Offsets from a clock that has been set since would outvote the new ones, if their servers are down or not in turn.
+    fn forget_if_jumped(&mut self, machine: Timestamp, now: Instant) {
+        if self.has_jumped(machine, now) {
+            self.measured.clear();
+        }
+    }
+
     /// Whether the system clock was set, or the machine was suspended, since the last comparison.
     fn has_jumped(&self, machine: Timestamp, now: Instant) -> bool {
         let passed = now.saturating_duration_since(self.compared_at.1).as_millis();
@@ -217,6 +224,7 @@ impl Control {
     }
 
     async fn measure_clocks(&self) -> Result<(), StateError> {
+        self.clocks.lock().forget_if_jumped(Timestamp::of_machine(), Instant::now());
         let own = self.group.id();
         let known = self.group.coordinators().into_iter().map(|coordinator| (coordinator.id, coordinator.url));
         let mut coordinators: BTreeMap<_, _> = known.collect();
@@ -313,6 +321,17 @@ mod tests {
         assert_eq!(compared(&[], &[HOUR, 0]), (0, true), "one node is wrong");
         assert!(!compared(&[], &[HOUR]).1, "either of the two could be wrong");
         assert_eq!(compare(1, &BTreeMap::new(), &[], false).pauses_expiry, None, "there are no nodes");
+    }
+
+    #[test]
+    fn offsets_from_before_the_clock_was_set_do_not_count() {
+        let mut clocks = Clocks::default();
+        let (machine, now) = clocks.compared_at;
+        clocks.record(ServerId::Coordinator(2), Some(-HOUR));
+        clocks.forget_if_jumped(machine, now);
+        assert_eq!(clocks.measured.len(), 1);
+        clocks.forget_if_jumped(machine.minus_millis(HOUR.unsigned_abs()), now);
+        assert!(clocks.measured.is_empty());
     }
 
     #[test]
