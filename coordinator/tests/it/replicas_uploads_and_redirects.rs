@@ -148,8 +148,6 @@ async fn data_requests_are_redirected_to_a_replica() {
         format!("/tiles/{id}/0/1_2.jpg?token=abc"),
         format!("/dzi/{id}.dzi"),
         format!("/dzi/{id}_files/9/0_0.jpg"),
-        format!("/iiif/3/{id}"),
-        format!("/iiif/3/{id}/info.json?token=abc"),
         format!("/iiif/2/{id}/pct:1,2,3,4/!5,5/%21180/default.jpg"),
         format!("/regions/{id}?level=0&x=1&y=2&w=3&h=4"),
         format!("/v1/materials/{id}/file"),

@@ -116,8 +116,7 @@ pub(super) async fn authorise_with_coordinator<F: Future<Output = Response>>(
         None => local.await,
     };
     if let Some(id) = needs_token
-        && (response.status() == StatusCode::TEMPORARY_REDIRECT
-            || (caller.needs_permission_check() && response.status().is_redirection()))
+        && response.status() == StatusCode::TEMPORARY_REDIRECT
         && let Err(problem) = Box::pin(add_token(node, &caller, &id, &mut response)).await
     {
         return problem.into_response();

@@ -1,7 +1,8 @@
 //! Passes requests on to the nodes, for clients that reach only a coordinator.
 //!
 //! The relay does what a client would do: it asks the router, and follows the redirect with the client's own credentials.
-//! It serves the paths below `/relay`, all paths if `relay` is set, and S3, whose signed host forbids a redirect.
+//! It serves the paths below `/relay`, all paths if `relay` is set, and S3, whose signed host forbids a redirect. It also
+//! serves IIIF's `info.json`, which would otherwise tie a viewer to one node.
 
 mod buffered_socket;
 mod client;
@@ -28,7 +29,7 @@ use microtome_proto::{
     internal::relay::{DIRECT, PREFIX, is_node_route},
     proxy,
 };
-use microtome_server::{Tls, original_client::RELAY, s3_detection::is_s3, tls::TlsError};
+use microtome_server::{Tls, iiif_address, original_client::RELAY, s3_detection::is_s3, tls::TlsError};
 use std::sync::Arc;
 
 /// What the relay keeps between requests.
@@ -64,7 +65,7 @@ pub(super) async fn middleware(State(app): Shared, mut request: Request, next: N
         *request.uri_mut() = uri;
         return Box::pin(relay(app, request, next, PREFIX)).await;
     }
-    if is_dicom_store(&request) {
+    if is_dicom_store(&request) || iiif_address::names_service(request.uri().path()) {
         return Box::pin(relay(app, request, next, "")).await;
     }
     match request.headers().get(proxy::ADDRESSES) {
@@ -95,6 +96,9 @@ fn is_dicom_store(request: &Request) -> bool {
 async fn relay(app: Arc<App>, mut request: Request, next: Next, prefix: &str) -> Response {
     if let Ok(base) = HeaderValue::try_from(client::used_address(&app, &request) + prefix) {
         request.headers_mut().insert(RELAY, base);
+    }
+    if iiif_address::names_service(request.uri().path()) {
+        iiif_address::pass_on(&request.uri().clone(), request.headers_mut());
     }
     if is_dicom_store(&request) {
         receivers::dicom(&app, request).await

@@ -20,7 +20,7 @@ use crate::{
 use axum::{
     body::Body,
     extract::{OriginalUri, State},
-    http::{HeaderMap, HeaderValue, StatusCode, Uri, header},
+    http::{HeaderMap, HeaderValue, StatusCode, header},
     response::Response,
 };
 use bytes::Bytes;
@@ -29,6 +29,7 @@ use microtome_server::{
     Scheme,
     accept::Accept,
     extract::{Path, Query},
+    iiif_address::{asked_query, service_id},
 };
 use microtome_slide::{
     Selection,
@@ -76,12 +77,12 @@ pub(super) async fn base(
     scheme: Scheme,
     headers: HeaderMap,
 ) -> Response {
-    let result = IiifService::find(&node, &version, &id, scheme, &headers).and_then(|service| to_info(&service, &uri));
+    let service = IiifService::find(&node, &version, &id, scheme, &headers);
+    let result = service.and_then(|service| to_info(&service, &asked_query(&uri, &headers)));
     reply(&node, &uri, result).await
 }
 
-fn to_info(service: &IiifService, request_uri: &Uri) -> Result<Response, ImageRequestError> {
-    let query = request_uri.query().map(|query| format!("?{query}")).unwrap_or_default();
+fn to_info(service: &IiifService, query: &str) -> Result<Response, ImageRequestError> {
     let mut response = Response::new(Body::empty());
     *response.status_mut() = StatusCode::SEE_OTHER;
     let headers = response.headers_mut();
@@ -101,7 +102,7 @@ pub(super) async fn info(
 ) -> Response {
     let service = IiifService::find(&node, &version, &id, scheme, &headers);
     let result = match service {
-        Ok(service) => describe(&node, service, &selection, &headers).await,
+        Ok(service) => describe(&node, service, &asked_query(&uri, &headers), &selection, &headers).await,
         Err(error) => Err(error),
     };
     reply(&node, &uri, result).await
@@ -110,21 +111,25 @@ pub(super) async fn info(
 async fn describe(
     node: &Node,
     IiifService { version, blob, uri }: IiifService,
+    query: &str,
     selection: &Selection,
     headers: &HeaderMap,
 ) -> Result<Response, ImageRequestError> {
     let media_type = media_type(version, headers);
     let form = if media_type == JSON { "json" } else { "ld" };
+    let id = service_id(&uri, query);
+    // The id may have a token, and commas.
+    let id_hash = blake3::hash(id.as_bytes()).to_hex();
     let tagged = ImageResponder::new(
         &blob.manifest().blake3,
-        with_selection(format_args!("iiif-{uri}-{form}"), selection),
+        with_selection(format_args!("iiif-{id_hash:.16}-{form}"), selection),
         headers,
     )?;
     if let Some(unchanged) = tagged.unchanged() {
         return Ok(unchanged);
     }
     let slide = open_slide(node, &blob, selection).await?;
-    let mut response = tagged.image(media_type, Bytes::from(info_json(version, &slide.slide, &uri)));
+    let mut response = tagged.image(media_type, Bytes::from(info_json(version, &slide.slide, &id)));
     let headers = response.headers_mut();
     headers.insert(header::VARY, HeaderValue::from_static("accept, host, x-forwarded-proto"));
     if media_type == JSON {
