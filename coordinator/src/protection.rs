@@ -26,7 +26,7 @@ pub(crate) fn check(config: &Config, group: &RaftGroup) -> Result<Protection, Co
     if is_lifted && !config.without_authentication {
         return Err(CoordinatorError::Unprotected(format!(
             "the data folder {} has been used with authentication, but no secret is set: pass --config, or set \
-             MICROTOME_AUTH_SECRET_FILE. To let everybody on this machine read and delete everything, pass \
+             MICROTOME_AUTH_SECRET_FILE. To run without logins, for the user of this process alone, pass \
              --without-authentication",
             config.data_dir.display()
         )));

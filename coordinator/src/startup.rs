@@ -14,7 +14,7 @@ use crate::{
 use axum::Router;
 use futures_util::future::BoxFuture;
 use microtome_server::{
-    Auth, Metrics, Proxies, Tls,
+    Auth, Metrics, OwnerOnly, Proxies, Tls,
     mount_check::{RequireMount, missing_mount},
     traces::Tracer,
 };
@@ -57,6 +57,8 @@ async fn run_unboxed(
     let bound = listener.local_addr().map_err(|error| CoordinatorError::Stopped(error.to_string()))?;
     auth.check_address(bound.ip()).map_err(CoordinatorError::Unprotected)?;
     let members = config.members(bound)?;
+    let owner_only =
+        OwnerOnly::unless_logins(&auth, &config.proxy, members.values()).map_err(CoordinatorError::Unprotected)?;
     let hosts = members.get(&config.id).into_iter().chain(certificate_names::configured(&config)).map(String::as_str);
     let tls = Tls::open(&config.tls, &config.auth, hosts);
     let tls = tls.map_err(|error| CoordinatorError::Config(error.to_string()))?;
@@ -103,7 +105,7 @@ async fn run_unboxed(
     let (serving, leading) = (CancellationToken::new(), CancellationToken::new());
     keep_search_index_current(&control, serving.clone());
     let acceptor = tls.acceptor().map(|acceptor| acceptor.with_stream_window(STREAM_WINDOW));
-    let serve = microtome_server::serve(listener, acceptor, proxies, None, router, serving.clone());
+    let serve = microtome_server::serve(listener, acceptor, proxies, owner_only, None, router, serving.clone());
     let server = tokio::spawn(serve);
     let exporter = tokio::spawn(tracer.export(serving.clone()));
     let leader = tokio::spawn(Arc::clone(&control).run(leading.clone()));

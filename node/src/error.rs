@@ -13,10 +13,10 @@ pub enum NodeError {
     /// The node would be reachable from the network without authentication.
     #[error("{0}")]
     Exposed(String),
-    /// The node would give out, to everybody on the machine, files that it has had to protect.
+    /// The node would give out, without a login, files that it has had to protect.
     #[error(
         "the data folder {0} belongs to a cluster with authentication, but this node has no credential, secret or \
-         admission key: pass --config or --admission-key-file. To let everybody on this machine read its files, pass \
+         admission key: pass --config or --admission-key-file. To run without logins, for the user of this process alone, pass \
          --without-authentication"
     )]
     WasProtected(PathBuf),

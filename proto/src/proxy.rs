@@ -23,6 +23,8 @@ pub struct Settings {
     pub public_url: Option<String>,
     /// Public URLs of the coordinators, keyed by internal URL.
     pub coordinators: BTreeMap<String, String>,
+    /// Origins beside those on loopback, whose pages and host names a server without logins answers.
+    pub allowed_origins: Vec<String>,
 }
 
 /// Addresses and networks of proxies.
@@ -48,6 +50,26 @@ impl TrustedProxies {
     }
 
     /// Whether this address is a trusted proxy's.
+    pub fn contains(&self, address: IpAddr) -> bool {
+        let address = address.to_canonical();
+        self.0.iter().any(|network| network.contains(&address))
+    }
+}
+
+/// Addresses and networks behind each of which there are many people.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct SharedAddresses(Vec<IpNet>);
+
+impl SharedAddresses {
+    /// As [`TrustedProxies::parse`].
+    ///
+    /// # Errors
+    /// Returns a message that names the first invalid entry.
+    pub fn parse<'a>(all: impl IntoIterator<Item = &'a str>) -> Result<Self, String> {
+        all.into_iter().map(network).collect::<Result<_, _>>().map(Self)
+    }
+
+    /// Whether this address is one of them.
     pub fn contains(&self, address: IpAddr) -> bool {
         let address = address.to_canonical();
         self.0.iter().any(|network| network.contains(&address))

@@ -1,5 +1,5 @@
 //! CORS. Allows any origin and exposes the headers that viewers and tus clients need. Access control is left to
-//! [`crate::auth`].
+//! [`crate::auth`], or without logins to [`crate::OwnerOnly`], whose refusals come before this.
 //!
 //! Only preflight requests are handled here. A plain OPTIONS request reaches its route, because tus uses it.
 

@@ -196,7 +196,7 @@ mod tests {
         };
         let (listener, router) = (listen("127.0.0.1:0").await.unwrap(), Router::new().route("/", post(compare)));
         let mut stream = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
-        tokio::spawn(serve(listener, None, Proxies::default(), None, router, CancellationToken::new()));
+        tokio::spawn(serve(listener, None, Proxies::default(), None, None, router, CancellationToken::new()));
         let head = format!("POST / HTTP/1.1\r\nhost: here\r\ncontent-length: {LEN}\r\n{more_head}\r\n");
         stream.write_all(&[head.as_bytes(), start].concat()).await.unwrap();
         stream

@@ -6,13 +6,14 @@ use crate::{
     direct_body::{SharedStream, StreamHandle},
     forwarded_headers::Proxies,
     header_timer::ReusableTimer,
-    http2,
+    http2, iiif_address,
     linger::Lingering,
+    owner_only::{OwnerOnly, let_page_name_its_origin},
     scheme::Scheme,
     tls::{AcceptedStream, Acceptor},
     unread_body::{UnreadRest, WatchedBody},
 };
-use axum::{Router, body::Body};
+use axum::{Router, body::Body, response::IntoResponse as _};
 use bytes::Bytes;
 use futures_util::{FutureExt as _, future};
 use http::{HeaderValue, Request, Response, header};
@@ -27,7 +28,7 @@ use hyper_util::{
     server::graceful::{GracefulShutdown, Watcher},
     service::TowerToHyperService,
 };
-use microtome_proto::internal::timer::Timer;
+use microtome_proto::{Problem, internal::timer::Timer};
 use rustix::net::{Shutdown, shutdown, sockopt::socket_acceptconn};
 use std::{
     convert::Infallible,
@@ -127,17 +128,19 @@ pub fn serve(
     listener: TcpListener,
     tls: Option<Acceptor>,
     proxies: Proxies,
+    owner_only: Option<OwnerOnly>,
     fast_path: Option<FastPath>,
     router: Router,
     stop: CancellationToken,
 ) -> future::BoxFuture<'static, ()> {
-    Box::pin(serve_unboxed(listener, tls, proxies, fast_path, router, stop))
+    Box::pin(serve_unboxed(listener, tls, proxies, owner_only, fast_path, router, stop))
 }
 
 async fn serve_unboxed(
     listener: TcpListener,
     tls: Option<Acceptor>,
     proxies: Proxies,
+    owner_only: Option<OwnerOnly>,
     fast_path: Option<FastPath>,
     router: Router,
     stop: CancellationToken,
@@ -163,7 +166,9 @@ async fn serve_unboxed(
         };
         let (fast_path, router, runtime) = (fast_path.clone(), router.clone(), Handle::current());
         let proxies = Arc::clone(&proxies);
-        let dispatcher = Dispatcher { fast_path, router, runtime, peer, scheme: Scheme::Http, proxies };
+        let owner_only = owner_only.clone();
+        let dispatcher =
+            Dispatcher { fast_path, router, runtime, peer, scheme: Scheme::Http, proxies, owner_only, refusal: None };
         let (watcher, tls, stop) = (graceful.watcher(), tls.clone(), stop.clone());
         threads.spawn(async move {
             if let Err(error) = connection(stream, tls, dispatcher, watcher, stop).await {
@@ -200,6 +205,9 @@ async fn connection(
     stop: CancellationToken,
 ) -> Result<(), Box<dyn Error + Send + Sync>> {
     let stream = TcpStream::from_std(stream)?;
+    if let Some(owner_only) = &dispatcher.owner_only {
+        dispatcher.refusal = owner_only.check_connection(&stream).err().map(Arc::new);
+    }
     let Some(tls) = tls else { return serve_http(Lingering::new(stream), dispatcher, watcher).await };
     match stop.run_until_cancelled(timeout(HEADER_TIMEOUT.get(), tls.open(stream))).await {
         None => Ok(()),
@@ -248,25 +256,53 @@ struct Dispatcher {
     peer: ClientIp,
     scheme: Scheme,
     proxies: Arc<Proxies>,
+    owner_only: Option<OwnerOnly>,
+    /// The answer to every request, if the connection is a stranger's.
+    refusal: Option<Arc<Problem>>,
 }
 
 impl Dispatcher {
+    fn check_stranger(&self, request: &Request<Incoming>) -> Result<(), Problem> {
+        if let Some(refusal) = &self.refusal {
+            return Err(Problem::clone(refusal));
+        }
+        match &self.owner_only {
+            Some(owner_only) => owner_only.check_request(request.method(), request.headers()),
+            None => Ok(()),
+        }
+    }
+
     /// Tries the fast path, then the router. `stream` is the connection, if the request has it to itself.
     fn dispatch(
         &self,
         mut request: Request<Incoming>,
         stream: Option<&StreamHandle>,
     ) -> impl Future<Output = DispatchResult> + Send + use<> {
+        if let Err(problem) = self.check_stranger(&request) {
+            let mut response = problem.into_response();
+            if stream.is_some() {
+                response.headers_mut().insert(header::CONNECTION, HeaderValue::from_static("close"));
+            }
+            let response = response.map(|body| Either::Right(InRuntime::new(self.runtime.clone(), body)));
+            return future::ready(Ok(response)).left_future();
+        }
         match self.fast_path.as_ref().and_then(|fast_path| fast_path(&mut request)) {
             Some(ready) => future::ready(Ok(ready.map(|bytes| Either::Left(Full::new(bytes))))).left_future(),
             None => {
                 self.proxies.resolve(self.peer, self.scheme, &mut request);
+                if let Some(uri) = iiif_address::usual_form(request.uri()) {
+                    *request.uri_mut() = uri;
+                }
+                let lacks_logins = self.owner_only.is_some();
                 let mut request = request.map(WatchedBody::new);
                 let watch = stream.and_then(|stream| watch_body(&mut request, stream));
                 let routed = self.router.call(request);
                 let runtime = self.runtime.clone();
                 let finished = async move {
                     let mut response = routed.await?;
+                    if lacks_logins {
+                        let_page_name_its_origin(response.headers_mut());
+                    }
                     if let Some((stream, rest)) = watch
                         && (stream.is_taken_over() || !rest.discard().await)
                     {
@@ -337,7 +373,7 @@ mod tests {
             address,
             begun,
             stop: stop.clone(),
-            serving: tokio::spawn(serve(listener, None, Proxies::default(), fast_path, router, stop)),
+            serving: tokio::spawn(serve(listener, None, Proxies::default(), None, fast_path, router, stop)),
         }
     }
 

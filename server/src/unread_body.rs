@@ -127,7 +127,7 @@ mod tests {
         let router = Router::new().route("/ignore/{status}", post(ignore)).route("/read", post(read));
         let listener = listen("127.0.0.1:0").await.unwrap();
         let stream = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
-        tokio::spawn(serve(listener, None, Proxies::default(), None, router, CancellationToken::new()));
+        tokio::spawn(serve(listener, None, Proxies::default(), None, None, router, CancellationToken::new()));
         stream
     }
 

@@ -49,7 +49,7 @@ struct ServerArgs {
     #[arg(long, value_name = "URL")]
     public_url: Option<String>,
 
-    /// Start without a secret although the data folder has had one: everybody on this machine gets full access
+    /// Start without a secret although the data folder has had one: only the user who runs the server, and root, get in
     #[arg(long)]
     without_authentication: bool,
     /// Log format; set the log filter with MICROTOME_LOG (info, debug, microtome_node=debug, …)
@@ -234,8 +234,8 @@ fn prepare(common: &ServerArgs) -> anyhow::Result<ConfigLayers> {
 
 /// For a server that runs in its user's terminal.
 pub(super) fn prepare_quietly() -> Result<(), ConfigError> {
-    // It says in its own words that a cluster is new and has no logins.
-    prepare_process(LogFormat::Text, "warn,microtome_server::auth::off=error,microtome_coordinator::founding=error")
+    // It says in its own words that a cluster is new.
+    prepare_process(LogFormat::Text, "warn,microtome_coordinator::founding=error")
 }
 
 fn prepare_process(format: LogFormat, level: &str) -> Result<(), ConfigError> {

@@ -1,7 +1,8 @@
-//! Reverse proxy settings: trusted proxies and public URLs.
+//! Reverse proxy settings: trusted proxies, public URLs and allowed origins.
 
 use super::{ConfigError, ConfigLayers, Setting, file::ConfigValue, setting_validation};
 use microtome_proto::proxy::{Settings, TrustedProxies};
+use reqwest::Url;
 
 impl ConfigLayers {
     /// Resolves the proxy settings. The server's public URL comes from `flag`, `variable` or `configured`.
@@ -24,12 +25,27 @@ impl ConfigLayers {
             };
             Ok((setting_validation::url(&setting(url))?, public(&setting(public_url))?))
         });
+        let origins = self.get(&self.file.cluster.allowed_origins, None, "CLUSTER_ALLOWED_ORIGINS")?;
         Ok(Settings {
+            allowed_origins: origins.as_ref().map(allowed_origins).transpose()?.unwrap_or_default(),
             trusted: trusted.map(parse).transpose()?.unwrap_or_default(),
             public_url: public_url.as_ref().map(public).transpose()?,
             coordinators: listed.collect::<Result<_, ConfigError>>()?,
         })
     }
+}
+
+/// Returns the origins as browsers write them.
+fn allowed_origins(setting: &Setting<Vec<String>>) -> Result<Vec<String>, ConfigError> {
+    let parse = |text: &String| match Url::parse(text) {
+        Ok(url) if url.origin().is_tuple() && url.path() == "/" && !text.contains('*') => {
+            Ok(url.origin().ascii_serialization())
+        }
+        _ => Err(setting.invalid(format!(
+            "'{text}' is not an origin: write https://HOST or http://HOST:PORT, without a path or a wildcard"
+        ))),
+    };
+    setting.value.iter().map(parse).collect()
 }
 
 /// Validates a public URL.

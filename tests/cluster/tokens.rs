@@ -486,14 +486,11 @@ async fn a_cluster_uses_its_signing_key_and_the_command_line_issues_tokens() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_cluster_without_authentication_warns_about_it() {
+async fn a_cluster_without_authentication_says_so_and_makes_no_tokens() {
     let cluster = Cluster::start(1, 1).await;
     assert_eq!(cluster.command_json(&["cluster", "show"])["auth"], "off");
     let output = String::from_utf8(cluster.command(&["cluster", "show"]).stdout).unwrap();
-    assert!(output.contains("NOT CHECKED"), "{output}");
-    for server in [&cluster.coordinators[0], &cluster.nodes[0]] {
-        assert!(server.log().contains("no secret is set"), "{}", server.log());
-    }
+    assert!(output.contains("only the user who runs the servers"), "{output}");
     let url = format!("{}/v1/materials/m-1/tokens", cluster.coordinators[0].url);
     let response = cluster.send(&cluster.http.post(url)).await;
     assert_eq!(status_and_code(response).await, rejection(404, "not_found"));

@@ -130,7 +130,7 @@ fn request(node: &NodeId, nth: usize, disk_total: u64) -> serde_json::Result<Vec
     let beat = Heartbeat { instance: instance(nth), report, ..Heartbeat::default() };
     let body = serde_json::to_vec(&beat)?;
     let head = format!(
-        "POST /internal/v1/nodes/{node}/heartbeat HTTP/1.1\r\nHost: bench\r\nContent-Type: application/json\r\n\
+        "POST /internal/v1/nodes/{node}/heartbeat HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\n\
          Content-Length: {}\r\n\r\n",
         body.len()
     );

@@ -86,7 +86,7 @@ pub(super) async fn measure(program: &Path, folder: &Path, size: ClusterSize) ->
     let (server, second_start) = start(program, folder, size).await?;
     let heartbeat_load = HeartbeatLoad::start(server.address()?, &nodes, size.disk_total())?;
     let (started, address) = (Instant::now(), server.address()?);
-    let request = b"GET /v1/search/materials?q=slide HTTP/1.1\r\nHost: bench\r\n\r\n";
+    let request = b"GET /v1/search/materials?q=slide HTTP/1.1\r\nHost: localhost\r\n\r\n";
     tokio::task::spawn_blocking(move || load_generator::once(address, request)).await??;
     let first_search = startup_stats(&server, started)?;
     note("measuring writes while a third of the nodes fails");
@@ -145,7 +145,7 @@ pub(super) async fn start(program: &Path, folder: &Path, size: ClusterSize) -> a
     let server = local_cluster::start(program, NAME, EPHEMERAL_ADDRESS, folder, |command| command.arg("coordinator"))?;
     let address = server.address()?;
     loop {
-        let request = b"GET /v1/cluster HTTP/1.1\r\nHost: bench\r\n\r\n";
+        let request = b"GET /v1/cluster HTTP/1.1\r\nHost: localhost\r\n\r\n";
         let response = tokio::task::spawn_blocking(move || load_generator::once(address, request)).await?;
         if let Ok(response) = response {
             let cluster: Cluster = serde_json::from_slice(&response)?;

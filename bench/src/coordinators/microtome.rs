@@ -73,7 +73,7 @@ pub(super) fn rename_requests(materials: &[MaterialId]) -> Arc<Vec<Vec<u8>>> {
     let one = |(number, material): (usize, &MaterialId)| {
         let body = format!("{{\"name\":\"{}\"}}", value(number));
         format!(
-            "PATCH /v1/materials/{material} HTTP/1.1\r\nHost: bench\r\nContent-Type: application/json\r\n\
+            "PATCH /v1/materials/{material} HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\n\
              Content-Length: {}\r\n\r\n{body}",
             body.len()
         )
@@ -85,7 +85,7 @@ pub(super) fn rename_requests(materials: &[MaterialId]) -> Arc<Vec<Vec<u8>>> {
 
 /// Returns the index of the leader, according to the first member.
 pub(super) fn leader(addresses: &[MemberAddress]) -> io::Result<Option<usize>> {
-    let request = b"GET /v1/cluster HTTP/1.1\r\nHost: bench\r\n\r\n";
+    let request = b"GET /v1/cluster HTTP/1.1\r\nHost: localhost\r\n\r\n";
     let response = load_generator::once(addresses[0].clients, request)?;
     let cluster: microtome_proto::cluster::Cluster = serde_json::from_slice(&response)?;
     Ok(usize::try_from(cluster.leader).ok().and_then(|id| id.checked_sub(1)))

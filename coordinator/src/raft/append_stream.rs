@@ -139,7 +139,15 @@ mod tests {
         let address = listener.local_addr().unwrap();
         let double = |number: u32| async move { (number != 0).then_some(2 * number) };
         let router = Router::new().route("/stream", post(move |body| async move { serve(body, stopped, double) }));
-        tokio::spawn(microtome_server::serve(listener, None, Proxies::default(), None, router, Default::default()));
+        tokio::spawn(microtome_server::serve(
+            listener,
+            None,
+            Proxies::default(),
+            None,
+            None,
+            router,
+            Default::default(),
+        ));
         let http = reqwest::Client::builder().no_proxy().tls_certs_only([]).build().unwrap();
         move |path| http.post(format!("http://{address}/{path}"))
     }

@@ -13,7 +13,7 @@ use dicom_ul::pdu::{
     AssociationRJSource, Pdu, PresentationContextProposed, PresentationContextResult,
     PresentationContextResultReason as Verdict, RequestorRoles, UserVariableItem,
 };
-use microtome_server::{Tls, tls::AcceptedStream};
+use microtome_server::{OwnerOnly, Tls, tls::AcceptedStream};
 use microtome_slide::dicom::{self, EXPLICIT_SYNTAX, IMPLICIT_SYNTAX, SLIDE_CLASS};
 use std::{collections::BTreeMap, net::IpAddr, sync::Arc, time::Duration};
 use tokio::{
@@ -27,7 +27,7 @@ const ASSOCIATIONS_MAX: usize = 64;
 const REJECTIONS_MAX: usize = 16;
 
 /// Runs until the node stops.
-pub(crate) async fn listen(listener: TcpListener, inbox: Arc<Inbox>, tls: Tls) {
+pub(crate) async fn listen(listener: TcpListener, inbox: Arc<Inbox>, tls: Tls, owner_only: Option<OwnerOnly>) {
     let [admitted, rejected] = [ASSOCIATIONS_MAX, REJECTIONS_MAX].map(|count| Arc::new(Semaphore::new(count)));
     let stop = &inbox.store.stop;
     while let Some(accepted) = stop.run_until_cancelled(listener.accept()).await {
@@ -36,6 +36,12 @@ pub(crate) async fn listen(listener: TcpListener, inbox: Arc<Inbox>, tls: Tls) {
             continue;
         };
         let address = peer.ip().to_canonical();
+        if let Some(owner_only) = &owner_only
+            && let Err(problem) = owner_only.check_connection(&stream)
+        {
+            tracing::warn!(%address, reason = problem.detail, "a DICOM connection is refused");
+            continue;
+        }
         let is_known = inbox.config.senders.iter().any(|sender| sender.from.contains(address));
         let permit = is_known.then(|| Arc::clone(&admitted).try_acquire_owned().ok()).flatten();
         let served = Box::pin(serve(stream, address, permit.is_some(), Arc::clone(&inbox), tls.clone()));

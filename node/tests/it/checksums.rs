@@ -107,7 +107,7 @@ async fn a_body_with_a_checksum_may_pause() {
 
 fn head(id: &MaterialId, offset: usize, more: &str) -> String {
     format!(
-        "PATCH /v1/uploads/{id} HTTP/1.1\r\nHost: node\r\nConnection: close\r\nTus-Resumable: 1.0.0\r\n\
+        "PATCH /v1/uploads/{id} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\nTus-Resumable: 1.0.0\r\n\
          Upload-Offset: {offset}\r\nContent-Type: application/offset+octet-stream\r\n{more}\r\n\r\n"
     )
 }

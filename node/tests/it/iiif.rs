@@ -51,9 +51,9 @@ async fn the_service_id_uses_the_host_header_only_if_it_is_valid() {
     let (node, id) = node_with(synthetic_slide()).await;
     let path = format!("/iiif/3/{id}/info.json");
     for (host, expected) in [
-        ("slides.example:8080", "http://slides.example:8080"),
-        ("evil.example\"}", node.url.as_str()),
-        ("user@evil.example", node.url.as_str()),
+        ("slides.localhost:8080", "http://slides.localhost:8080"),
+        ("evil\"}.localhost", node.url.as_str()),
+        ("user@evil.localhost", node.url.as_str()),
     ] {
         // `X-Forwarded-Proto` is only accepted from trusted proxies.
         let request = node.request("GET", &path).header(header::HOST, host).header("x-forwarded-proto", "https");
@@ -65,7 +65,7 @@ async fn the_service_id_uses_the_host_header_only_if_it_is_valid() {
         let response = node.request("GET", &path).header(header::HOST, host).send().await.unwrap();
         response.headers()["etag"].clone()
     };
-    assert_ne!(tag("a.example").await, tag("b.example").await);
+    assert_ne!(tag("a.localhost").await, tag("b.localhost").await);
 }
 
 #[tokio::test]

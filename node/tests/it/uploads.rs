@@ -154,7 +154,7 @@ async fn data_from_an_interrupted_connection_is_kept() {
     node.reserve(&reserve(&id, data.len() as u64)).await;
     let sent = 2 * MIB + 11;
     let head = format!(
-        "PATCH /v1/uploads/{id} HTTP/1.1\r\nHost: node\r\nContent-Length: {}\r\nTus-Resumable: 1.0.0\r\n\
+        "PATCH /v1/uploads/{id} HTTP/1.1\r\nHost: localhost\r\nContent-Length: {}\r\nTus-Resumable: 1.0.0\r\n\
          Upload-Offset: 0\r\nContent-Type: application/offset+octet-stream\r\n\r\n",
         data.len()
     );

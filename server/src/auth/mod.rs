@@ -1,8 +1,8 @@
 //! Authenticates requests and issues tokens.
 //!
 //! A cluster with a secret or key checks a token on every request, except for health checks, the web pages, the API
-//! description, login and `OPTIONS`, which browsers send without one. A cluster with neither checks nothing and may
-//! listen only on loopback ([`Auth::check_address`]).
+//! description, login and `OPTIONS`, which browsers send without one. A cluster with neither checks no token. It may
+//! listen only on loopback ([`Auth::check_address`]), and answers [only its owner](crate::OwnerOnly).
 //!
 //! Only coordinators sign. Nodes have public keys ([`on_node`]), and servers call each other with [`passes`].
 //!
@@ -135,11 +135,7 @@ impl Auth {
     /// # Errors
     /// Returns the problem and its fix.
     pub fn check_address(&self, address: IpAddr) -> Result<(), String> {
-        if self.is_on() {
-            return Ok(());
-        }
-        if address.is_loopback() {
-            tracing::warn!(target: "microtome_server::auth::off", "no secret is set: anyone who can reach {address} may read and delete everything");
+        if self.is_on() || address.is_loopback() {
             return Ok(());
         }
         Err(format!(
@@ -151,7 +147,7 @@ impl Auth {
     /// Authorises a request using only cached tokens, without blocking. `None` means that the router has to decide.
     pub fn fast_path_caller(&self, method: &Method, uri: &Uri, headers: &HeaderMap) -> Option<Caller> {
         let Some(state) = &self.0 else {
-            return check_origin(Role::Administrator, method, headers).ok().map(|()| Caller::unrestricted());
+            return Some(Caller::unrestricted());
         };
         let token = token(method, uri, headers)?;
         let bearer = state.keys.cached(&token, now_s())?;
@@ -196,7 +192,7 @@ impl Auth {
     /// Returns the reason for the rejection.
     pub async fn check(&self, role: Role, method: &Method, uri: &Uri, headers: &HeaderMap) -> Result<Caller, Problem> {
         let Some(state) = &self.0 else {
-            return check_origin(role, method, headers).map(|()| Caller::unrestricted());
+            return Ok(Caller::unrestricted());
         };
         let Some(token) = token(method, uri, headers) else {
             let allows_anonymous = self.1 == AnonymousPolicy::CheckState && role == Role::Administrator;
@@ -318,8 +314,8 @@ impl Auth {
 
     fn state(&self) -> Result<&AuthState, Problem> {
         self.0.as_deref().ok_or_else(|| {
-            let detail = "this cluster has neither a secret nor a key, so it does not check or issue tokens and every user of \
-                 this machine has full access: set 'secret' under [auth] in cluster.toml to enable logins";
+            let detail = "this cluster has neither a secret nor a key, so it does not check or issue tokens: \
+                          set 'secret' under [auth] in cluster.toml to enable logins";
             Problem::new(Code::Conflict, detail)
         })
     }
@@ -442,24 +438,4 @@ pub fn time_of(unix_s: u64) -> Timestamp {
     /// The start of the year 9999. Later times cannot be written.
     const UNIX_S_MAX: u64 = 253_370_764_800;
     Timestamp::default().plus_millis(unix_s.min(UNIX_S_MAX) * 1000)
-}
-
-/// Protects a cluster without a secret from cross-site requests. A local browser runs arbitrary pages, so other origins
-/// may read, as with any image server, but not write.
-fn check_origin(role: Role, method: &Method, headers: &HeaderMap) -> Result<(), Problem> {
-    let is_read = matches!(*method, Method::GET | Method::HEAD) && role == Role::Administrator;
-    match headers.get(header::ORIGIN) {
-        Some(origin) if !is_read && !is_loopback(origin) => {
-            Err(Problem::new(Code::Forbidden, "a page from another origin cannot modify a cluster that has no secret"))
-        }
-        _ => Ok(()),
-    }
-}
-
-/// Whether an origin is on this machine.
-fn is_loopback(origin: &HeaderValue) -> bool {
-    let host = origin.to_str().ok().and_then(|origin| origin.parse::<Uri>().ok());
-    let host = host.as_ref().and_then(Uri::host).unwrap_or_default();
-    let address = host.trim_start_matches('[').trim_end_matches(']').parse::<IpAddr>();
-    host == "localhost" || address.is_ok_and(|address| address.is_loopback())
 }

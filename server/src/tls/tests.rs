@@ -25,7 +25,7 @@ async fn served(tls: &Tls) -> SocketAddr {
     let listener = listen("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
     let router = Router::new().route("/scheme", get(|scheme: Extension<Scheme>| async move { scheme.as_str() }));
-    tokio::spawn(serve(listener, tls.acceptor(), Proxies::default(), None, router, CancellationToken::new()));
+    tokio::spawn(serve(listener, tls.acceptor(), Proxies::default(), None, None, router, CancellationToken::new()));
     address
 }
 

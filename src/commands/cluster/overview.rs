@@ -52,8 +52,8 @@ pub(crate) async fn cluster(context: &Context) -> anyhow::Result<()> {
     ];
     if cluster.auth == AuthMode::Off {
         pairs.push((
-            "tokens",
-            "NOT CHECKED: anyone who can reach a server has full access (set 'secret' under [auth])".to_owned(),
+            "logins",
+            "none: only the user who runs the servers gets in (set 'secret' under [auth] for others)".to_owned(),
         ));
     }
     pairs.extend(cluster.rebalance.as_ref().map(|moving| ("rebalance", rebalance::format_progress(moving))));

@@ -9,7 +9,7 @@ use std::{
     process::Stdio,
 };
 
-const ON_THIS_COMPUTER: &str = "There are no logins, and only this computer can connect. To let colleagues in, run 'microtome serve --colleagues'.";
+const ON_THIS_COMPUTER: &str = "There are no logins, and only you can connect, from this computer. To let colleagues in, run 'microtome serve --colleagues'.";
 const SECOND_COPIES: &str = "Uploads get a second copy there. For the slides of served folders, and all others too, run afterwards: microtome materials population 2 --all";
 const NO_BACKUPS: &str =
     "Annotations have no backup yet. For one each night, run 'microtome serve --at-boot --backups FOLDER'.";

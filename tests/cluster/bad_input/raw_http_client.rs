@@ -64,5 +64,5 @@ pub async fn read(stream: &mut (impl AsyncRead + Unpin)) -> RawResponse {
 
 /// Builds a request with `Connection: close`. Each header must end in CRLF.
 pub fn request(line: &str, headers: &str, body: &str) -> Vec<u8> {
-    format!("{line} HTTP/1.1\r\nhost: here\r\nconnection: close\r\n{headers}\r\n{body}").into_bytes()
+    format!("{line} HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n{headers}\r\n{body}").into_bytes()
 }

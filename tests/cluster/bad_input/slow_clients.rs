@@ -34,7 +34,7 @@ async fn send_slowly(url: &str, prefix: Vec<u8>) -> RawResponse {
 async fn trickled_heads_and_bodies_time_out() {
     let specs = with_short_timers("slow_clients", 4);
     let cluster = Cluster::start_at(&specs[..3], &specs[3..], None).await;
-    let head = b"GET /healthz HTTP/1.1\r\nhost: here\r\nx-slow: ".to_vec();
+    let head = b"GET /healthz HTTP/1.1\r\nhost: localhost\r\nx-slow: ".to_vec();
     let body = request("POST /v1/materials", "content-type: application/json\r\ncontent-length: 100000\r\n", "");
     let heads = [&cluster.coordinators[0], &cluster.nodes[0]].map(|server| send_slowly(&server.url, head.clone()));
     // Covers the leader and the followers, which forward requests.

@@ -15,8 +15,8 @@ const ARGUMENTS = ["--no-sandbox", "--disable-webgl", "--disable-gpu", "--in-pro
 const WITH_WEBGL = ["--no-sandbox", "--use-gl=angle", "--use-angle=swiftshader", "--enable-unsafe-swiftshader", "--in-process-gpu"];
 
 /** `hasWebGl` is for other programs' viewers, which cannot do without it. */
-export async function launchBrowser(hasWebGl = false): Promise<Browser> {
-  const args = hasWebGl ? WITH_WEBGL : ARGUMENTS;
+export async function launchBrowser(hasWebGl = false, moreArguments: string[] = []): Promise<Browser> {
+  const args = [...(hasWebGl ? WITH_WEBGL : ARGUMENTS), ...moreArguments];
   const reasons: string[] = [];
   for (const find of [fromEnvironment, unpacked, installed]) {
     try {

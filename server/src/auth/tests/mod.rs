@@ -141,26 +141,6 @@ fn a_servers_token_is_used_more_than_once() {
     assert!(Auth::default().server_token("node").is_none());
 }
 
-#[tokio::test]
-async fn pages_of_other_origins_change_nothing_in_an_open_cluster() {
-    let may = async |auth: &Auth, role: Role, method: Method, origin: Option<&'static str>| {
-        let origin = origin.map(|origin| (header::ORIGIN, HeaderValue::from_static(origin)));
-        let rejected = auth.check(role, &method, &Uri::from_static("/x"), &HeaderMap::from_iter(origin)).await.err();
-        rejected.is_none_or(|problem| problem.code != Code::Forbidden)
-    };
-    let open = Auth::default();
-    for own in [None, Some("http://127.0.0.1:7400"), Some("http://localhost:5173"), Some("http://[::1]:7400")] {
-        assert!(may(&open, Role::Administrator, Method::DELETE, own).await, "{own:?}");
-    }
-    for other in ["https://evil.example", "http://localhost.evil.example", "http://10.0.0.1:7400", "null"] {
-        assert!(!may(&open, Role::Administrator, Method::POST, Some(other)).await, "{other}");
-        assert!(!may(&open, Role::Server, Method::GET, Some(other)).await, "{other}");
-        assert!(may(&open, Role::Administrator, Method::GET, Some(other)).await, "{other}");
-        let closed = Auth::new(&Settings::of_secret(SECRET)).unwrap();
-        assert!(may(&closed, Role::Administrator, Method::DELETE, Some(other)).await, "{other}");
-    }
-}
-
 #[test]
 fn an_open_server_stays_on_loopback() {
     let open = Auth::default();
