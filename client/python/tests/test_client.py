@@ -187,7 +187,7 @@ def test_errors_have_the_code_cause_and_remedy(client, note):
 
 @pytest.mark.parametrize(
     ("address", "scheme"),
-    [("lab:7400", "https"), ("10.0.0.1", "https"), ("localhost.lab", "https"), ("localhost:1", "http"), ("[::1]", "http")],
+    [("lab:7400", "https"), ("10.0.0.1", "https"), ("localhost.a", "https"), ("localhost", "http"), ("[::1]", "http")],
 )
 def test_an_address_without_a_scheme_means_tls_except_on_loopback(address, scheme):
     assert microtome._addresses.server_list(address) == [f"{scheme}://{address}"]
