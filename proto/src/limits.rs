@@ -161,10 +161,12 @@ pub const AUDIT_MAX: u64 = 1_000_000;
 pub const ARCHIVE_RECOVERY_BATCH_MAX: usize = 100;
 /// Failed logins allowed per user name in 15 minutes.
 pub const LOGIN_FAILURES_PER_NAME_MAX: u32 = 10;
-/// Failed logins allowed per client address in 15 minutes.
+/// Wrong passwords and invitations allowed per client address in 15 minutes.
 pub const LOGIN_FAILURES_PER_ADDRESS_MAX: u32 = 100;
-/// Maximum logins queued for password verification, which handles two at a time.
-pub const LOGINS_WAITING_MAX: usize = 64;
+/// An address that the settings name as shared has this many times the limits of another.
+pub const SHARED_ADDRESS_FACTOR: u32 = 20;
+/// Maximum logins queued for password verification, which handles two at a time. A whole class fits.
+pub const LOGINS_WAITING_MAX: usize = 256;
 /// Maximum number of files in the input folder of a run.
 pub const INPUT_FOLDER_FILES_MAX: usize = 500_000;
 /// Files of one database.

@@ -89,6 +89,7 @@ fn documented() -> Vec<Limit> {
         "a user's name": USER_NAME_CHARS_MAX "characters";
         "a password": PASSWORD_LEN_MIN "to", PASSWORD_LEN_MAX "bytes";
         "failed logins": LOGIN_FAILURES_PER_NAME_MAX "per name", LOGIN_FAILURES_PER_ADDRESS_MAX "per IP address";
+        "a shared address": SHARED_ADDRESS_FACTOR "times";
         "queued logins": LOGINS_WAITING_MAX "";
         "sessions": SESSIONS_MAX "";
         "a refresh token": REFRESH_TOKEN_LEN_MAX "KiB";

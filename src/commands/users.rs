@@ -103,10 +103,10 @@ pub(crate) struct SetUserArgs {
     /// Whether the user is a cluster administrator
     #[arg(long, value_name = "BOOL")]
     administrator: Option<bool>,
-    /// Whether the user is disabled
+    /// Whether the user is disabled; disabling ends their links, key pairs and tokens for good
     #[arg(long, value_name = "BOOL")]
     disabled: Option<bool>,
-    /// Prompt for a new password
+    /// Prompt for a new password; that ends the user's links, key pairs and tokens for good
     #[arg(long)]
     password: bool,
     /// Read a new password from this file
@@ -177,6 +177,9 @@ pub(crate) async fn run(context: &Context, command: UsersCommand) -> anyhow::Res
             };
             print_user(context, &context.client.patch_user(&id, &patch).await?)?;
             if patch.password.is_some() || patch.disabled == Some(true) {
+                note(
+                    "the user's sessions, links, key pairs and tokens have ended for good, unless they are named below",
+                );
                 note_leftovers(context, &id).await;
             }
             Ok(())
@@ -232,12 +235,7 @@ pub(crate) async fn run(context: &Context, command: UsersCommand) -> anyhow::Res
 
 async fn note_leftovers(context: &Context, user: &UserId) {
     match context.client.leftovers(user).await {
-        Ok(leftovers) => {
-            leftovers.iter().for_each(|leftover| note(&leftover.text));
-            if leftovers.iter().any(|leftover| leftover.gives_access) {
-                note("if the password was stolen, end each link and key pair with 'microtome account grants --end ID'");
-            }
-        }
+        Ok(leftovers) => leftovers.iter().for_each(|leftover| note(&leftover.text)),
         // The change is made, and may have ended the caller's own login.
         Err(error) => note(&format!("cannot list what the user leaves behind: {error}")),
     }

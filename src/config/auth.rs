@@ -10,6 +10,7 @@ use super::{
 use microtome_coordinator::{AccountSettings, backup::is_unused};
 use microtome_proto::{
     limits::{PASSWORD_LEN_MAX, PASSWORD_LEN_MIN},
+    proxy::SharedAddresses,
     text,
     token::{InvalidKey, Jwks, Key, KeysAt, Policy, Provider, Secret, Settings, Signer},
 };
@@ -89,7 +90,10 @@ impl ConfigLayers {
             text.map_or_else(|| Ok(T::default()), |text| text.value.parse().map_err(|error| text.invalid(error)))
         }
         let section = &self.file.accounts;
+        let shared = self.get_or(&section.shared_addresses, None, "ACCOUNTS_SHARED_ADDRESSES", Vec::new())?;
         Ok(AccountSettings {
+            shared_addresses: SharedAddresses::parse(shared.value.iter().map(String::as_str))
+                .map_err(|error| shared.invalid(error))?,
             registration: parsed(self.get(&section.registration, None, "ACCOUNTS_REGISTRATION")?)?,
             mail_domains: self.get_or(&section.mail_domains, None, "ACCOUNTS_MAIL_DOMAINS", Vec::new())?.value,
             url: self.get(&section.url, None, "ACCOUNTS_URL")?.map(|url| url.value),
@@ -135,9 +139,13 @@ impl ConfigLayers {
             }
         }
         let member_group = text(&section.member_group, "LOGIN_MEMBER_GROUP")?;
-        if member_group.is_none() {
-            let message = "every user of the provider can log in, and read the space 'public' and all spaces with that \
-                           visibility: set 'member_group' under [login] to the group of those who may";
+        let everybody = self.get_or(&section.everybody_may_enter, None, "LOGIN_EVERYBODY_MAY_ENTER", false)?;
+        if everybody.value && member_group.is_some() {
+            return Err(everybody.invalid("'member_group' is set too: set only one of the two"));
+        }
+        if !everybody.value && member_group.is_none() {
+            let message = "[login] does not say who may enter, so new people are refused and 'status' fails: set \
+                           'member_group', or 'everybody_may_enter = true' for all users of the provider";
             self.warn(issuer.origin.as_ref(), message);
         }
         Ok(Some(microtome_coordinator::LoginProvider {
@@ -151,6 +159,7 @@ impl ConfigLayers {
             groups_claim: text(&section.groups_claim, "LOGIN_GROUPS_CLAIM")?.unwrap_or_else(|| "groups".to_owned()),
             administrator_group: text(&section.administrator_group, "LOGIN_ADMINISTRATOR_GROUP")?,
             member_group,
+            everybody_may_enter: everybody.value,
             teams: section.teams.clone(),
             team_administrators: section.team_administrators.clone(),
             emergency_user,

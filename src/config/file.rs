@@ -66,6 +66,7 @@ pub(crate) struct ClusterSection {
     pub(crate) repair_after_ms: ConfigValue<u64>,
     pub(crate) relay: ConfigValue<bool>,
     pub(crate) trusted_proxies: ConfigValue<Vec<String>>,
+    pub(crate) allowed_origins: ConfigValue<Vec<String>>,
     pub(crate) election_timeout_ms: ConfigValue<u64>,
 }
 
@@ -94,6 +95,7 @@ pub(crate) struct AccountsSection {
     pub(crate) unused_after: ConfigValue<ConfigDuration>,
     pub(crate) unused: ConfigValue<String>,
     pub(crate) idle_after: ConfigValue<ConfigDuration>,
+    pub(crate) shared_addresses: ConfigValue<Vec<String>>,
 }
 
 /// `[login]`: the same on all coordinators.
@@ -113,6 +115,7 @@ pub(crate) struct LoginSection {
     pub(crate) groups_claim: ConfigValue<String>,
     pub(crate) administrator_group: ConfigValue<String>,
     pub(crate) member_group: ConfigValue<String>,
+    pub(crate) everybody_may_enter: ConfigValue<bool>,
     pub(crate) emergency_user: ConfigValue<String>,
     pub(crate) teams: BTreeMap<String, Vec<String>>,
     pub(crate) team_administrators: BTreeMap<String, Vec<String>>,

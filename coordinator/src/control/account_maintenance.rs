@@ -2,7 +2,7 @@
 //! authentication middleware.
 //!
 //! The first password is durable in the leader's folder before it is proposed, so the leader may fail at any time. The
-//! file is removed if another leader created the user first.
+//! file is removed if another leader created the user first, and once the password has changed.
 
 mod removal;
 mod unused_account_reports;
@@ -27,7 +27,7 @@ use crate::{
     raft::RaftGroup,
     store::folder::DataFolder,
 };
-use microtome_proto::{Timestamp, limits::PASSWORD_LEN_MIN, token::Secret};
+use microtome_proto::{Timestamp, UserId, limits::PASSWORD_LEN_MIN, token::Secret};
 use microtome_server::{Auth, auth::ISSUED_BEFORE, durable_fs};
 use std::{fs, io, path::Path, sync::Arc, time::Duration};
 use tokio::time::{MissedTickBehavior, interval, sleep};
@@ -78,7 +78,7 @@ pub(crate) async fn ensure_first_user(
         }
     }
     if configured.is_none() {
-        remove_stale_password_file(&group, &path, &passwords).await;
+        stop.run_until_cancelled(remove_password_file_once_stale(&group, &path, &passwords)).await;
     }
 }
 
@@ -136,27 +136,39 @@ fn read_password(path: &Path) -> io::Result<Option<String>> {
     }
 }
 
-/// Removes a password file that is stale because another leader created the user or the password has changed.
-async fn remove_stale_password_file(group: &RaftGroup, path: &Path, passwords: &Passwords) {
+/// Removes the password file once it is stale, because another leader created the user or the password has changed.
+async fn remove_password_file_once_stale(group: &RaftGroup, path: &Path, passwords: &Passwords) {
     let saved = match read_password(path) {
         Ok(Some(saved)) => saved,
         Ok(None) => return,
         Err(error) => return tracing::warn!(%error, path = %path.display(), "the first password cannot be read"),
     };
-    let first = group.read(|view| {
-        let mut administrators = view.scan_records::<Users>(&[], None).collect::<Result<Vec<_>, _>>()?;
-        administrators.retain(|(_, user)| user.administrator && !user.service);
-        Ok::<_, StateError>(administrators.into_iter().map(|(_, user)| user).min_by_key(|user| user.created_at))
-    });
-    let Ok(hash) = first.map(|first| first.and_then(|first| first.password)) else { return };
-    if passwords.check(&saved, hash.as_ref()).await.is_ok_and(|verdict| !verdict.is_correct) {
-        match durable_fs::remove(path) {
-            Ok(()) => {
-                tracing::info!(path = %path.display(), "removed a password file that does not match the first user's password");
+    let Ok(Some(user)) = group.read(first_administrator) else { return };
+    let mut matching_hash = None;
+    loop {
+        let Ok(record) = group.read(|view| view.get_record::<Users>(&user)) else { return };
+        let Some(hash) = record.and_then(|record| record.password) else { break };
+        if matching_hash.as_ref() != Some(&hash)
+            && let Ok(verdict) = passwords.check(&saved, Some(&hash)).await
+        {
+            if !verdict.is_correct {
+                break;
             }
-            Err(error) => tracing::warn!(%error, "cannot remove the stale password file"),
+            matching_hash = Some(hash);
         }
+        sleep(POLL_INTERVAL).await;
     }
+    match durable_fs::remove(path) {
+        Ok(()) => tracing::info!(path = %path.display(), "removed the first password's file, which is out of date"),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => {}
+        Err(error) => tracing::warn!(%error, "cannot remove the stale password file"),
+    }
+}
+
+fn first_administrator(view: &dyn StateReader) -> Result<Option<UserId>, StateError> {
+    let mut administrators = view.scan_records::<Users>(&[], None).collect::<Result<Vec<_>, _>>()?;
+    administrators.retain(|(_, user)| user.administrator && !user.service);
+    Ok(administrators.into_iter().min_by_key(|(_, user)| user.created_at).map(|(id, _)| id))
 }
 
 /// Settings for the removal of unused accounts, and the mail that reports them.

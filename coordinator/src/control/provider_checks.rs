@@ -1,6 +1,6 @@
 //! Tries the identity provider of `[login]` regularly, so that its failure is known before the morning's logins.
 
-use super::{Control, leader_timer::LeaderTimer};
+use super::{Control, job_log::JobLog, leader_timer::LeaderTimer};
 use crate::{
     Config, LoginProvider,
     core::background::records::{Failure, Job, JobKind, Severity},
@@ -43,6 +43,18 @@ pub(crate) fn jobs(config: &Config) -> Vec<Job> {
         jobs.extend([provider_job(login), logins_job(false), logins_job(true), groups_job(), renewals_job()]);
     }
     jobs
+}
+
+/// Returns the job that fails for as long as `[login]` does not say who may enter.
+pub(super) fn note_missing_group(log: &JobLog, config: &Config) -> Option<Job> {
+    if config.accounts.login.as_ref()?.says_who_may_enter() {
+        return None;
+    }
+    let job = Job::new(JobKind::IdentityProvider, "member_group", "Admitting new people through the identity provider");
+    let reason = "[login] does not say who may enter. Set 'member_group' to the group of those who may, or \
+                  'everybody_may_enter = true' for all users of the provider";
+    log.note(&job, Err(Failure::fault(reason)));
+    Some(job)
 }
 
 pub(super) async fn run(control: &Control, config: &Config, stop: &CancellationToken) {

@@ -4,13 +4,16 @@ use super::App;
 use crate::{
     core::{
         access::{Scope, Subject},
-        accounts::{owners::owner_of, records::Sessions},
+        accounts::{
+            owners::owner_of,
+            records::{Sessions, UserRecord, Users},
+        },
         state::reader::TableReader as _,
     },
     http::access::forbidden,
 };
 use microtome_proto::{
-    Problem, Timestamp, UserId,
+    Code, Problem, Timestamp, UserId,
     internal::Reader,
     material::Owner,
     token::{Grantor, Parent, Pass, Role},
@@ -27,7 +30,7 @@ impl App {
             Some(_) => return Err(forbidden("the pass is for a node")),
             None => {}
         }
-        let Grantor { owner, anonymous, even_in_trash, parent } = caller.grantor();
+        let Grantor { owner, anonymous, even_in_trash, generation, parent, .. } = caller.grantor();
         let scope = match caller.bearer().map(|bearer| (bearer.role, &bearer.material)) {
             Some((Role::Server, _)) => return Ok(Subject::administrator()),
             None | Some((Role::Administrator | Role::User | Role::Member, _)) => Scope::Everything,
@@ -36,7 +39,20 @@ impl App {
             Some((Role::Metrics | Role::Viewer, _)) => Scope::Metrics,
         };
         let maker = if anonymous { Subject::anonymous() } else { self.subject_of_grant(owner.as_ref(), &parent)? };
+        let depends_on_account = parent.session.is_none() && parent.ends_at.is_none();
+        if depends_on_account
+            && let Some(account) = self.account_record(&maker)?
+            && account.generation != generation.unwrap_or_default()
+        {
+            let detail = "this token has ended, because its maker's account was disabled or got a new password";
+            return Err(Problem::new(Code::TokenRevoked, detail));
+        }
         Ok(maker.within(scope))
+    }
+
+    pub(crate) fn account_record(&self, subject: &Subject) -> Result<Option<UserRecord>, Problem> {
+        let Some(user) = subject.user() else { return Ok(None) };
+        self.read_state(|view| view.get_record::<Users>(user))
     }
 
     /// Returns the subject of a user's or member's token that a node has verified.

@@ -118,6 +118,7 @@ impl App {
     ) -> Result<Self, TlsError> {
         let relay = relay::Relay::new(&tls)?;
         let registrations = registration::Registrations::new(&config, &control);
+        let attempts = Mutex::new(AttemptLimiter::for_failures(&config.accounts.shared_addresses));
         Ok(Self {
             rotated_tokens: Default::default(),
             group,
@@ -127,7 +128,7 @@ impl App {
             config,
             key_locks: idempotency_locks::KeyLocks::default(),
             passwords,
-            attempts: Mutex::default(),
+            attempts,
             registrations,
             activity_writes: activity_and_provider_accounts::ActivityWrites::default(),
             public_urls: public_urls::PublicUrls::default(),

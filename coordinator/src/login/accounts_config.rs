@@ -1,7 +1,7 @@
 //! The `[accounts]` settings: registration and unused accounts.
 
 use crate::{config::is_base_url, login::openid_connect::LoginProvider};
-use microtome_proto::account::RegistrationMode;
+use microtome_proto::{account::RegistrationMode, proxy::SharedAddresses};
 use std::time::Duration;
 
 /// Minimum for `unused_after`, because activity is only recorded to the hour.
@@ -22,6 +22,8 @@ pub struct AccountSettings {
     pub unused: UnusedAccountPolicy,
     /// The time without input after which a session ends.
     pub idle_after: Option<Duration>,
+    /// The addresses that may send more wrong passwords than others.
+    pub shared_addresses: SharedAddresses,
     /// The identity provider of `[login]`.
     pub login: Option<LoginProvider>,
 }

@@ -16,7 +16,7 @@ pub(crate) mod rotated_tokens;
 pub use accounts_config::{AccountSettings, UnusedAccountPolicy};
 pub(crate) use invitation_token::InvitationToken;
 pub(crate) use passwords::{Passwords, password_digest};
-pub(crate) use rate_limit::AttemptLimiter;
+pub(crate) use rate_limit::{AttemptLimiter, BlockedAddress};
 pub(crate) use refresh_token::{Confirmation, RefreshToken};
 
 /// How long a refresh token lives, in seconds: thirty days from the last refresh.

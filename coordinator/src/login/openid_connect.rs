@@ -39,8 +39,10 @@ pub struct LoginProvider {
     pub groups_claim: String,
     /// Its members administer the cluster.
     pub administrator_group: Option<String>,
-    /// If set, people outside all named groups are refused.
+    /// Its members may log in, as may those of the other named groups.
     pub member_group: Option<String>,
+    /// Whether all users of the provider may log in.
+    pub everybody_may_enter: bool,
     /// By a team's name or id, the groups of its members.
     pub teams: BTreeMap<String, Vec<String>>,
     /// Likewise, those of its administrators.
@@ -50,6 +52,11 @@ pub struct LoginProvider {
 }
 
 impl LoginProvider {
+    /// If not, people outside the named groups need an account already.
+    pub const fn says_who_may_enter(&self) -> bool {
+        self.member_group.is_some() || self.everybody_may_enter
+    }
+
     /// Whether any setting names a group.
     pub(crate) fn uses_groups(&self) -> bool {
         self.member_group.is_some()

@@ -86,7 +86,10 @@ impl Passwords {
     }
 
     async fn compute<T: Send + 'static>(&self, compute: impl FnOnce() -> T + Send + 'static) -> Result<T, Problem> {
-        let busy = || Problem::new(Code::TooManyRequests, format!("{LOGINS_WAITING_MAX} logins are already waiting"));
+        let busy = || {
+            let detail = format!("the server is busy with {LOGINS_WAITING_MAX} other logins: try again in a moment");
+            Problem::new(Code::TooManyRequests, detail)
+        };
         let queue_slot = Arc::clone(&self.waiting).try_acquire_owned().map_err(|_| busy())?;
         let permit = Arc::clone(&self.computing).acquire_owned().await.map_err(|_| busy())?;
         drop(queue_slot);

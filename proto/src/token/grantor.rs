@@ -39,6 +39,12 @@ pub struct Grantor {
     /// Whether the token also works while its material is in the trash.
     #[serde(skip_serializing_if = "Not::not")]
     pub even_in_trash: bool,
+    /// Whether the token gives no original file.
+    #[serde(skip_serializing_if = "Not::not")]
+    pub views_only: bool,
+    /// The generation of the maker's account. A token that depends on no session ends when that rises.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub generation: Option<u32>,
     /// What the token depends on.
     #[serde(flatten)]
     pub parent: Parent,

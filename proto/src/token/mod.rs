@@ -73,11 +73,38 @@ pub struct CreateToken {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = MATERIAL_TOKEN_S_MAX))]
     pub expires_in_s: Option<u64>,
+    /// Defaults to `share` for those who may have that, and to `view` for other readers.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub purpose: Option<MaterialTokenPurpose>,
+}
+
+/// What a material token is for.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum MaterialTokenPurpose {
+    /// The caller's own viewer. It gives no original file, and ends with the caller's session.
+    View,
+    /// The caller's own download. It ends with the caller's session, and after 300 seconds at the latest.
+    Download,
+    /// Somebody else. It gives the original too, and outlasts a logout. Only for service accounts, and for those who may
+    /// share the material.
+    Share,
+}
+
+/// A new token for one material.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "MadeToken")]
+pub struct MaterialToken {
+    /// The token.
+    pub token: String,
+    /// When it expires.
+    pub expires_at: Timestamp,
+    /// What it is for.
+    pub purpose: MaterialTokenPurpose,
 }
 
 /// A newly issued token.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[schemars(rename = "MadeToken")]
 pub struct IssuedToken {
     /// The token.
     pub token: String,

@@ -9,8 +9,8 @@ use std::sync::Arc;
 const GROUPS_LEFT_OUT: &str = "its groups are left out because there are too many: have the identity provider send application \
                                roles, or only the groups that are assigned to this application";
 
-/// Claims that name a space: ours, and both spellings of goup's.
-const SPACE_CLAIMS: [&str; 3] = ["space", "goup_path", "goup-path"];
+/// Both spellings of the claim with which goup names a space.
+const GOUP_CLAIMS: [&str; 2] = ["goup_path", "goup-path"];
 
 /// Requirements and role mapping for a provider's tokens. They never get the role `server`.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -68,7 +68,19 @@ impl Policy {
         // Uploaders have no account.
         let person = person.filter(|_| role != Role::Uploader).map(Arc::new);
         let email = email(role, claims);
-        Ok(Bearer { name, role, material: None, space, session: None, person, email, validity })
+        let has_goup_claim = has_goup_claim(claims);
+        Ok(Bearer {
+            name,
+            role,
+            material: None,
+            views_only: false,
+            space,
+            has_goup_claim,
+            session: None,
+            person,
+            email,
+            validity,
+        })
     }
 
     /// Whether the provider replaced an oversized role claim with a reference (OpenID Connect Core, 5.6.2). Such
@@ -138,7 +150,9 @@ pub(super) fn cluster_bearer(
         _ => None,
     };
     let email = email(role, claims);
-    Ok(Bearer { name, role, material, space, session, person: None, email, validity })
+    let has_goup_claim = has_goup_claim(claims);
+    let views_only = find_claim(claims, "by.views_only") == Some(&Value::Bool(true));
+    Ok(Bearer { name, role, material, views_only, space, has_goup_claim, session, person: None, email, validity })
 }
 
 /// Returns an uploader's e-mail address, unless the provider marks it as unverified.
@@ -152,10 +166,14 @@ fn name(claims: &Map<String, Value>) -> String {
     claims.get("sub").and_then(Value::as_str).unwrap_or_default().to_owned()
 }
 
+fn has_goup_claim(claims: &Map<String, Value>) -> bool {
+    GOUP_CLAIMS.into_iter().any(|claim| claims.get(claim).is_some_and(Value::is_string))
+}
+
 /// Returns the space from any of the space claims.
 fn space(claims: &Map<String, Value>, other: Option<&str>) -> Result<Option<String>, TokenError> {
     let mut space: Option<&String> = None;
-    let known = SPACE_CLAIMS.into_iter().map(|claim| claims.get(claim));
+    let known = ["space"].into_iter().chain(GOUP_CLAIMS).map(|claim| claims.get(claim));
     for value in known.chain([other.and_then(|claim| find_claim(claims, claim))]).flatten() {
         match value {
             Value::Null => {}

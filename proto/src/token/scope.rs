@@ -37,6 +37,12 @@ pub fn material_read<'a>(method: &Method, path: &'a str) -> Option<&'a str> {
     }
 }
 
+/// Whether a path leads to a material's own bytes: as they are, unpacked, or as DICOM.
+fn is_original(path: &str) -> bool {
+    let part = path.strip_prefix("/v1/materials/").and_then(|rest| rest.split('/').nth(1));
+    matches!(part, Some("file" | "files" | "files.zip" | "dicom"))
+}
+
 /// Whether a request tolerates clock skew of up to [`SERVER_LEEWAY_S`](super::SERVER_LEEWAY_S). Only registration and
 /// heartbeats do, because a node learns the time from them.
 pub fn admits_wrong_clocks(method: &Method, path: &str) -> bool {
@@ -57,6 +63,9 @@ pub enum Denied {
     /// The token only reads a material.
     #[error("the token only allows reading one material")]
     ReadsOnly,
+    /// The token gives no original file.
+    #[error("the token is only for viewing, and gives no original file: download that with your own login")]
+    ViewsOnly,
     /// Only cluster administrators are allowed.
     #[error("only administrators of the cluster may do this")]
     AdministratorsOnly,
@@ -110,6 +119,7 @@ impl Bearer {
             (Role::Uploader, PathKind::Candidates) if reads => Ok(Allowed::Always),
             (Role::Uploader, _) => Err(Denied::UploadsOnly),
             (Role::Viewer, PathKind::Material(_)) if !reads => Err(Denied::ReadsOnly),
+            (Role::Viewer, PathKind::Material(_)) if self.views_only && is_original(path) => Err(Denied::ViewsOnly),
             (Role::Viewer, PathKind::Material(id)) => match &self.material {
                 Some(own) if own.as_str() == id => Ok(Allowed::Always),
                 _ => Err(Denied::OtherMaterial),
@@ -167,7 +177,18 @@ mod tests {
         let material = (role == Role::Viewer).then(|| "m-1".parse().unwrap());
         let space = (role == Role::Uploader).then(|| "lab".to_owned());
         let validity = Validity { from_s: 0, until_s: u64::MAX };
-        Bearer { name: String::new(), role, material, space, session: None, person: None, email: None, validity }
+        Bearer {
+            name: String::new(),
+            role,
+            material,
+            views_only: false,
+            space,
+            has_goup_claim: false,
+            session: None,
+            person: None,
+            email: None,
+            validity,
+        }
     }
 
     fn may(role: Role, request: &str) -> Result<(), Denied> {
@@ -227,6 +248,20 @@ mod tests {
         }
         // Percent-encoded ids do not match, although the router would decode them.
         assert_eq!(may(Role::Viewer, "GET /tiles/m%2D1/0/0_0.jpg"), Err(Denied::OtherMaterial));
+    }
+
+    #[test]
+    fn a_token_for_viewing_gives_no_original_in_any_form() {
+        let viewer = Bearer { views_only: true, ..bearer(Role::Viewer) };
+        for part in ["file", "file/", "files", "files/a/Index.dat", "files.zip", "dicom", "dicom/1.2.3"] {
+            let path = format!("/v1/materials/m-1/{part}");
+            assert_eq!(viewer.may(&Method::GET, &path), Err(Denied::ViewsOnly), "{path}");
+        }
+        assert!(viewer.may(&Method::GET, "/v1/materials/m-1/%66ile").is_err());
+        for request in PIXELS.into_iter().filter(|request| !request.ends_with("/file")) {
+            let (method, path) = request.split_once(' ').unwrap();
+            assert_eq!(viewer.may(&method.parse().unwrap(), path), Ok(Allowed::Always), "{request}");
+        }
     }
 
     #[test]

@@ -19,7 +19,7 @@ pub enum Role {
     Member,
     /// Can upload to one space, but not read.
     Uploader,
-    /// Can read one material's pixels, metadata and file.
+    /// Can read one material's pixels and metadata, and its file unless it [only views](Bearer::views_only).
     Viewer,
     /// Can only read `/metrics`.
     Metrics,
@@ -35,8 +35,14 @@ pub struct Bearer {
     pub role: Role,
     /// For a viewer, the material that it may read.
     pub material: Option<MaterialId>,
-    /// The space that it writes to. Overrides the space in a request.
+    /// For a viewer, whether it may not read the original file.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub views_only: bool,
+    /// The space that it writes to, unless a request names another.
     pub space: Option<String>,
+    /// Whether one of goup's claims names that space.
+    #[serde(default)]
+    pub has_goup_claim: bool,
     /// For a user, the session. The token is valid only while the session lasts.
     pub session: Option<SessionId>,
     /// For a provider's member or administrator, the account.

@@ -11,6 +11,7 @@ from servers import eventually
 pytestmark = pytest.mark.needs("openssl")
 
 MEMBERS = 'member_group = "pathology"'
+EVERYBODY = "everybody_may_enter = true"
 GUID = "0a1b2c3d-1111-2222-3333-4e5f6a7b8c9d"
 TERMINAL = 'device_client_id = "terminal"\ndevice_client_secret = "secret"'
 # The provider's habit, the person's claims if they are unusual, and further settings.
@@ -54,6 +55,8 @@ def test_people_log_in_both_ways_until_their_account_ends(tmp_path, source):
     provider = Provider(tmp_path)
     provider.habits = {habit}
     provider.person = person or provider.person
+    if "member_group" not in settings:
+        settings += f"\n{EVERYBODY}"
     with Rack(tmp_path, provider.settings + settings, nodes=0, XDG_CONFIG_HOME=str(tmp_path / "own")) as cluster:
         eventually(lambda: cluster.request("/v1/users").json().get("items"))
         assert "logged in as reader" in cluster.run("login")
@@ -63,6 +66,29 @@ def test_people_log_in_both_ways_until_their_account_ends(tmp_path, source):
         assert "works" in cluster.run("cluster", "test")
         provider.person = None
         assert [renew(cluster, token).status_code for token in tokens] == [401, 401]
+
+
+def test_without_a_group_only_existing_accounts_enter_and_status_fails(tmp_path):
+    """All users of the provider could log in."""
+    provider = Provider(tmp_path)
+    with Rack(tmp_path, provider.settings + EVERYBODY) as cluster:
+
+        def restart_with(line, instead_of):
+            file = tmp_path / "cluster.toml"
+            file.write_text(file.read_text().replace(instead_of, line))
+            cluster.restart_coordinator()
+
+        assert provider.log_in(cluster).ok
+        restart_with("# nothing", instead_of=EVERYBODY)
+        assert provider.log_in(cluster).ok
+        cluster.run("users", "rm", "reader")
+        assert provider.log_in(cluster).status_code == 403
+        eventually(lambda: re.search("failed: Admitting new people.*member_group", cluster.evidence("identity_provider")))
+        assert cluster.says("status")[0] != 0
+
+        restart_with(MEMBERS, instead_of="# nothing")
+        assert provider.log_in(cluster).ok
+        eventually(lambda: "Admitting new people" not in cluster.evidence("identity_provider"))
 
 
 def test_a_session_outlasts_lost_answers_and_administrators_learn_of_the_rest(tmp_path):

@@ -18,7 +18,7 @@ class Ward(SickDisks):
     def __init__(self, folder):
         self.hook = Hook()
         self.provider = Provider(folder)
-        settings = f'[messages]\nwebhooks = ["{self.hook.url}/"]\n{self.provider.settings}'
+        settings = f'[messages]\nwebhooks = ["{self.hook.url}/"]\n{self.provider.settings}everybody_may_enter = true\n'
         super().__init__(folder, "ab", nodes=2, settings=settings)
 
     def node_environment(self, name):

@@ -46,7 +46,7 @@ export function UserDetails({ id }: { id: string }): Child {
   if (!user) return <Pending of={loaded} />;
   const save: Save = (patch) => api.patch(path, patch);
   const disable = () =>
-    confirm(`Disable ${user.name}?`, "All their logins and tokens end. Their files are kept.", "Disable", () => save({ disabled: true })).then(showLeftovers);
+    confirm(`Disable ${user.name}?`, "All their logins, links, key pairs and tokens end for good. Their files are kept.", "Disable", () => save({ disabled: true })).then(showLeftovers);
   const actions: Actions = [
     ["Edit", () => editUser(user, path)],
     !user.service && !user.issuer && ["Set password", () => setPassword(user, save).then(showLeftovers)],
@@ -78,15 +78,14 @@ async function showLeftovers(user: User | undefined): Promise<void> {
   if (!user || user.id === store.state.me?.user?.id) return;
   const leftovers = await api.get<Leftover[]>(`/v1/users/${user.id}/leftovers`);
   if (leftovers.length === 0) return;
-  const advice = leftovers.some((leftover) => leftover.gives_access) && "If the password was stolen, end the links and key pairs under Grants.";
   // The page behind it shows the change meanwhile.
-  void showMessage(`What ${user.name} leaves behind`, ...leftovers.map(({ text }) => `${text}.`), advice);
+  void showMessage(`What ${user.name} leaves behind`, ...leftovers.map(({ text }) => `${text}.`));
 }
 
 function setPassword(user: User, save: Save): Promise<User | undefined> {
   return openForm({
     title: `Set the password of ${user.name}`,
-    text: ["All their logins end."],
+    text: ["All their logins, links, key pairs and tokens end for good."],
     fields: { password: password("New password", "new") },
     action: "Set password",
     send: (values) => save(values),

@@ -1,15 +1,17 @@
 // Read-only tokens for single materials, used in tile and image URLs. URLs can leak, so they must not contain the
-// user's own token.
+// user's own token. They end with the user's session, and the one for viewing gives no original file.
 
 import type { Api } from "./api.ts";
 import type { CreateToken, MadeToken } from "./generated.ts";
 import { Problem } from "./problem.ts";
 import { authorization, token } from "./credential_storage.ts";
 
-/** The maximum lifetime that coordinators allow. */
-const LIFETIME_S = 900;
-/** Renews early, so that viewing survives a coordinator outage of several minutes. */
-const RENEW_AFTER_MS = 300_000;
+type Purpose = "view" | "download";
+
+/** The maximum lifetimes that coordinators allow. */
+const LIFETIMES_S: Record<Purpose, number> = { view: 900, download: 300 };
+/** Renews after this part of the lifetime, so that viewing survives a coordinator outage of several minutes. */
+const RENEW_AFTER = 1 / 3;
 /** Allows for clock skew and requests in flight. */
 const MARGIN_MS = 30_000;
 /** Delay before retrying a failed renewal. */
@@ -31,12 +33,10 @@ export interface TokenProvider {
 /** For clusters without authentication. */
 export const NO_AUTH: TokenProvider = { credentials: () => Promise.resolve({ headers: {} }), token: () => undefined };
 
-export function fixedToken(given: string): TokenProvider {
-  return { credentials: () => Promise.resolve({ token: given, headers: {} }), token: () => given };
-}
-
 interface Entry {
   token: string | undefined;
+  /** The page's token at the time. After another login, the entry's session has ended. */
+  madeWith: string | undefined;
   renewAtMs: number;
   untilMs: number;
 }
@@ -47,53 +47,56 @@ export class MaterialTokens {
 
   constructor(private readonly api: Api) {}
 
-  of(id: string): TokenProvider {
-    return { credentials: () => this.credentials(id), token: () => this.valid(id)?.token };
+  of(id: string, purpose: Purpose = "view"): TokenProvider {
+    return { credentials: () => this.credentials(id, purpose), token: () => this.valid(id, purpose)?.token };
   }
 
-  private async credentials(id: string): Promise<Credentials> {
+  private async credentials(id: string, purpose: Purpose): Promise<Credentials> {
     if (token() === undefined) return { headers: {} };
-    const cached = this.valid(id);
-    if (cached === undefined) await this.renewOnce(id);
-    else if (Date.now() >= cached.renewAtMs) void this.renewOnce(id);
-    const materialToken = this.valid(id)?.token;
+    const cached = this.valid(id, purpose);
+    if (cached === undefined) await this.renewOnce(id, purpose);
+    else if (Date.now() >= cached.renewAtMs) void this.renewOnce(id, purpose);
+    const materialToken = this.valid(id, purpose)?.token;
     // Fall back to the header, which costs a CORS preflight.
     return materialToken === undefined ? { headers: authorization() } : { token: materialToken, headers: {} };
   }
 
-  private valid(id: string): Entry | undefined {
-    const entry = this.cached.get(id);
-    return entry !== undefined && Date.now() < entry.untilMs ? entry : undefined;
+  private valid(id: string, purpose: Purpose): Entry | undefined {
+    const entry = this.cached.get(`${purpose} ${id}`);
+    return entry !== undefined && Date.now() < entry.untilMs && entry.madeWith === token() ? entry : undefined;
   }
 
   /** Coalesces concurrent renewals. */
-  private renewOnce(id: string): Promise<void> {
-    let renewal = this.pending.get(id);
+  private renewOnce(id: string, purpose: Purpose): Promise<void> {
+    const key = `${purpose} ${id}`;
+    let renewal = this.pending.get(key);
     if (renewal === undefined) {
-      renewal = this.renew(id).finally(() => this.pending.delete(id));
-      this.pending.set(id, renewal);
+      renewal = this.renew(id, purpose).finally(() => this.pending.delete(key));
+      this.pending.set(key, renewal);
     }
     return renewal;
   }
 
-  private async renew(id: string): Promise<void> {
+  private async renew(id: string, purpose: Purpose): Promise<void> {
     const startedAtMs = Date.now();
-    const untilMs = startedAtMs + LIFETIME_S * 1000 - MARGIN_MS;
-    let entry: Entry;
+    const lifetimeMs = LIFETIMES_S[purpose] * 1000;
+    const untilMs = startedAtMs + lifetimeMs - MARGIN_MS;
+    let entry: Omit<Entry, "madeWith">;
     try {
-      const body: CreateToken = { expires_in_s: LIFETIME_S };
+      const body: CreateToken = { expires_in_s: LIFETIMES_S[purpose], purpose };
       const response = await this.api.post<MadeToken>(`/v1/materials/${id}/tokens`, body);
-      entry = { token: response.token, renewAtMs: startedAtMs + RENEW_AFTER_MS, untilMs };
+      entry = { token: response.token, renewAtMs: startedAtMs + lifetimeMs * RENEW_AFTER, untilMs };
     } catch (thrown) {
       // After a 403, either the page's token is already a material token, or the node will report the error.
       const forbidden = thrown instanceof Problem && thrown.status === 403;
       const retryAtMs = startedAtMs + RETRY_DELAY_MS;
-      const cached = this.valid(id);
+      const cached = this.valid(id, purpose);
       if (forbidden) entry = { token: token(), renewAtMs: untilMs, untilMs };
       else entry = cached ? { ...cached, renewAtMs: retryAtMs } : { token: undefined, renewAtMs: retryAtMs, untilMs: retryAtMs };
     }
-    this.cached.delete(id);
-    this.cached.set(id, entry);
+    const key = `${purpose} ${id}`;
+    this.cached.delete(key);
+    this.cached.set(key, { ...entry, madeWith: token() });
     if (this.cached.size <= CACHED_MAX) return;
     for (const oldest of this.cached.keys()) {
       this.cached.delete(oldest);

@@ -3,7 +3,7 @@
 
 import type { Api } from "../api/api.ts";
 import { startRestore } from "../api/archive.ts";
-import { fixedToken, type MaterialTokens } from "../api/material_tokens.ts";
+import type { MaterialTokens } from "../api/material_tokens.ts";
 import { Problem } from "../api/problem.ts";
 import type { Material } from "../api/types.ts";
 import { holdersOf } from "../files/sources.ts";
@@ -22,20 +22,34 @@ export class Downloads {
   ) {}
 
   async save(id: string): Promise<void> {
-    const { material, source } = await this.find(id);
-    const blob = await this.blob(material, source, BUFFERED_BYTES_MAX);
-    if (!blob) {
-      await Promise.all([this.tokens.of(id).credentials(), source.findWays()]);
-      Object.assign(document.createElement("a"), { href: source.url(`${pathOf(id)}?download=true`), target: "_blank", rel: "noopener" }).click();
-      return;
-    }
-    saveBlob(blob, material.name);
+    const { material } = await this.find(id);
+    if (material.size > BUFFERED_BYTES_MAX) return this.open(material, "file?download=true");
+    saveBlob(await this.original(material).file(pathOf(id)), material.name);
   }
 
-  /** Returns the contents, or undefined if they exceed `lenMax` bytes. `token` replaces the page's credentials. */
-  async read(id: string, lenMax: number, token?: string): Promise<Blob | undefined> {
-    const { material, source } = await this.find(id, token);
-    return this.blob(material, source, lenMax);
+  /** Leaves the download of `part`, such as `files.zip`, to the browser. */
+  async open(material: Material, part: string): Promise<void> {
+    const href = await this.address(material, part);
+    if (href === undefined) throw new Problem(503, "unavailable", "File unavailable", "no verified replica is available", "Try again in a moment.");
+    Object.assign(document.createElement("a"), { href, target: "_blank", rel: "noopener" }).click();
+  }
+
+  /** Returns an address of `part` that works for a few minutes. */
+  async address(material: Material, part: string): Promise<string | undefined> {
+    const source = this.original(material);
+    await Promise.all([this.tokens.of(material.id, "download").credentials(), source.findWays()]);
+    return this.cachedAddress(material, part);
+  }
+
+  /** It has a token only for a while after `address`. */
+  cachedAddress(material: Material, part: string): string | undefined {
+    return this.original(material).url(`/v1/materials/${material.id}/${part}`);
+  }
+
+  /** Returns the contents, or undefined if they exceed `lenMax` bytes. */
+  async read(id: string, lenMax: number): Promise<Blob | undefined> {
+    const { material } = await this.find(id);
+    return material.size > lenMax ? undefined : this.original(material).file(pathOf(id));
   }
 
   /** Asks a node for a part of the material, so that it gets ready. An archived or smaller file is left alone. */
@@ -48,19 +62,22 @@ export class Downloads {
   }
 
   /** Starts the restore of an archived file, and then throws. */
-  async find(id: string, token?: string): Promise<{ material: Material; source: MaterialSource }> {
-    const material = await this.api.get<Material>(`/v1/materials/${id}`, token);
+  async find(id: string): Promise<{ material: Material; source: MaterialSource }> {
+    const material = await this.api.get<Material>(`/v1/materials/${id}`);
     if (material.state === "archived") {
       await startRestore(this.api, id);
       throw new Problem(503, "restoring", "The file is being restored from the archive", material.name, "Try again in a moment.");
     }
-    const source = new MaterialSource(this.health, token === undefined ? this.tokens.of(id) : fixedToken(token));
+    const source = new MaterialSource(this.health, this.tokens.of(id));
     source.update(holdersOf(material));
     return { material, source };
   }
 
-  private async blob({ id, size }: Material, source: MaterialSource, lenMax: number): Promise<Blob | undefined> {
-    return size > lenMax ? undefined : source.file(pathOf(id));
+  /** The token for viewing gives no original. */
+  private original(material: Material): MaterialSource {
+    const source = new MaterialSource(this.health, this.tokens.of(material.id, "download"));
+    source.update(holdersOf(material));
+    return source;
   }
 }
 

@@ -3,15 +3,18 @@
 import type { Problem } from "../api/problem.ts";
 import type { Material } from "../api/types.ts";
 import { CsvCard, isCsv } from "../files/csv_card.tsx";
+import { DownloadLink } from "../files/download_link.tsx";
 import { materialState } from "../files/material_state.ts";
 import { whyOffline } from "../files/sources.ts";
 import { fileSize } from "../format.ts";
-import { openMaterial, store } from "../services.ts";
-import { type Child, Facts, FreshLink, MessageCard, ProgressBar } from "../ui/controls.tsx";
-import { Icon } from "../ui/icons.tsx";
+import { downloads, store } from "../services.ts";
+import { type Child, Facts, MessageCard, ProgressBar } from "../ui/controls.tsx";
+import { useLoad } from "../ui/hooks.ts";
 import { fileName, namesHidden } from "../ui/privacy.ts";
 import { ArchivedView } from "./archived_view.tsx";
 import { explainProblem } from "./problem_text.ts";
+
+const ORIGINAL = "file?download=true";
 
 export function SlideMessage(): Child {
   const { material, slide, problem } = store.state;
@@ -42,6 +45,11 @@ function waitingCard(material: Material | undefined): Child {
   );
 }
 
+function PlainImage({ file }: { file: Material }): Child {
+  const { value: address } = useLoad(() => downloads.address(file, ORIGINAL), [file.id]);
+  return address && <img class="preview" src={address} alt={file.name} />;
+}
+
 function problemCard(problem: Problem, material: Material | undefined): Child {
   const { code, detail, retryable } = problem;
   const file = retryable || namesHidden.value ? undefined : material;
@@ -50,7 +58,6 @@ function problemCard(problem: Problem, material: Material | undefined): Child {
   const isImage = /^image\/(png|jpeg|gif|webp|avif|bmp|svg)/.test(file?.media_type ?? "");
   const plain = file?.content?.kind === "unreadable" ? { title: "This file cannot be shown", remedy: file.content.reason } : explainProblem(problem);
   const { title, remedy } = plain ?? problem;
-  const address = (): string | undefined => file && openMaterial.source.url(`/v1/materials/${file.id}/file?download=true`);
   const mayBeInTrash = ["deleted", "not_found"].includes(code) && store.state.me !== undefined;
   const technical = [plain && !namesHidden.value && detail, `Error code: ${code}`, material?.blake3 && `BLAKE3: ${material.blake3}`];
   return (
@@ -59,8 +66,8 @@ function problemCard(problem: Problem, material: Material | undefined): Child {
       <p class="remedy">{remedy}</p>
       {retryable && spinner("Trying again …")}
       {file && <Facts of={{ Name: file.name, Size: fileSize(file), Type: file.media_type }} />}
-      {file && isImage && <img class="preview" src={address()} alt={file.name} />}
-      {file && address() && <FreshLink class="button primary" download={file.name} address={address}><Icon name="download" />Download the file</FreshLink>}
+      {file && isImage && <PlainImage file={file} />}
+      {file && downloads.cachedAddress(file, ORIGINAL) && <DownloadLink material={file} part={ORIGINAL} label="Download the file" kind="button primary" />}
       {mayBeInTrash && <a class="button" href="/trash">Open the trash</a>}
       {!material && !retryable && <a class="button primary" href="/">Back to the worklist</a>}
       <details class="muted problem-details"><summary>Technical details</summary>{technical.map((line) => line && <p>{line}</p>)}</details>

@@ -75,6 +75,16 @@ test("a page token for a single material is used directly", async () => {
   assert.equal((await tokens.of("m-1").credentials()).token, "administrators");
 });
 
+test("downloads have a token of their own, and none is kept after another login", async () => {
+  let count = 0;
+  const { tokens } = setUp(() => tokenResponse(`token-${(count += 1)}`));
+  assert.equal((await tokens.of("m-1").credentials()).token, "token-1");
+  assert.equal((await tokens.of("m-1", "download").credentials()).token, "token-2");
+  assert.equal(tokens.of("m-1").token(), "token-1");
+  pageToken = "of another session";
+  assert.equal((await tokens.of("m-1").credentials()).token, "token-3");
+});
+
 test("no token is requested without authentication", async () => {
   pageToken = null;
   const { tokens, asked: requests } = setUp(() => tokenResponse("x"));

@@ -30,7 +30,7 @@ pub enum AccountCommand {
         /// Their password's hash.
         password: Option<StoredPasswordHash>,
     },
-    /// Updates the given fields. Setting a password or disabling the user ends all sessions.
+    /// Updates the given fields. Setting a password or disabling the user ends all sessions and grants.
     UpdateUser {
         user: UserId,
         name: Option<String>,

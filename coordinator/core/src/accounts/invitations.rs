@@ -25,6 +25,8 @@ use microtome_proto::{
 
 /// Maximum number of open invitations per inviter.
 const INVITATIONS_PER_USER_MAX: usize = 200;
+/// Why a pass is refused.
+pub const INVALID: &str = "the invitation has expired, was already accepted or was revoked: ask for a new one";
 
 pub(crate) fn invite(txn: &mut StateTransaction<'_>, at: Timestamp, command: &UserLifecycleCommand) -> ApplyResult {
     let UserLifecycleCommand::Invite { invitation, token, team, role, email, invited_by, ends_at } = command else {
@@ -102,13 +104,7 @@ pub(crate) fn redeem(
     pass: &InvitationPass,
     user: &UserId,
 ) -> Result<(), ApplyError> {
-    let found = txn.get_record::<Invitations>(&pass.invitation)?;
-    let Some(record) = found.filter(|record| record.token == pass.token && record.ends_at > at) else {
-        return reject_invalid();
-    };
-    if !may_still_invite(txn, &record)? || is_from_before_restore(txn, record.created_at)? {
-        return reject_invalid();
-    }
+    let Some(record) = find_valid(txn, at, pass)? else { return reject(Code::NotFound, INVALID) };
     txn.remove::<Invitations>(&pass.invitation);
     let Some(id) = &record.team else { return Ok(()) };
     let team = preconditions::require_team(txn, id)?;
@@ -117,10 +113,26 @@ pub(crate) fn redeem(
     teams::add_member(txn, id, team, user, role)
 }
 
+/// Returns the invitation that a pass lets somebody use, if any.
+pub fn find_valid(
+    view: &dyn StateReader,
+    at: Timestamp,
+    pass: &InvitationPass,
+) -> Result<Option<InvitationRecord>, StateError> {
+    let Some(record) = view.get_record::<Invitations>(&pass.invitation)? else { return Ok(None) };
+    if record.token != pass.token || record.ends_at <= at {
+        return Ok(None);
+    }
+    if !may_still_invite(view, &record)? || is_from_before_restore(view, record.created_at)? {
+        return Ok(None);
+    }
+    Ok(Some(record))
+}
+
 /// An invitation is valid only while the inviter has permission to invite.
-fn may_still_invite(txn: &StateTransaction<'_>, record: &InvitationRecord) -> Result<bool, StateError> {
+fn may_still_invite(view: &dyn StateReader, record: &InvitationRecord) -> Result<bool, StateError> {
     let Some(user) = &record.invited_by else { return Ok(true) };
-    Ok(may_invite(txn, &Subject::of_owner(txn, Some(&owner_of(user)))?, record.team.as_ref())?.is_ok())
+    Ok(may_invite(view, &Subject::of_owner(view, Some(&owner_of(user)))?, record.team.as_ref())?.is_ok())
 }
 
 /// Asks about making, seeing and revoking the invitations to a team, or those that only create an account.
@@ -129,10 +141,6 @@ pub fn may_invite(view: &dyn StateReader, subject: &Subject, team: Option<&TeamI
         Some(team) => decide(view, subject, Action::Manage, Resource::Team(team)),
         None => decide(view, subject, Action::Administer, Resource::Cluster),
     }
-}
-
-fn reject_invalid<T>() -> Result<T, ApplyError> {
-    reject(Code::NotFound, "the invitation has expired, was already accepted or was revoked: ask for a new one")
 }
 
 /// Removes expired invitations.

@@ -14,6 +14,7 @@ pub mod registration_and_removal;
 pub mod registration_and_removal_commands;
 pub mod revoked_tokens;
 pub mod sessions;
+pub(crate) mod shutout;
 pub mod teams;
 pub mod user_queries;
 pub mod users;

@@ -63,6 +63,9 @@ pub struct UserRecord {
     /// When removal of the account and its files started. The account is deleted after the last file.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub removing_since: Option<Timestamp>,
+    /// Rises whenever the user is shut out. That ends the tokens which are stored nowhere.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub generation: u32,
 }
 
 impl UserRecord {

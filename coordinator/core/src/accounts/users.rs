@@ -3,7 +3,7 @@
 use super::{
     preconditions::{check_password_unchanged, require_enabled_user, require_user},
     records::{StoredPasswordHash, UserRecord, Users, UsersByEmail, UsersByName, UsersByOwner},
-    revoked_tokens, sessions, teams,
+    revoked_tokens, sessions, shutout, teams,
 };
 use crate::{
     apply_error::{ApplyError, ApplyResult, reject},
@@ -22,7 +22,7 @@ use crate::{
         transaction::StateTransaction,
     },
 };
-use microtome_proto::{Code, SessionId, Timestamp, UserId, limits::USER_NAME_CHARS_MAX};
+use microtome_proto::{Code, SessionId, Timestamp, UserId, limits::USER_NAME_CHARS_MAX, protocol::FINAL_SHUTOUT};
 
 pub(crate) struct CreateUserParams<'a> {
     pub(crate) request: Option<&'a str>,
@@ -124,6 +124,11 @@ pub(crate) fn update(
     txn.put::<Users>(user, &after)?;
     if after.password != before.password || (after.disabled && !before.disabled) {
         sessions::revoke_all_sessions(txn, at, user)?;
+    }
+    // Enabling counts too: a request that was under way, or a second site, may have added a grant meanwhile.
+    let ends_grants = after.password != before.password || after.disabled != before.disabled;
+    if ends_grants && meta(txn)?.protocol() >= FINAL_SHUTOUT {
+        shutout::end_grants(txn, user)?;
     }
     match (before.disabled, after.disabled) {
         (false, true) => revoked_tokens::revoke_user(txn, at, user)?,

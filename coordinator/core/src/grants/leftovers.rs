@@ -1,10 +1,11 @@
-//! What still works after a user's password is reset, and what needs a successor once they are disabled.
+//! What a user has made that still works, and what needs a successor once they are disabled.
 
-use super::views;
+use super::{made_by, views};
 use crate::{
     accounts::{
         owners::user_of,
         records::{Cases, Invitations, Teams, Users},
+        shutout::maker_of,
     },
     schedules::records::Schedules,
     shares::records::Shares,
@@ -23,6 +24,7 @@ use microtome_proto::{
 pub fn list(view: &dyn StateReader, user: &UserId, at: Timestamp) -> Result<Vec<Leftover>, StateError> {
     let is_disabled = !is_enabled(view, user)?;
     let mut all = links(view, user, at)?;
+    all.extend(made_by::list(view, user, at)?);
     if is_disabled {
         all.extend(cases(view, user)?);
         all.extend(teams(view, user)?);
@@ -47,14 +49,14 @@ fn links(view: &dyn StateReader, user: &UserId, at: Timestamp) -> Result<Vec<Lef
     let mut all = Vec::new();
     for entry in view.scan_records::<Shares>(&[], None) {
         let (id, share) = entry?;
-        if share.expires_at <= at || share.account.as_ref() != Some(user) {
+        if share.expires_at <= at || maker_of(view, &share)?.as_ref() != Some(user) {
             continue;
         }
         let grant = views::of_share(view, &id, share, at)?;
         let kind = if grant.kind == GrantKind::S3Key { "key pair" } else { "link" };
         let label = grant.label.map(|label| format!(" for '{label}'")).unwrap_or_default();
         let state = match grant.suspended {
-            Some(_) => "has stopped, and works again if the user does".to_owned(),
+            Some(_) => "has stopped, but has not ended".to_owned(),
             None => format!("from {} still works, until {}", time(grant.created_at), time(grant.expires_at)),
         };
         let mut leftover = Leftover::new(&id, format!("The {kind} {id}{label} ({}) {state}", grant.scope));

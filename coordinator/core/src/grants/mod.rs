@@ -2,4 +2,5 @@
 
 pub(crate) mod apply;
 pub mod leftovers;
+mod made_by;
 pub mod views;

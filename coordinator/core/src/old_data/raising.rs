@@ -5,6 +5,7 @@ use crate::{
     accounts::{
         case_numbers::{CasesByNumber, case_with_number, number_in_team},
         records::Cases,
+        shutout,
     },
     cluster::{id_allocation::meta, records::Meta},
     intake::{announcements, records::IntakeRules, views::rules},
@@ -18,7 +19,12 @@ use crate::{
         transaction::StateTransaction,
     },
 };
-use microtome_proto::{Timestamp, intake::NEEDS_A_CASE, protocol::ONE_TRASH, share::ShareTarget};
+use microtome_proto::{
+    Timestamp,
+    intake::NEEDS_A_CASE,
+    protocol::{FINAL_SHUTOUT, ONE_TRASH},
+    share::ShareTarget,
+};
 use std::collections::BTreeSet;
 
 pub(crate) fn migrate(
@@ -31,6 +37,9 @@ pub(crate) fn migrate(
     // First, because it mends the indexes that every later write of a file relies on.
     if passes(ONE_TRASH) {
         hidden::move_all_over(txn, at)?;
+    }
+    if passes(FINAL_SHUTOUT) {
+        shutout::end_grants_of_disabled_users(txn)?;
     }
     if passes(since::GRANTS) {
         index_runs_again(txn)?;

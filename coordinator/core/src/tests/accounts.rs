@@ -1,6 +1,7 @@
 //! Users, sessions, teams and cases: permissions by role, and cascading deletion.
 
 mod lifecycle;
+mod shutout;
 
 use super::support::*;
 use crate::{

@@ -39,6 +39,7 @@ impl AlertMonitor {
         }
         configured.extend(self.config.messages.smtp.iter().map(|_| mail_server_job()));
         configured.extend(provider_checks::jobs(&self.config));
+        configured.extend(provider_checks::note_missing_group(log, &self.config));
         if let Some(reason) = self.sender.defect() {
             log.note(&Job::upkeep("Preparing to send messages"), Err(Failure::fault(reason)));
         }
@@ -50,8 +51,12 @@ impl AlertMonitor {
             let job = &record.job;
             let is_recent =
                 record.tried_at().is_some_and(|at| Timestamp::now().offset_from(at).unsigned_abs() < KEPT_MS);
+            let is_outdated_hint = |failure: &Failure| {
+                let has_ended = failure.retry_at.is_some_and(|at| at <= Timestamp::now());
+                failure.severity == Severity::Hint && (has_ended || !is_recent)
+            };
             let stays = match job.kind {
-                _ if !is_recent && record.failure().is_some_and(|failure| failure.severity == Severity::Hint) => false,
+                _ if record.failure().is_some_and(is_outdated_hint) => false,
                 JobKind::Recipient if !configured.contains(job) => {
                     users_recipients += 1;
                     is_recent && !job.subject.ends_with("[alerts]") && users_recipients <= USERS_RECIPIENTS_MAX

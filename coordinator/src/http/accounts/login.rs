@@ -7,7 +7,7 @@ use crate::{
     core::{
         accounts::{
             commands::AccountCommand,
-            records::{SessionRecord, Sessions, StoredPasswordHash, UserRecord, Users, UsersByName},
+            records::{SessionRecord, Sessions, UserRecord, Users, UsersByName},
         },
         command::{Actor, Command},
         outcome::Outcome,
@@ -18,11 +18,10 @@ use crate::{
 };
 use axum::{extract::State, http::request::Parts};
 use microtome_proto::{
-    Code, Problem, SessionId, ShareId, Timestamp, UserId,
+    Code, Problem, SessionId, Timestamp, UserId,
     account::{Confidential, LoggedIn, Login, Refresh},
     limits::PASSWORD_LEN_MAX,
     token::ACCESS_TOKEN_S,
-    wording,
 };
 use microtome_server::extract::Json;
 
@@ -113,46 +112,6 @@ pub(crate) async fn refresh(
 }
 
 impl App {
-    /// Verifies a password, at the same cost if there is no hash. Returns whether it should be rehashed.
-    ///
-    /// # Errors
-    /// `wrong_login`, or `too_many_requests` after too many failures.
-    pub(crate) async fn verify_password(
-        &self,
-        name: &str,
-        address: &str,
-        password: &Confidential,
-        hash: Option<&StoredPasswordHash>,
-    ) -> Result<bool, Problem> {
-        if let Err(wait_s) = self.attempts.lock().try_attempt(name, address, self.control.now_ms()) {
-            tracing::warn!(target: "audit", name, address, wait_s, "a login was refused: too many wrong passwords");
-            self.count_refusal(name, address)?;
-            let detail = format!(
-                "too many wrong passwords for this name or from this address: try again in {}",
-                wording::period(wait_s.into())
-            );
-            return Err(Problem { retry_after_s: Some(wait_s), ..Problem::new(Code::TooManyRequests, detail) });
-        }
-        let verdict = self.passwords.check(&password.0, hash).await?;
-        if !verdict.is_correct {
-            tracing::warn!(target: "audit", name, address, "a login was refused");
-            self.count_refusal(name, address)?;
-            return Err(wrong_login());
-        }
-        self.attempts.lock().succeeded(name, address);
-        Ok(verdict.is_outdated)
-    }
-
-    /// `name` is a user's, or a consultation's id.
-    fn count_refusal(&self, name: &str, address: &str) -> Result<(), Problem> {
-        let account = match self.read_state(|view| view.get_record::<UsersByName>(&name.to_lowercase()))? {
-            Some(user) => user.to_string(),
-            None => name.parse::<ShareId>().map(|share| share.to_string()).unwrap_or_default(),
-        };
-        self.reads.count_refusal(account, address);
-        Ok(())
-    }
-
     /// An active client refreshes only when its access token is about to end.
     pub(super) fn refresh_expiry(&self, token: &RefreshToken) -> Timestamp {
         let end = Timestamp::now().plus_millis(self.refresh_s() * 1000);
@@ -185,6 +144,6 @@ impl App {
     }
 }
 
-fn wrong_login() -> Problem {
+pub(super) fn wrong_login() -> Problem {
     Problem::new(Code::WrongLogin, "wrong name or password, or the account may not log in")
 }

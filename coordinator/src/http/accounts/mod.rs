@@ -1,5 +1,6 @@
 //! The API for registration, login and tokens.
 
+mod attempts;
 pub(super) mod login;
 pub(super) mod me;
 mod provider_groups;

@@ -64,10 +64,12 @@ pub(super) async fn admit(app: &App, settings: &LoginProvider, stated: &Claims) 
         }
     }
     let administrator = settings.administrator_group.as_ref().map(is_in);
-    let is_admitted = settings.member_group.as_ref().is_none_or(is_in)
-        || administrator == Some(true)
-        || teams.values().any(Option::is_some);
     let is_known = app.read_state(|view| view.get_record::<Users>(&user))?.is_some();
+    let is_member = match &settings.member_group {
+        Some(group) => is_in(group),
+        None => settings.everybody_may_enter || is_known,
+    };
+    let is_admitted = is_member || administrator == Some(true) || teams.values().any(Option::is_some);
     let person = ProviderUser { user, issuer, subject, name, display_name, email, owner: None, rights: None };
     let login = ProviderLogin { person, administrator, teams, session: None };
     if !is_admitted {
@@ -75,7 +77,9 @@ pub(super) async fn admit(app: &App, settings: &LoginProvider, stated: &Claims) 
         if is_known {
             app.group.propose(Command::ProviderLogin(Box::new(login))).await?;
         }
-        if groups.is_empty() {
+        if !settings.says_who_may_enter() {
+            note_refusal("the person has no account, and [login] has no 'member_group'");
+        } else if groups.is_empty() {
             note_refusal(&format!("it brought no group, as a text or a list, in '{claim}'. {}", stated.describe()));
         } else {
             note_refusal(&format!("[login] names none of its {} groups: {}", groups.len(), groups.join(", ")));

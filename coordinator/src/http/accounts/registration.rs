@@ -11,6 +11,7 @@ use crate::{
     core::{
         accounts::{
             commands::AccountCommand,
+            invitations,
             records::{StoredPasswordHash, UserRecord, Users},
             registration_and_removal_commands::{NewUser, UserLifecycleCommand},
         },
@@ -31,7 +32,7 @@ use axum::{
     response::{IntoResponse as _, Response},
 };
 use microtome_proto::{
-    Code, Problem, UserId,
+    Code, Problem, Timestamp, UserId,
     account::{
         ForgottenPassword, LINK_TOKEN_LEN_MAX, Register, RegisterByMail, Registration, RegistrationMode, ResetPassword,
     },
@@ -58,7 +59,7 @@ impl Registrations {
     pub(crate) fn new(config: &crate::Config, control: &Control) -> Self {
         Self {
             mailer: AccountMailer::new(&config.messages, control),
-            attempts: Mutex::new(AttemptLimiter::for_registration()),
+            attempts: Mutex::new(AttemptLimiter::for_registration(&config.accounts.shared_addresses)),
         }
     }
 }
@@ -85,31 +86,27 @@ pub(crate) async fn register(
     params.email.as_deref().map_or(Ok(()), email)?;
     let mode = app.config.accounts.registration;
     let mut new = NewUser { name: params.name, display_name: params.display_name, ..NewUser::default() };
+    let address = leader_forwarding::verified_peer(&app, &parts).await;
     match &params.token {
-        None if mode == RegistrationMode::Open => {}
+        None if mode == RegistrationMode::Open => app.count_registration(&new.name, &address)?,
         None => return Err(app.not_open()),
         Some(_) if mode == RegistrationMode::Closed => return Err(app.not_open()),
         Some(token) if token.0.len() > LINK_TOKEN_LEN_MAX => {
             return Err(validate::bad_request(format!("token has more than {LINK_TOKEN_LEN_MAX} bytes")));
         }
-        Some(token) => match InvitationToken::parse(&token.0) {
-            Some(pass) => {
-                let invited = app.read(|snapshot| snapshot.invitation(&pass.invitation)).await?;
-                new.email = invited.and_then(|invitation| invitation.email);
-                new.invitation = Some(pass);
+        Some(token) => {
+            app.require_unblocked(None, &address)?;
+            app.group.linearize().await?;
+            if let Err(problem) = app.apply_token(&token.0, &mut new) {
+                app.count_failure(None, &address)?;
+                return Err(problem);
             }
-            None => {
-                new.email = Some(app.auth.check_link(&token.0, Purpose::Registration)?.sub);
-                new.by_mail = true;
-            }
-        },
+        }
     }
     // Keep the address that the link has verified.
     if !new.by_mail {
         new.email = params.email.or(new.email);
     }
-    let address = leader_forwarding::verified_peer(&app, &parts).await;
-    app.count_registration(&new.name, &address)?;
     new.password = Some(app.passwords.hash(&params.password.0).await?);
     let by = Actor { name: new.name.clone(), address };
     let has_token = params.token.is_some();
@@ -185,32 +182,37 @@ pub(crate) async fn reset(
         )
     };
     let link = app.auth.check_link(&params.token.0, Purpose::PasswordReset)?;
-    let (Ok(user), Some(expected_password_digest)) = (link.sub.parse::<UserId>(), link.proof) else {
-        return Err(used());
-    };
+    let user = link.sub.parse::<UserId>().map_err(|_| used())?;
     let address = leader_forwarding::verified_peer(&app, &parts).await;
     app.group.linearize().await?;
     let record = app.read_state(|view| view.get_record::<Users>(&user))?.ok_or_else(used)?;
+    let hash = record.password.as_ref().ok_or_else(used)?;
     // Reject a used link before the expensive hash.
-    if record.password.as_ref().is_none_or(|hash| password_digest(hash).0 != expected_password_digest) {
+    if link.proof != Some(reset_proof(hash, record.generation)) {
         return Err(used());
     }
     let password = app.passwords.hash(&params.password.0).await?;
     let command = UserLifecycleCommand::ResetPassword {
         user: user.clone(),
-        expected_password_digest: StoredPasswordHash(expected_password_digest),
+        expected_password_digest: password_digest(hash),
         password,
     };
-    let by = Actor { name: user.to_string(), address: address.clone() };
+    let by = Actor { name: user.to_string(), address };
     match app.propose_for_people(Some(by), command).await {
         Ok(_) => {
             // Reset the rate limit for failed logins.
-            app.attempts.lock().succeeded(&record.name, &address);
+            app.attempts.lock().forgive(&record.name);
             Ok(StatusCode::NO_CONTENT)
         }
         Err(problem) if matches!(problem.code, Code::WrongLogin | Code::NotFound | Code::Conflict) => Err(used()),
         Err(problem) => Err(problem),
     }
+}
+
+/// A reset link carries this, so that it ends when the password changes or the user is shut out.
+fn reset_proof(hash: &StoredPasswordHash, generation: u32) -> String {
+    let digest = password_digest(hash).0;
+    if generation == 0 { digest } else { format!("{digest}.{generation}") }
 }
 
 /// Runs `send` in the background, so that the response time does not reveal whether an account exists.
@@ -223,6 +225,19 @@ fn in_background(send: impl FnOnce() -> Result<(), Problem> + Send + 'static) {
 }
 
 impl App {
+    /// Fills in what an invitation or a registration link says.
+    fn apply_token(&self, token: &str, new: &mut NewUser) -> Result<(), Problem> {
+        let Some(pass) = InvitationToken::parse(token) else {
+            new.email = Some(self.auth.check_link(token, Purpose::Registration)?.sub);
+            new.by_mail = true;
+            return Ok(());
+        };
+        let invitation = self.read_state(|view| invitations::find_valid(view, Timestamp::now(), &pass))?;
+        new.email = invitation.ok_or_else(|| Problem::new(Code::NotFound, invitations::INVALID))?.email;
+        new.invitation = Some(pass);
+        Ok(())
+    }
+
     fn send_registration_link(&self, email: &str) -> Result<(), Problem> {
         let text = match self.read_local(|snapshot| snapshot.users_with_email(email))?.first() {
             Some((_, user)) => format!(
@@ -253,7 +268,7 @@ impl App {
             let (Some(email), Some(hash)) = (&user.email, &user.password) else { continue };
             self.require_mailable(email)?;
             let link = Link::new(Purpose::PasswordReset, id.as_str(), now_s(), RESET_LINK_S);
-            let token = self.auth.link_token(&Link { proof: Some(password_digest(hash).0), ..link })?;
+            let token = self.auth.link_token(&Link { proof: Some(reset_proof(hash, user.generation)), ..link })?;
             let text = format!(
                 "To set a new password for the account {}, open this link within an hour:\n\n{}\n\nor run:\n\n    microtome \
                  account passwd --reset {token}\n\nIf you did not ask for it, ignore this e-mail: your password will not change.\n",
@@ -292,9 +307,9 @@ impl App {
         notifications::check(&[format!("mailto:{email}")], &self.config.messages).map_err(validate::bad_request)
     }
 
-    /// Applies the rate limit for registrations and account e-mails.
+    /// Applies the limit for account e-mails, and for registrations that nobody has invited.
     pub(crate) fn count_registration(&self, name: &str, address: &str) -> Result<(), Problem> {
-        self.registrations.attempts.lock().try_attempt(name, address, self.control.now_ms()).map_err(|wait_s| {
+        self.registrations.attempts.lock().count(Some(name), address, self.control.now_ms()).map_err(|wait_s| {
             tracing::warn!(target: "audit", name, address, wait_s, "a registration was refused: too many attempts");
             let detail = format!(
                 "too many requests for this account or from this address: try again in {}",

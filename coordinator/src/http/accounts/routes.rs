@@ -50,8 +50,8 @@ pub(crate) fn api_tag() -> ApiTag {
 }
 
 fn login() -> Operation {
-    let text = "Unknown and disabled users get the same response as a wrong password. After 10 failures for a \
-                name within 15 minutes, or 100 from an address, further attempts return `too_many_requests`.";
+    let text = "Unknown and disabled users get the same response as a wrong password. After 10 wrong ones for a \
+                name within 15 minutes, or 100 from an address that is not named as shared, further attempts return `too_many_requests`.";
     Operation::post("/v1/login", "login", "Exchanges a name and password for tokens")
         .handler(Requires::Nothing, Gives::Nothing, login::login)
         .text(text)

@@ -22,27 +22,53 @@ use axum::{
 use microtome_proto::{
     Code, MaterialId, Problem,
     account::Revoke,
-    token::{Bearer, CreateToken, Grantor, LEEWAY_S, MATERIAL_TOKEN_S, MATERIAL_TOKEN_S_MAX, Role},
+    token::{
+        Bearer, CreateToken, Grantor, IssuedToken, LEEWAY_S, MATERIAL_TOKEN_S, MATERIAL_TOKEN_S_MAX, MaterialToken,
+        MaterialTokenPurpose, Role,
+    },
 };
 use microtome_server::{
     auth::{Caller, maker_of, time_of, token_hash},
     extract::{Json, Path},
 };
 
-/// `POST /v1/materials/{id}/tokens`: creates a shareable token for this material's pixels. An empty body selects the
-/// default lifetime.
+/// `POST /v1/materials/{id}/tokens`. An empty body selects the defaults.
 pub(crate) async fn create(
     State(app): Shared,
     Path(id): Path<MaterialId>,
     Extension(caller): Extension<Caller>,
+    Extension(subject): Extension<Subject>,
     body: Option<Json<CreateToken>>,
 ) -> Result<Response, Problem> {
-    let seconds = lifetime_s(body)?;
+    let wanted = body.as_ref().and_then(|Json(params)| params.purpose);
+    let mut seconds = lifetime_s(body)?;
     // The list of the trash shows thumbnails.
     let even_in_trash = app.material(&id).await?.trashed_until.is_some();
-    let by = Grantor { even_in_trash, parent: app.parent(&caller)?, ..caller.grantor() };
-    let created = app.auth.material_token(&caller, &by, &id, seconds)?;
-    Ok((StatusCode::CREATED, axum::Json(created)).into_response())
+    let account = app.account_record(&subject)?;
+    let is_service = account.as_ref().is_some_and(|account| account.service);
+    let purpose = match wanted {
+        Some(own @ (MaterialTokenPurpose::View | MaterialTokenPurpose::Download)) => own,
+        _ if is_service => MaterialTokenPurpose::Share,
+        _ => match app.require_on(&subject, Action::Share, &id) {
+            Ok(_) => MaterialTokenPurpose::Share,
+            Err(problem) if wanted.is_none() && problem.code == Code::Forbidden => MaterialTokenPurpose::View,
+            Err(problem) => return Err(problem),
+        },
+    };
+    let mut by = Grantor { even_in_trash, views_only: purpose == MaterialTokenPurpose::View, ..caller.grantor() };
+    if purpose == MaterialTokenPurpose::Share {
+        by.parent = app.parent(&caller)?;
+        by.generation = account.map(|account| account.generation);
+    } else if by.parent.session.is_some() {
+        // It ends with the session, which outlasts its access tokens.
+        by.parent.ends_at = None;
+    }
+    if purpose == MaterialTokenPurpose::Download {
+        // It is no more than the token in the redirect of any download.
+        seconds = seconds.min(MATERIAL_TOKEN_S);
+    }
+    let IssuedToken { token, expires_at } = app.auth.material_token(&caller, &by, &id, seconds)?;
+    Ok((StatusCode::CREATED, axum::Json(MaterialToken { token, expires_at, purpose })).into_response())
 }
 
 pub(crate) fn lifetime_s(body: Option<Json<CreateToken>>) -> Result<u64, Problem> {

@@ -15,7 +15,7 @@ use crate::{
         },
     },
 };
-use microtome_proto::{Code, deletion::DeleteOptions, material::Material, token::IssuedToken};
+use microtome_proto::{Code, deletion::DeleteOptions, material::Material, token::MaterialToken};
 use serde_json::json;
 
 pub(crate) fn api_tag() -> ApiTag {
@@ -162,13 +162,14 @@ fn delete() -> Operation {
 }
 
 fn token() -> Operation {
-    let text = "The token can only read this material, so it is suitable for URLs that others may see. \
+    let text = "The token can only read this material. Only a service account, or whoever may share the material, \
+                gets one for somebody else. That of another reader ends with their session. \
                 Returns `conflict` if authentication is off.";
     Operation::post("/v1/materials/{id}/tokens", "createMaterialToken", "Creates a short-lived token for one material")
         .handler(Requires::Material(Action::Delegate), Gives::Nothing, tokens::create)
         .text(text)
         .with([material()])
         .example(json!({ "expires_in_s": 300 }))
-        .returns_json::<IssuedToken>(201, "The token.")
+        .returns_json::<MaterialToken>(201, "The token.")
         .errors(&[Code::NotFound, Code::Conflict])
 }

@@ -3,12 +3,12 @@
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { ifAbsent } from "../../api/problem.ts";
 import type { Material, SlideInfo } from "../../api/types.ts";
+import { DownloadLink } from "../../files/download_link.tsx";
 import { useRetried } from "../../files/preview.tsx";
 import { count, dotted, expiry, fileSize, length, localTime, plural } from "../../format.ts";
 import type { MaterialSource } from "../../pixels/material_reader.ts";
 import { isGuest } from "../../services.ts";
-import { type Child, classes, Facts, FreshLink, IconButton } from "../../ui/controls.tsx";
-import { Icon } from "../../ui/icons.tsx";
+import { type Child, classes, Facts, IconButton } from "../../ui/controls.tsx";
 import { caseName, namesHidden } from "../../ui/privacy.ts";
 import { drawTurned } from "../canvas_helpers.ts";
 import { labelTurns, turnLabel } from "../label_rotation.ts";
@@ -29,7 +29,7 @@ const PICTURE_SIDE_MAX = 640;
 
 export function SlidePanel({ pane, slide, material }: { pane: Pane; slide: SlideInfo; material: Material }): Child {
   const [of, { source }] = [useCaseOf(pane), pane.open];
-  const address = (): string | undefined => source.url(`/v1/materials/${material.id}/${material.media_type === SLIDE_TAR ? "files.zip" : "file?download=true"}`);
+  const original = material.media_type === SLIDE_TAR ? "files.zip" : "file?download=true";
   const attributes = namesHidden.value || isGuest ? [] : Object.entries(material.metadata ?? {});
   return (
     <section class="panel" aria-label="Slide">
@@ -41,7 +41,7 @@ export function SlidePanel({ pane, slide, material }: { pane: Pane; slide: Slide
       <Facts of={slideFacts(slide, material)} />
       {slide.warnings?.map((warning) => <p class="muted">{warning}</p>)}
       <details class="slide-technical"><summary>Technical details</summary><Facts of={technicalFacts(slide, material)} /></details>
-      {!namesHidden.value && !isGuest && <FreshLink class="button" target="_blank" address={address}><Icon name="download" />Original file</FreshLink>}
+      {!namesHidden.value && !isGuest && <DownloadLink material={material} part={original} label="Original file" />}
     </section>
   );
 }
