@@ -1,7 +1,10 @@
 //! Starting and stopping a node.
 
 use crate::{
-    access::{access_log, grant_cache::GrantCache},
+    access::{
+        access_log::{self, AccessLog},
+        grant_cache::GrantCache,
+    },
     agent::{Agent, RegistrationInfo, admission::Admission, disk_care},
     archive::Archives,
     config::Config,
@@ -39,7 +42,7 @@ use microtome_calls::CallLog;
 use microtome_client::{BandwidthLimit, Client, TlsConfig};
 use microtome_proto::internal::node_credentials::UNPROTECTED_LABEL;
 use microtome_server::{
-    Auth, CallCombiner, Metrics, Proxies, Tls, listen, raise_open_files_max, serve,
+    Auth, CallCombiner, Metrics, OwnerOnly, Proxies, Tls, listen, raise_open_files_max, serve,
     tls::Peer,
     traces::{Tracer, trace_parent},
 };
@@ -123,6 +126,8 @@ async fn run_with_one_home(
     let (auth, tls) = config.auth_and_tls(url.as_ref().unwrap_or(&config.listen))?;
     auth.check_address(address.ip()).map_err(NodeError::Exposed)?;
     let url = url?;
+    let servers = config.coordinators.iter().chain([&url]);
+    let owner_only = OwnerOnly::unless_logins(&auth, &config.proxy, servers).map_err(NodeError::Exposed)?;
     // Also stop the tasks if this future is dropped or the node fails.
     let stop = stop.child_token();
     let _stopped = stop.clone().drop_guard();
@@ -136,7 +141,8 @@ async fn run_with_one_home(
         let address = listener.local_addr().map_err(folder_error)?;
         node.auth.check_address(address.ip()).map_err(NodeError::Exposed)?;
         tracing::info!(%address, "receiving DICOM");
-        node.store.tasks.spawn(dicom_receiver::listen(listener, Arc::clone(&node.dicom), node.tls.clone()));
+        let receiving = dicom_receiver::listen(listener, Arc::clone(&node.dicom), node.tls.clone(), owner_only.clone());
+        node.store.tasks.spawn(receiving);
     }
     node.store.tasks.spawn(dicom_receiver::publish_settled(Arc::clone(&node.dicom)));
     Uploads::restore(&node.transfers, interrupted);
@@ -146,7 +152,7 @@ async fn run_with_one_home(
     node.store.tasks.spawn(background_repair::run(Arc::clone(&node.store)));
     node.store.tasks.spawn(surplus::remove_duplicates(Arc::clone(&node.store)));
 
-    node.store.tasks.spawn(access_log::report(Arc::clone(&node.accesses), Arc::clone(&node.store)));
+    node.store.tasks.spawn(access_log::report(Arc::clone(&node.accesses)));
     node.store.tasks.spawn(scrub::run(Arc::clone(&node.scrub), scrub_settings(&config)));
     node.store.tasks.spawn(scrub::expire_checksums(Arc::clone(&node.store)));
     node.store.tasks.spawn(Arc::clone(&node.runs).clean_up());
@@ -173,7 +179,8 @@ async fn run_with_one_home(
     let tracer = Tracer::new(config.traces.as_ref(), "node", &config.name_or_host(), &node.metrics);
     let fast_path = Some(tracer.bypass(http::fast_path(&node, &node.metrics)));
     let (tls, proxies) = (node.tls.acceptor(), Proxies::new(&config.proxy));
-    let serving = serve(listener, tls, proxies, fast_path, tracer.instrument(http::router(&node)), stop.clone());
+    let router = tracer.instrument(http::router(&node));
+    let serving = serve(listener, tls, proxies, owner_only, fast_path, router, stop.clone());
     node.store.tasks.spawn(tracer.export(stop.clone()));
     let agent = Box::pin(Agent::new(Arc::clone(&node), info, admission).run());
     let ended = async {
@@ -304,7 +311,7 @@ pub(crate) fn open(
         runs: Arc::new(RunExecutor::new(&store, config.runs_max, &config.programs).map_err(folder)?),
         health: HealthChecks::new(&home, scrub_settings(config)),
         scrub: Arc::new(Scrub::open(&store)),
-        accesses: Arc::default(),
+        accesses: AccessLog::new(&store),
         other_hosts: Default::default(),
         grants: GrantCache::new(&store.client),
         auth,

@@ -33,7 +33,7 @@ pub struct AuditFilter {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct AuditRemarks {
-    /// A sentence for each name in the search that nothing has ever had. No entries then do not mean "nobody".
+    /// A sentence for each filter that can match nothing, such as a name that nothing has ever had. No entries then do not mean "nobody".
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub unknown: Vec<String>,
     /// What the entries leave out, in sentences.

@@ -133,6 +133,7 @@ impl EventListener {
                     Err(problem) => tracing::debug!(%problem, "cannot build an event for a listener"),
                 }
             }
+            self.app.reads.until_written().await.ok()?;
         }
     }
 

@@ -61,12 +61,13 @@ pub(crate) fn router(app: &Arc<App>, metrics: &Metrics, tracer: &Tracer, console
         let route = with_guard(app, handler, required, Gives::Names);
         users = users.route(path, with_forwarding(app, route, Forwarding::Buffered));
     }
-    let links = with_forwarding(app, get(shares::links::serve), Forwarding::Buffered);
+    let links = with_forwarding(app, with_record(app, get(shares::links::serve)), Forwarding::Buffered);
     let open = open.route(
         SHARE_ROUTE,
         links.route_layer(from_fn_with_state(Arc::clone(app), shares::follower_redirects::redirect)),
     );
     let [users, open] = [users, open].map(|routes| routes.layer(from_fn(no_store)).with_state(Arc::clone(app)));
+    let console = console.layer(from_fn_with_state(app.tls.clone(), microtome_server::tls::redirect_page));
     let open = open.merge(console).merge(openapi::routes(app.auth.is_on()));
     metrics::register(metrics, app);
     let (ready_app, fallback_app) = (Arc::clone(app), Arc::clone(app));
@@ -91,10 +92,15 @@ fn with_guard(app: &Arc<App>, route: Route, required: Requires, gives: Gives) ->
         }
         Gives::Nothing | Gives::Names | Gives::Recorded => route,
     };
+    let route = with_record(app, route);
     match required {
         Requires::Nothing => route,
         _ => route.route_layer(from_fn_with_state((Arc::clone(app), required), access::guard)),
     }
+}
+
+fn with_record(app: &Arc<App>, route: Route) -> Route {
+    route.route_layer(from_fn_with_state(Arc::clone(app), audit::read_log::record_first))
 }
 
 fn with_forwarding(app: &Arc<App>, route: Route, forwarding: Forwarding) -> Route {

@@ -1,5 +1,6 @@
 //! Who may read, as the coordinators have said, and who has read.
 
+mod access_journal;
 pub(crate) mod access_log;
 pub(crate) mod confirmation;
 pub(crate) mod grant_cache;

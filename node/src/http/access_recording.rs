@@ -1,11 +1,11 @@
-//! Recognises the requests that are viewings or downloads, and records them for the audit log.
+//! Recognises the requests that are viewings or downloads, and records them for the audit log before they are served.
 
-use crate::node::Node;
+use crate::{node::Node, pixels::OpenedSlide};
 use axum::{
     extract::Request,
     http::{Method, StatusCode, Uri},
     middleware::Next,
-    response::Response,
+    response::{IntoResponse as _, Response},
 };
 use microtome_proto::{
     MaterialId, Timestamp,
@@ -13,13 +13,16 @@ use microtome_proto::{
     token::{Role, material_read},
 };
 use microtome_server::{ClientIp, auth::Caller};
-use microtome_slide::Selection;
+use microtome_slide::{Selection, iiif};
 use percent_encoding::percent_decode_str;
+use std::sync::Arc;
 
 /// The Deep Zoom level of at most 256 pixels, which lists use as a thumbnail.
 const THUMBNAIL_LEVEL: u32 = 8;
 /// The Deep Zoom level of at most 4,096 pixels, which is also the size of an archive's preview.
 const PREVIEW_LEVEL: u32 = 12;
+/// IIIF has no address for a thumbnail. Galleries ask for the whole image in at most this size.
+const IIIF_THUMBNAIL_SIDE: u32 = 512;
 
 pub(super) async fn record(node: &Node, request: Request, next: Next) -> Response {
     let caller = Caller::of(request.extensions()).ok();
@@ -38,34 +41,55 @@ pub(super) async fn record(node: &Node, request: Request, next: Next) -> Respons
     let response = next.run(request).await;
     let is_served = response.status().is_success() || response.status() == StatusCode::NOT_MODIFIED;
     if let Some(mut access) = access.filter(|_| is_served) {
-        if Box::pin(is_preview(node, &access.access.material, &uri)).await {
+        let material = &access.access.material;
+        if access.part.is_none() && Box::pin(is_thumbnail(node, material, uri.path(), uri.query())).await {
             access.part = Some(SlidePart::Thumbnail);
         }
-        node.accesses.record(access);
+        if let Err(problem) = Box::pin(node.accesses.record(access)).await {
+            return problem.into_response();
+        }
     }
     response
 }
 
-/// Whether a tile is fetched ahead, and may never be shown. The reader's word counts only for small levels of the first image.
-async fn is_preview(node: &Node, material: &MaterialId, uri: &Uri) -> bool {
-    let query = percent_decode_str(uri.query().unwrap_or_default()).decode_utf8_lossy();
-    if !query.split('&').any(|pair| pair == "preview=true") || query.contains("image=") {
-        return false;
-    }
-    match uri.path().split('/').skip(1).collect::<Vec<_>>()[..] {
-        ["dzi", _, level, _] => level.parse().is_ok_and(|level: u32| level <= PREVIEW_LEVEL),
-        ["tiles", _, level, _] => {
-            longer_side(node, material, level).await.is_some_and(|side| side <= 1 << PREVIEW_LEVEL)
+/// Whether pixels are those of a thumbnail, or are fetched ahead and may never be shown. The reader's word for the
+/// latter counts only for small levels of the first image.
+pub(super) async fn is_thumbnail(node: &Node, material: &MaterialId, path: &str, query: Option<&str>) -> bool {
+    let query = percent_decode_str(query.unwrap_or_default()).decode_utf8_lossy();
+    let is_first_image = !query.contains("image=");
+    let is_preview = is_first_image && query.split('&').any(|pair| pair == "preview=true");
+    let path = percent_decode_str(path).decode_utf8_lossy();
+    match path.split('/').skip(1).collect::<Vec<_>>()[..] {
+        ["dzi", _, level, _] => {
+            let level_max = if is_preview { PREVIEW_LEVEL } else { THUMBNAIL_LEVEL };
+            level.parse().is_ok_and(|level: u32| level <= level_max)
+        }
+        ["tiles", _, level, _] if is_preview => {
+            longer_side_of_level(node, material, level).await.is_some_and(|side| side <= 1 << PREVIEW_LEVEL)
+        }
+        ["iiif", version, _, "full", size, _, _] if is_first_image => {
+            longer_side_in_iiif(node, material, version, size).await.is_some_and(|side| side <= IIIF_THUMBNAIL_SIDE)
         }
         _ => false,
     }
 }
 
-async fn longer_side(node: &Node, material: &MaterialId, level: &str) -> Option<u64> {
+async fn first_image(node: &Node, material: &MaterialId) -> Option<Arc<OpenedSlide>> {
     let blob = node.store.open(material).await.ok()??;
-    let opened = node.pixels.slide(&blob, &Selection::default()).await.ok()?;
+    node.pixels.slide(&blob, &Selection::default()).await.ok()
+}
+
+async fn longer_side_of_level(node: &Node, material: &MaterialId, level: &str) -> Option<u64> {
+    let opened = first_image(node, material).await?;
     let level = opened.slide.levels().get(level.parse::<usize>().ok()?)?;
     Some(level.width.max(level.height))
+}
+
+async fn longer_side_in_iiif(node: &Node, material: &MaterialId, version: &str, size: &str) -> Option<u32> {
+    let version = if version == "2" { iiif::Version::V2 } else { iiif::Version::V3 };
+    let request = iiif::Request::parse(version, "full", size, "0", "default.jpg").ok()?;
+    let (width, height) = iiif::Plan::new(&first_image(node, material).await?.slide, &request).ok()?.size();
+    Some(width.max(height))
 }
 
 fn classify(method: &Method, uri: &Uri) -> Option<(MaterialId, AccessKind, Option<SlidePart>)> {

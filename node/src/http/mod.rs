@@ -163,6 +163,7 @@ async fn health(State(node): State<Arc<Node>>) -> axum::Json<HealthReport> {
     let report = crate::health::report(&node.health, &node.transfers, &node.tls).await;
     axum::Json(HealthReport {
         dicom: node.dicom.backlog(),
+        audit_fault: node.accesses.fault().await,
         failed_calls: node.calls.failed_calls(),
         troubled_names: names::troubled(),
         ..report

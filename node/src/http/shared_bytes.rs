@@ -57,36 +57,32 @@ pub(super) async fn for_node(
     respond(&node, node.transfers.readable(&id).ok_or_else(missing)?, hide, "", &Method::GET, &headers).await
 }
 
-pub(super) fn record_access(node: &Node, shared: &SharedMaterial, kind: AccessKind, request: &Extensions) {
-    if kind == AccessKind::View && node.accesses.has_viewing(shared.material.as_str(), shared.share.as_str()) {
-        return;
-    }
-    record(node, shared, kind, None, request);
-}
-
-pub(super) fn record_part(node: &Node, shared: &SharedMaterial, part: SlidePart, request: &Extensions) {
-    record(node, shared, AccessKind::View, Some(part), request);
-}
-
-fn record(node: &Node, shared: &SharedMaterial, kind: AccessKind, part: Option<SlidePart>, request: &Extensions) {
+/// Writes a read down for the audit log. After an error it must not be served.
+pub(super) async fn record_access(
+    node: &Node,
+    shared: &SharedMaterial,
+    kind: AccessKind,
+    part: Option<SlidePart>,
+    request: &Extensions,
+) -> Result<(), Problem> {
     let address = request.get().map(|ClientIp(ip)| ip.to_string()).unwrap_or_default();
-    let (material, by) = (shared.material.clone(), shared.share.to_string());
-    let access = MaterialAccess { material, kind, by, address, at: Timestamp::now() };
-    node.accesses.record(DetailedAccess { access, part });
+    let by = shared.share.to_string();
+    let access = MaterialAccess { material: shared.material.clone(), kind, by, address, at: Timestamp::now() };
+    Box::pin(node.accesses.record(DetailedAccess { access, part })).await
 }
 
 /// Records a download, and ends it if its link ends.
-pub(super) fn download_by_link(
+pub(super) async fn download_by_link(
     node: &Node,
     link: &SharedPath,
     shared: &SharedMaterial,
     request: &Parts,
     response: Response,
-) -> Response {
+) -> Result<Response, Problem> {
     if request.method == Method::HEAD {
-        return response;
+        return Ok(response);
     }
-    record_access(node, shared, AccessKind::Download, &request.extensions);
+    record_access(node, shared, AccessKind::Download, None, &request.extensions).await?;
     let checked = Arc::new((node.store.client.clone(), link.clone(), shared.etag.clone()));
     let is_revoked = move || {
         let checked = Arc::clone(&checked);
@@ -100,7 +96,7 @@ pub(super) fn download_by_link(
             )
         }
     };
-    response.map(|body| until_revoked(body, is_revoked))
+    Ok(response.map(|body| until_revoked(body, is_revoked)))
 }
 
 /// Ends a download when `is_revoked` says so. That must be false while no coordinator is reachable, so that an election

@@ -39,6 +39,8 @@ pub struct HealthReport {
     pub secrets: Option<SecretsInUse>,
     /// On a node that receives DICOM.
     pub dicom: Option<DicomBacklog>,
+    /// On a node, what keeps its reads from the audit log. It completes a sentence that begins with the node.
+    pub audit_fault: Option<String>,
     /// On a node. They explain why its heartbeats do not arrive.
     pub failed_calls: Vec<super::calls::FailedCall>,
     /// The names that the server looks up with difficulty.

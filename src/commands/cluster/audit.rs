@@ -92,13 +92,8 @@ pub(crate) async fn audit(context: &Context, options: AuditArgs) -> anyhow::Resu
     if let Some(format) = export {
         let mut file = context.client.export_audit(&search, format).await?;
         let mut output = DataOutput::new();
-        let mut lines = 0;
         while let Some(bytes) = file.chunk().await? {
-            lines += bytes.split(|byte| *byte == b'\n').count() - 1;
             output.write(&bytes)?;
-        }
-        if lines == usize::from(format == AuditFormat::Csv) {
-            doubt_action(&search);
         }
         return Ok(());
     }
@@ -114,9 +109,6 @@ pub(crate) async fn audit(context: &Context, options: AuditArgs) -> anyhow::Resu
             break;
         }
     }
-    if entries.is_empty() {
-        doubt_action(&search);
-    }
     if context.terminal.json {
         return context.terminal.document(&entries);
     }
@@ -126,7 +118,7 @@ pub(crate) async fn audit(context: &Context, options: AuditArgs) -> anyhow::Resu
             Cell::new(with_name(&entry.by, &entry.by_name)),
             Cell::new(&entry.address),
             Cell::new(&entry.act),
-            Cell::new(with_name(&first_places(&entry.object), &entry.object_name)),
+            Cell::new(with_name(&first_places(&entry.object), &object_names(entry))),
             Cell::new(&entry.case_name),
             Cell::new(&entry.detail),
         ]
@@ -153,16 +145,15 @@ async fn look_up_names(context: &Context, search: &AuditFilter) -> anyhow::Resul
     }
 }
 
+fn object_names(entry: &ChainedEntry) -> String {
+    // The name of a single object may have commas.
+    if entry.object.contains(", ") { first_places(&entry.object_name) } else { entry.object_name.clone() }
+}
+
 fn first_places(object: &str) -> String {
     let places: Vec<_> = object.split(", ").collect();
     if places.len() <= PLACES_SHOWN_MAX {
         return object.to_owned();
     }
     format!("{} and {} more", places[..PLACES_SHOWN_MAX].join(", "), places.len() - PLACES_SHOWN_MAX)
-}
-
-fn doubt_action(search: &AuditFilter) {
-    if let Some(action) = &search.action {
-        note(&format!("no entry matches. If you expected some, look for '{action}' in the list without --action"));
-    }
 }

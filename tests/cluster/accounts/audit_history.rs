@@ -4,7 +4,7 @@ use super::{
     audit_and_holds::{as_admin, audit},
     *,
 };
-use test_servers::{Seen as _, saw};
+use test_servers::saw;
 
 async fn wait_for_entry(cluster: &Cluster, filter: &[&str]) -> Value {
     eventually(&format!("an entry for {filter:?}"), || async { audit(cluster, filter).pop() }).await
@@ -46,9 +46,11 @@ async fn every_way_to_see_a_slide_is_in_its_history_with_names() {
         ("slides/a.svs/-/tiles/0/0_0.jpg", "view_material"),
         ("zarr3/a.svs.zarr/0/c/0/0/0", "view_material"),
         ("SERIES/metadata", "view_metadata"),
-        ("SERIES/thumbnail", "view_material"),
+        ("SERIES/rendered", "view_material"),
+        ("SERIES/thumbnail", "view_thumbnail"),
+        ("slides/a.svs/-/dzi/8/0_0.jpg", "view_thumbnail"),
     ] {
-        let params = json!({ "target": { "material": id }, "expires_in_s": 600 });
+        let params = json!({ "target": { "material": id }, "hide": "nothing", "expires_in_s": 600 });
         let share = call_api(&cluster, &ada, "POST /v1/shares", params).await;
         let link = format!("{server}{}", share["path"].as_str().unwrap().split("files/").next().unwrap());
         let found: Value = serde_json::from_slice(&cluster.get(&format!("{link}dicomweb/series")).await).unwrap();
@@ -69,13 +71,6 @@ async fn every_way_to_see_a_slide_is_in_its_history_with_names() {
     // A node that was killed while it had no coordinator lost its entries.
     cluster.coordinators[0].kill();
     assert_eq!(get(&cluster, &format!("{}/v1/materials/{id}/file", cluster.nodes[0].url), &token(SECRET)).await.0, 200);
-    eventually("the download on the node's disk", || async {
-        let mut files = fs::read_dir(cluster.nodes[0].data_dir.join("accesses")).seen()?;
-        files
-            .find(|file| file.as_ref().unwrap().path().extension().is_some_and(|extension| extension == "json"))
-            .map(drop)
-    })
-    .await;
     cluster.nodes[0].kill();
     cluster.coordinators[0].start();
     cluster.nodes[0].start();

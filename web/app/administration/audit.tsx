@@ -23,12 +23,13 @@ const COMMON_ACTIONS = [...MATERIAL_VERBS.map((verb) => `${verb} file`), "view l
 
 export function AuditPart(): Child {
   const query = filterQuery();
-  const [remark, setRemark] = useState<{ query: string; text: string }>();
+  const [remark, setRemark] = useState<Remarks & { query: string }>();
   const source = async (cursor?: string) => {
     const page: Page<AuditEntry> & Remarks = await serverPages<AuditEntry>(api, `/v1/audit${query}`)(cursor);
-    setRemark({ query, text: [...(page.unknown ?? []), ...(page.left_out ?? [])].join("; ") });
+    setRemark({ query, unknown: page.unknown ?? [], left_out: page.left_out ?? [] });
     return page;
   };
+  const { unknown = [], left_out: leftOut = [] }: Remarks = remark?.query === query ? remark : {};
   const table: TableOptions<AuditEntry> = {
     label: "Audit log",
     source,
@@ -36,13 +37,13 @@ export function AuditPart(): Child {
     columns: [
       ["Time", ({ at }) => localTime(at, "medium")],
       ["Who", ({ by, by_name: name }) => withName(by, name && dotted(nameOfLogin(name) !== name && nameOfLogin(name), name))],
-      ["Action", ({ act }) => act.replaceAll("_", " ").replace("file material", "file slide").replace("material", "file")],
+      ["Action", ({ act }) => actionInWords(act)],
       ["Object", ({ object = "", object_name: name }) => withName(object, name)],
       ["Case", ({ case_name: name }) => name],
       ["Details", ({ detail }) => detail],
       ["From", ({ address }) => address],
     ],
-    empty: "No entry matches.",
+    empty: unknown.length > 0 ? `Check the filters: ${unknown.map(withActionsInWords).join("; ")}.` : "No entry matches.",
   };
   const exports: Actions = [
     ["Download as CSV", () => download("csv", query)],
@@ -52,17 +53,25 @@ export function AuditPart(): Child {
     <Section title="Audit log" buttons={exports}>
       <div class="library-filters">
         <TextFilter title="User" name="user" placeholder="Name or id" />
-        <TextFilter title="File or other object" name="object" placeholder="File name or id" />
+        <TextFilter title="File or other object" name="object" placeholder="Whole file name or id" />
         <TextFilter title="Case" name="case" placeholder="Case number or id" />
         <TextFilter title="Action" name="action" placeholder="view file" list="audit-actions" />
         <DayFilter title="First day" name="from" />
         <DayFilter title="Last day" name="to" />
         <datalist id="audit-actions">{COMMON_ACTIONS.map((action) => <option value={action} />)}</datalist>
       </div>
-      <ErrorText text={remark?.query === query && remark.text ? `Take care: ${remark.text}.` : undefined} />
+      <ErrorText text={leftOut.length > 0 ? `Take care: ${leftOut.join("; ")}.` : undefined} />
       <Table key={query} {...table} />
     </Section>
   );
+}
+
+function actionInWords(action: string): string {
+  return action.replaceAll("_", " ").replace("file material", "file slide").replace("material", "file");
+}
+
+function withActionsInWords(remark: string): string {
+  return remark.includes("knows no action") ? remark.replace(/\w+_\w+/g, actionInWords) : remark;
 }
 
 function withName(id: string, name: string | undefined): Child {
@@ -72,7 +81,7 @@ function withName(id: string, name: string | undefined): Child {
 function filterQuery(): string {
   const values = {
     ...Object.fromEntries(["user", "object", "case"].map((name) => [name, parameter(name).trim()])),
-    action: parameter("action").trim().replace(/(?<!audit) (file|slide)/, " material").replaceAll(" ", "_"),
+    action: parameter("action").trim().toLowerCase().replace(/(?<!audit) (file|slide$)/, " material").replaceAll(" ", "_"),
     from: dayPeriod(parameter("from")).from ?? "",
     before: dayPeriod(parameter("to")).before ?? "",
   };

@@ -24,6 +24,8 @@ const CONCURRENT_MAX = 4;
 const CACHED_MAX = 300;
 /** Plain images above this size get no thumbnail. */
 const IMAGE_BYTES_MAX = 4e6;
+/** The plain images that a node can scale. To fetch another one would be a download. */
+const SCALED_TYPES = ["image/jpeg", "image/png", "image/jp2"];
 /** Levels with a longer side, in pixels, are too expensive to render as a thumbnail. */
 const LEVEL_SIDE_MAX = 4096;
 /** In pixels: twice what a card shows. */
@@ -74,7 +76,7 @@ async function cached(material: Material, kind: Kind, signal: AbortSignal): Prom
 }
 
 async function load(material: Material, kind: Kind, signal: AbortSignal): Promise<string | undefined> {
-  const isStoredSlide = material.state !== "archived" && !isPlainImage(material) && mayBeSlide(material);
+  const isStoredSlide = material.state !== "archived" && mayBeSlide(material);
   if (kind === "thumbnail" && isStoredSlide && !isGuest) {
     const address = await quickThumbnail(material.id, signal);
     if (address) return address;
@@ -83,7 +85,9 @@ async function load(material: Material, kind: Kind, signal: AbortSignal): Promis
 }
 
 /** A file that has not been inspected may be one. */
-function mayBeSlide({ origin, content }: Material): boolean {
+function mayBeSlide(material: Material): boolean {
+  const { origin, content, media_type: type, size } = material;
+  if (isPlainImage(material)) return SCALED_TYPES.includes(type) && size <= IMAGE_BYTES_MAX;
   return !origin && (!content || content.kind === "slide");
 }
 
@@ -99,10 +103,9 @@ async function loadStepByStep(material: Material, kind: Kind, signal: AbortSigna
     if (preview) URL.revokeObjectURL(preview.src);
     return preview && pictureAddress(preview);
   }
-  const source = new MaterialSource(health, isGuest ? NO_AUTH : tokens.of(id));
+  const source = new MaterialSource(health, isGuest ? NO_AUTH : tokens.of(id, isPlainImage(material) ? "download" : "view"));
   source.update(holdersOf(material));
-  if (isPlainImage(material)) return kind === "label" || material.size > IMAGE_BYTES_MAX ? undefined : pictureAddress(await source.image(`/v1/materials/${id}/file`, signal));
-  if (!mayBeSlide(material)) return undefined;
+  if (!mayBeSlide(material) || (kind === "label" && isPlainImage(material))) return undefined;
   const slide = await source.json<SlideInfo>(isGuest ? `${guestBase(material)}/slide` : `/v1/materials/${id}/slide`, signal);
   const path = kind === "label" ? slide.associated.find(({ name }) => name === "label")?.url : thumbnailPath(slide);
   if (path === undefined) return undefined;

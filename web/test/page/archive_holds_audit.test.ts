@@ -99,7 +99,7 @@ test("the audit log is filtered by user, action and day, and exported with its f
   assert.deepEqual(entries.map(({ act, object }) => [act, object]), [["view_material", cluster.material]]);
   const { name } = await material();
   await page.getByLabel("Case", { exact: true }).fill("no such case");
-  await page.getByText("No entry matches.").waitFor();
+  await page.getByText("Check the filters: the audit log knows no case 'no such case'.").waitFor();
   await page.getByLabel("File or other object").fill(name);
   await page.getByLabel("Case", { exact: true }).fill("");
   await row(page, name).getByTitle(cluster.material).waitFor();

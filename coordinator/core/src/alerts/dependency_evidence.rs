@@ -4,6 +4,7 @@ use super::{check::Check, conditions::AlertInputs};
 use crate::{
     archive::tasks::ArchiveTasks,
     materials::records::Materials,
+    nodes::status::NodeStatuses,
     state::reader::{StateError, TableReader as _},
 };
 use microtome_proto::{evidence::Evidence, internal::DicomBacklog};
@@ -30,9 +31,38 @@ impl AlertInputs<'_> {
                 let remedy = "Start the virus scanner or service named under [checks]. Uploads wait for it.";
                 evidence.push(check("upload_check").failed(summary, remedy));
             }
+            if let Some(fault) = &last.report.audit_fault {
+                let summary = format!("The audit log is at risk, because {server} {fault}");
+                let remedy = "Make room on that disk, or repair it. Until then, the node refuses new viewings and \
+                              downloads whenever no coordinator answers. Look into a damaged file, and then remove it.";
+                evidence.push(check("audit_log").failed(summary, remedy));
+            }
             evidence.extend(last.report.dicom.as_ref().map(|backlog| of_dicom(check("dicom"), server, backlog)));
         }
         Ok(evidence)
+    }
+
+    /// Returns one item for each node that is up, and takes no uploads for lack of the cluster's check.
+    pub(super) fn of_missing_upload_checks(&self, statuses: &NodeStatuses<'_>) -> Vec<Evidence> {
+        let layout = statuses.layout();
+        let Some((model, _)) = statuses.iter().find(|(_, node)| node.is_member() && node.record.checks_uploads())
+        else {
+            return Vec::new();
+        };
+        let model = statuses.name_and_id(model);
+        let mut evidence = Vec::new();
+        for (id, node) in statuses.iter() {
+            if node.is_up() && layout.lacks_upload_check(node) {
+                let summary = format!(
+                    "The node {} takes no uploads, because it lacks the upload check that {model} has",
+                    statuses.name_and_id(id)
+                );
+                let remedy = "Copy [checks] to its configuration, and restart it. To end all checks, remove [checks] \
+                              from every node.";
+                evidence.push(Check::new("upload_check", &format!("node {id}"), self.at).failed(summary, remedy));
+            }
+        }
+        evidence
     }
 
     /// Returns one item per archive with a failing transfer.

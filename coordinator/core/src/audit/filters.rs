@@ -4,13 +4,17 @@
 //! those ids from the whole log before they select anything.
 
 use super::{
+    actions::{actions_like, is_action},
     name_index::{self, NameOf, fold},
     named_material::NamedMaterial,
     reads::{PLACE_SEPARATOR, REFUSE_LOGIN, SPACE_PREFIX, place},
     whereabouts::Whereabouts,
 };
 use crate::{
-    accounts::{case_numbers::cases_with_number, records::Teams},
+    accounts::{
+        case_numbers::cases_with_number,
+        records::{Teams, Users},
+    },
     materials::{
         records::Materials,
         same_bytes::{hash_of, same_bytes},
@@ -29,6 +33,8 @@ use std::collections::BTreeSet;
 
 /// Number of files whose copies a search looks for.
 const COMPARED_MAX: usize = 1_000;
+/// Number of files that are proposed for a name that nothing has had.
+const PROPOSED_MAX: usize = 5;
 
 /// The name in a filter, and the ids that it stands for.
 #[derive(Debug, Clone)]
@@ -43,6 +49,8 @@ struct NameFilter {
     links: BTreeSet<String>,
     /// Whether anything has had the name.
     is_known: bool,
+    /// The names of files that have its words.
+    similar: BTreeSet<String>,
 }
 
 impl NameFilter {
@@ -55,6 +63,7 @@ impl NameFilter {
             files: Whereabouts::default(),
             links: BTreeSet::new(),
             is_known: false,
+            similar: BTreeSet::new(),
         }
     }
 
@@ -70,6 +79,19 @@ impl NameFilter {
     /// Returns whether the id is new.
     fn add_id(&mut self, id: &str) -> bool {
         !id.is_empty() && !self.ids.contains(id) && self.ids.insert(id.to_owned())
+    }
+
+    /// Adds the users whom the page shows under the name.
+    fn add_shown_users(&mut self, view: &dyn StateReader) -> Result<(), StateError> {
+        for stored in view.scan_records::<Users>(&[], None) {
+            let (id, user) = stored?;
+            if let Some(shown) = &user.display_name
+                && (self.is_name(shown) || self.is_name(&format!("{shown} · {}", user.name)))
+            {
+                self.add_id(id.as_str());
+            }
+        }
+        Ok(())
     }
 
     fn is_user_of(&self, entry: &ChainedEntry) -> bool {
@@ -176,6 +198,8 @@ pub struct AuditFilters {
     user: Option<NameFilter>,
     object: Option<NameFilter>,
     case: Option<NameFilter>,
+    /// The action, while neither this version nor an entry is known to have it.
+    unknown_action: Option<String>,
 }
 
 impl AuditFilters {
@@ -184,11 +208,12 @@ impl AuditFilters {
             user: search.user.as_deref().map(NameFilter::new),
             object: search.object.as_deref().map(NameFilter::new),
             case: search.case.as_deref().map(NameFilter::new),
+            unknown_action: search.action.clone().filter(|action| !is_action(action)),
         }
     }
 
     pub const fn has_names(&self) -> bool {
-        self.user.is_some() || self.object.is_some() || self.case.is_some()
+        self.user.is_some() || self.object.is_some() || self.case.is_some() || self.unknown_action.is_some()
     }
 
     /// Adds the ids that the cluster state has for the names.
@@ -196,8 +221,10 @@ impl AuditFilters {
         let view = snapshot.view;
         if let Some(user) = &mut self.user {
             user.ids.extend(snapshot.users_by_name_or_email(user.given.trim())?.iter().map(|(id, _)| id.to_string()));
+            user.add_shown_users(view)?;
         }
         if let Some(object) = &mut self.object {
+            object.add_shown_users(view)?;
             object.ids.extend(name_index::ids(view, NameOf::File, &object.given)?);
             object.is_known |= view.get_record::<Spaces>(&object.given)?.is_some();
         }
@@ -219,6 +246,9 @@ impl AuditFilters {
         let Some(object) = &mut self.object else { return Ok(()) };
         let Some(named) = NamedMaterial::read(view, id)? else { return Ok(()) };
         if !object.is_id(id.as_str()) && !object.names_file(&named.name, &named.path().unwrap_or_default()) {
+            if object.similar.len() < PROPOSED_MAX {
+                object.similar.insert(format!("'{:.200}'", named.name));
+            }
             return Ok(());
         }
         object.add_id(id.as_str());
@@ -241,6 +271,7 @@ impl AuditFilters {
         if let Some(case) = &mut self.case {
             case.learn_case(view, entry)?;
         }
+        self.unknown_action.take_if(|action| action.trim().eq_ignore_ascii_case(&entry.act));
         Ok(())
     }
 
@@ -253,8 +284,11 @@ impl AuditFilters {
             if let Some(filter) = filter
                 && (filter.folded.is_empty() || (!filter.is_known && filter.ids.is_empty()))
             {
-                unknown.push(format!("the audit log knows no {kind} '{:.200}'", filter.given));
+                unknown.push(knows_no(kind, &filter.given, &Vec::from_iter(filter.similar.iter().map(String::as_str))));
             }
+        }
+        if let Some(action) = &self.unknown_action {
+            unknown.push(knows_no("action", action, &actions_like(action)));
         }
         unknown
     }
@@ -287,6 +321,11 @@ impl AuditFilters {
             && self.object.as_ref().is_none_or(|object| object.is_object_of(entry) || object.is_covered_by(entry))
             && self.case.as_ref().is_none_or(|case| case.is_case_of(entry) || case.is_covered_by(entry))
     }
+}
+
+fn knows_no(kind: &str, name: &str, similar: &[&str]) -> String {
+    let hint = if similar.is_empty() { String::new() } else { format!(" (it has {})", similar.join(", ")) };
+    format!("the audit log knows no {kind} '{name:.200}'{hint}")
 }
 
 /// The index of names knows only the spelling that a case had.

@@ -5,6 +5,7 @@
 
 pub mod accesses;
 mod account_events;
+pub mod actions;
 pub mod apply;
 pub mod command_events;
 pub mod commands;

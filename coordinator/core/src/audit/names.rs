@@ -2,6 +2,7 @@
 
 use super::{
     named_material::NamedMaterial,
+    reads::PLACE_SEPARATOR,
     records::{Audit, AuditRecord},
 };
 use crate::{
@@ -24,7 +25,9 @@ use crate::{
         transaction::StateTransaction,
     },
 };
-use microtome_proto::{MaterialId, RunId, ShareId, UserId, audit::ChainedEntry, share::ShareTarget};
+use microtome_proto::{
+    MaterialId, RunId, ShareId, UserId, audit::ChainedEntry, protocol::NUMBERS_OF_READ_CASES, share::ShareTarget,
+};
 use std::{collections::BTreeSet, str::FromStr};
 
 /// How many entries are searched for the name of something that is gone.
@@ -53,6 +56,8 @@ impl<'a> Names<'a> {
         let object = entry.object.clone();
         if entry.act.ends_with("_space") {
             // Its name may look like an id.
+        } else if entry.act.starts_with("read_") && object.contains(PLACE_SEPARATOR) {
+            entry.object_name = self.of_places(&object)?;
         } else if object.parse::<MaterialId>().is_ok() {
             entry.object_name = self.locate_material(&object, entry)?;
         } else if let Some(share) = self.find::<Shares>(&object)? {
@@ -139,6 +144,19 @@ impl<'a> Names<'a> {
         }
         let creator = self.find::<Users>(&share.created_by)?.map_or_else(|| share.created_by.clone(), |user| user.name);
         Ok(if creator.is_empty() { kind } else { format!("{kind} of {creator}") })
+    }
+
+    /// Returns the places of a list with numbers for its cases, or nothing if it has no case.
+    fn of_places(&self, places: &str) -> Result<String, StateError> {
+        if self.now.get_record::<Meta>(&())?.unwrap_or_default().protocol() < NUMBERS_OF_READ_CASES {
+            return Ok(String::new());
+        }
+        let mut names = Vec::new();
+        for place in places.split(PLACE_SEPARATOR) {
+            names.push(self.find_case(place)?.map_or_else(|| place.to_owned(), |case| case.name));
+        }
+        let names = names.join(PLACE_SEPARATOR);
+        Ok(if names == places { String::new() } else { names })
     }
 
     fn has_fuller_entries(&self) -> Result<bool, StateError> {

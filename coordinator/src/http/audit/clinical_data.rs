@@ -9,7 +9,7 @@ use crate::{
         shares::views::ValidShare,
         state::reader::TableReader as _,
     },
-    http::{App, access::RequestActor},
+    http::{App, access::RequestActor, audit::read_log::note_read},
 };
 use axum::{
     RequestPartsExt as _,
@@ -59,7 +59,7 @@ impl Gives {
     }
 }
 
-/// Extractor by which a handler says what its answer has.
+/// Extractor by which a handler says what its answer has. The answer waits until that is in the audit log.
 pub(crate) struct Reader {
     app: Arc<App>,
     /// `None` for a server.
@@ -70,13 +70,19 @@ impl FromRequestParts<Arc<App>> for Reader {
     type Rejection = Problem;
 
     async fn from_request_parts(parts: &mut Parts, app: &Arc<App>) -> Result<Self, Problem> {
-        Ok(Self { app: Arc::clone(app), by: RequestActor::of(app, parts).await?.0 })
+        Ok(Self::new(app, RequestActor::of(app, parts).await?.0))
     }
 }
 
 impl Reader {
+    fn new(app: &Arc<App>, by: Option<Actor>) -> Self {
+        // A handler may use it on another thread.
+        note_read();
+        Self { app: Arc::clone(app), by }
+    }
+
     pub(in crate::http) fn of_link(app: &Arc<App>, share: &ValidShare, address: String) -> Self {
-        Self { app: Arc::clone(app), by: Some(Actor { name: share.id.to_string(), address }) }
+        Self::new(app, Some(Actor { name: share.id.to_string(), address }))
     }
 
     fn got<'a>(&self, action: &str, things: impl IntoIterator<Item = (&'a str, String)>) {

@@ -21,7 +21,7 @@ use axum::{
 };
 use futures_util::{StreamExt as _, stream};
 use microtome_proto::{
-    MaterialId, NodeId, Problem, Timestamp,
+    Code, MaterialId, NodeId, Problem, Timestamp,
     audit::{AuditFilter, AuditFormat, AuditHead, AuditPage, ChainedEntry, ExportWriter},
     internal::{ACCESSES_PER_REPORT_MAX, AccessKind, DetailedAccess, DetailedAccessReport, MaterialAccess, SlidePart},
     page::{Page, PageQuery},
@@ -61,6 +61,9 @@ pub(super) async fn export(
     let (mut names, mut remarks) = app.survey(&search, true).await?;
     while remarks.is_preparing {
         (names, remarks) = app.survey(&search, false).await?;
+    }
+    if !remarks.unknown.is_empty() {
+        return Err(validate::bad_request(format!("no entry can match: {}", remarks.unknown.join(", and "))));
     }
     let writer = ExportWriter::new(format, search == AuditFilter::default());
     let first_line = writer.header();
@@ -133,7 +136,7 @@ impl App {
 
     /// Records that a coordinator gives out a part of a slide itself.
     pub(in crate::http) async fn record_viewing(
-        &self,
+        self: &Arc<Self>,
         by: Option<Actor>,
         material: MaterialId,
         part: SlidePart,
@@ -143,7 +146,14 @@ impl App {
         self.record_accesses(vec![DetailedAccess { access, part: Some(part) }]).await
     }
 
-    async fn record_accesses(&self, mut accesses: Vec<DetailedAccess>) -> Result<(), Problem> {
+    /// Goes on if the caller hangs up, as a node does whose disk was quicker. Its report would then count twice.
+    async fn record_accesses(self: &Arc<Self>, accesses: Vec<DetailedAccess>) -> Result<(), Problem> {
+        let app = Arc::clone(self);
+        let recorded = tokio::spawn(async move { app.record_new_accesses(accesses).await }).await;
+        recorded.map_err(|error| Problem::new(Code::Internal, error.to_string()))?
+    }
+
+    async fn record_new_accesses(&self, mut accesses: Vec<DetailedAccess>) -> Result<(), Problem> {
         let mut recent = self.recent_accesses.lock().await;
         accesses.retain(|access| !recent.contains_detailed(access));
         if !accesses.is_empty() {

@@ -5,7 +5,7 @@
 use crate::{
     core::{
         access::{Action, Subject},
-        audit::{filters::AuditFilters, records::AuditChain, views::AuditPager},
+        audit::{actions::is_action, filters::AuditFilters, records::AuditChain, views::AuditPager},
         listing::pagination::PresentError,
         materials::records::MaterialsByAge,
         search::materials,
@@ -15,7 +15,7 @@ use crate::{
     http::App,
 };
 use microtome_proto::{
-    MaterialId, Problem,
+    MaterialId, Problem, Timestamp,
     audit::{AuditFilter, AuditRemarks},
     limits::PAGE_ITEMS_MAX,
     node::{Availability, Lifecycle},
@@ -37,7 +37,7 @@ const STEP_TIME: Duration = Duration::from_secs(2);
 pub(crate) struct Surveys(Mutex<VecDeque<Survey>>);
 
 struct Survey {
-    /// The search without its action and period.
+    /// The search without its period, and without an action that needs no looking for.
     names: AuditFilter,
     filters: Arc<AuditFilters>,
     /// The newest entry that is covered, or will be.
@@ -50,7 +50,8 @@ struct Survey {
 
 impl Surveys {
     fn take(&self, search: &AuditFilter) -> Survey {
-        let names = AuditFilter { action: None, from: None, before: None, ..search.clone() };
+        let action = search.action.clone().filter(|action| !is_action(action));
+        let names = AuditFilter { action, from: None, before: None, ..search.clone() };
         let mut kept = self.0.lock();
         let position = kept.iter().position(|survey| survey.names == names);
         if let Some(survey) = position.and_then(|position| kept.remove(position)) {
@@ -73,7 +74,8 @@ impl App {
         search: &AuditFilter,
         is_new: bool,
     ) -> Result<(Arc<AuditFilters>, AuditRemarks), Problem> {
-        let mut remarks = AuditRemarks::default();
+        let mut remarks =
+            AuditRemarks { unknown: Vec::from_iter(impossible_period(search)), ..AuditRemarks::default() };
         let mut survey = self.surveys.take(search);
         if !survey.filters.has_names() {
             return Ok((survey.filters, remarks));
@@ -92,7 +94,7 @@ impl App {
         }
         remarks.left_out.extend(survey.incomplete.clone());
         if !remarks.is_preparing && survey.incomplete.is_none() {
-            remarks.unknown = survey.filters.unknown();
+            remarks.unknown.extend(survey.filters.unknown());
         }
         let filters = Arc::clone(&survey.filters);
         self.surveys.keep(survey);
@@ -154,9 +156,21 @@ impl App {
     }
 }
 
+fn impossible_period(search: &AuditFilter) -> Option<String> {
+    let from = search.from?;
+    if search.before.is_some_and(|before| before <= from) {
+        return Some("the period ends before it begins".to_owned());
+    }
+    if from > Timestamp::now() {
+        return Some(format!("the period begins in the future, at {from}"));
+    }
+    None
+}
+
 fn nodes_that_are_away(snapshot: &ClusterSnapshot<'_>) -> Result<Option<String>, PresentError> {
     let nodes = snapshot.nodes(&PageQuery { limit: Some(PAGE_ITEMS_MAX), cursor: None })?.items;
     let away = nodes.iter().filter(|node| node.lifecycle == Lifecycle::Member && node.availability != Availability::Up);
     let count = away.count();
-    Ok((count > 0).then(|| format!("the last reads of the nodes that are away ({count}) may be missing")))
+    Ok((count > 0)
+        .then(|| format!("the last reads of the nodes that are away ({count}) may be missing until they return")))
 }

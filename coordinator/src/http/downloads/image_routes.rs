@@ -59,7 +59,7 @@ fn tile_source_header() -> (&'static str, &'static str, Value) {
 }
 
 fn preview() -> Parameter {
-    let text = "The tile is fetched ahead. In a level of up to 4,096 pixels, the audit log then records a thumbnail and no viewing.";
+    let text = "The tile is a thumbnail, or is fetched ahead. In a level of up to 4,096 pixels, the audit log then records a thumbnail and no viewing.";
     Parameter::query("preview", text, SchemaRef::Inline(json!({ "type": "boolean" })))
 }
 

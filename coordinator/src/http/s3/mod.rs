@@ -81,7 +81,7 @@ pub(super) async fn execute_combined(
 }
 
 async fn result_of(app: &App, node: Option<&NodeId>, call: S3Call) -> Result<Result<Value, S3Refusal>, Problem> {
-    match Box::pin(dispatch(app, node, call)).await {
+    match app.recorded(Box::pin(dispatch(app, node, call))).await? {
         Ok(value) => Ok(Ok(value)),
         Err(S3Error::Refusal(refusal)) => Ok(Err(refusal)),
         Err(S3Error::Problem(problem)) => Err(problem),

@@ -14,6 +14,7 @@ use crate::{
     http::{
         App, Shared,
         access::{RequestActor, Requires},
+        audit::clinical_data::{READ_RESULTS, Reader},
     },
 };
 use axum::{
@@ -22,7 +23,7 @@ use axum::{
     http::{HeaderMap, header},
     routing::{MethodRouter, get},
 };
-use microtome_proto::{Code, Problem, RunId, limits::PAGE_ITEMS_MAX, page::PageQuery};
+use microtome_proto::{Code, MaterialId, Problem, RunId, limits::PAGE_ITEMS_MAX, page::PageQuery};
 use microtome_server::extract::{Path, Query};
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -66,8 +67,10 @@ async fn show(
     Extension(subject): Extension<Subject>,
     Path(id): Path<String>,
     Query(query): Query<ShowQuery>,
+    reader: Reader,
 ) -> JsonResult {
     let (id, run) = own_task(&app, &subject, &id).await?;
+    record_logs(&reader, &run, query.view);
     app.read_state(|state| views::present(state, &subject, &id, run, query.view)).map(axum::Json)
 }
 
@@ -91,6 +94,7 @@ async fn list(
     State(app): Shared,
     Extension(subject): Extension<Subject>,
     Query(query): Query<Vec<(String, String)>>,
+    reader: Reader,
 ) -> JsonResult {
     let all = |name: &'static str| query.iter().filter(move |(key, _)| key == name).map(|(_, value)| value.as_str());
     let one = |name| all(name).next().filter(|value| !value.is_empty());
@@ -116,10 +120,19 @@ async fn list(
             Ok(matches(run) && subject.may(snapshot.view, Action::Manage, Resource::Run(run))?)
         })
     })?;
+    runs.iter().for_each(|(_, run)| record_logs(&reader, run, view));
     let tasks: Vec<_> = app.read_state(|state| {
         runs.into_iter().map(|(id, run)| views::present(state, &subject, &id, run, view)).collect()
     })?;
     Ok(axum::Json(views::without_nulls(json!({ "tasks": tasks, "next_page_token": next }))))
+}
+
+/// What a program has printed may tell of its inputs.
+fn record_logs(reader: &Reader, run: &RunRecord, view: View) {
+    let has_logs = !run.logs.stdout.is_empty() || !run.logs.stderr.is_empty();
+    if view == View::Full && has_logs {
+        reader.got_all(READ_RESULTS, run.inputs.iter().map(MaterialId::as_str));
+    }
 }
 
 /// Engines put credentials into tasks, so readers of the inputs do not see them.

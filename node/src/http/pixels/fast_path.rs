@@ -85,6 +85,8 @@ fn read<B>(
         return None;
     }
     let blob = || node.transfers.readable(&id.parse().ok()?);
+    // The router asks whether the file is still in the trash.
+    let position = |opened: &OpenedSlide| if opened.blob().seems_removed() { None } else { position(opened) };
     let (tile, hash) = node.pixels.try_native(id, blob, position)?;
     Some((tile, response::tag(&hash, name).ok()?))
 }

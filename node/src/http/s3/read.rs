@@ -112,7 +112,9 @@ impl Session {
             body => body,
         };
         let body = body.map_err(|problem| error(redact(problem, shared)))?;
-        shared_bytes::record_access(&self.node, shared, AccessKind::Download, &self.client);
+        shared_bytes::record_access(&self.node, shared, AccessKind::Download, None, &self.client)
+            .await
+            .map_err(error)?;
         let session = self.clone();
         Ok(shared_bytes::until_revoked(body, move || {
             let session = session.clone();

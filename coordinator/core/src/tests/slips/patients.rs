@@ -91,6 +91,31 @@ fn each_name_of_a_removed_user_finds_all_and_a_wrong_one_is_told_apart() {
 }
 
 #[test]
+fn an_action_is_unknown_only_if_neither_this_version_nor_the_log_has_it() {
+    let mut lab = Lab::new();
+    let earlier = AccountCommand::Audit { act: "former_action".to_owned(), object: String::new() };
+    by(&mut lab.world, "admin", Command::Account(earlier));
+    for action in ["former_action", " Erase_Case"] {
+        assert_eq!(lab.unknown(json!({ "action": action })), [""; 0]);
+    }
+    let expected = "the audit log knows no action 'erase' (it has erase_case, erase_material)";
+    assert_eq!(lab.unknown(json!({ "action": "erase" })), [expected]);
+}
+
+#[test]
+fn a_list_of_several_places_has_the_numbers_of_its_cases() {
+    let mut lab = Lab::new();
+    let case = lab.case.to_string();
+    lab.read_table("ada", &case);
+    lab.read_table("ada", &format!("{case}, space:study"));
+    lab.read_table("ada", "space:other, space:study");
+    let names: Vec<_> =
+        entries(&lab.world, json!({ "action": "read_table" })).into_iter().map(|entry| entry.object_name).collect();
+    assert!(!names[2].is_empty() && names[2] != case);
+    assert_eq!(names[..2], [String::new(), format!("{}, space:study", names[2])]);
+}
+
+#[test]
 fn an_erasure_leaves_names_only_in_the_audit_log_also_while_the_node_is_away() {
     for is_in_trash in [false, true] {
         let mut lab = Lab::new();

@@ -2,7 +2,10 @@
 
 use super::{LinkRequest, not_found, redact_tile};
 use crate::{
-    http::pixels::{ColourParams, ImageRequestError, deep_zoom, info, regions, tiles},
+    http::{
+        access_recording::is_thumbnail,
+        pixels::{ColourParams, ImageRequestError, deep_zoom, info, regions, tiles},
+    },
     pixels::{hidden, selection::Selected, slide_info::PATH_SEGMENT},
 };
 use axum::{
@@ -40,11 +43,15 @@ pub(super) async fn respond(context: LinkRequest<'_>, rest: &str) -> Result<Resp
         }
         ("icc", "") => info::profile(node, id, &selection, headers).await,
         ("associated", name) if shared.hide.is_nothing() => {
-            info::image(node, id, name, icc, headers).await.inspect(|_| context.record_part(SlidePart::of_image(name)))
+            let response = info::image(node, id, name, icc, headers).await?;
+            context.record_part(SlidePart::of_image(name)).await?;
+            Ok(response)
         }
         ("region", "") => {
             let Query(params) = Query::from_request_parts(parts, &()).await?;
-            regions::serve_region(node, id, params, &selection, headers).await.inspect(|_| context.record_viewing())
+            let response = regions::serve_region(node, id, params, &selection, headers).await?;
+            context.record_viewing().await?;
+            Ok(response)
         }
         (tree @ ("tiles" | "dzi"), tile) => {
             let response = if tree == "tiles" {
@@ -55,14 +62,26 @@ pub(super) async fn respond(context: LinkRequest<'_>, rest: &str) -> Result<Resp
                 deep_zoom::serve_tile(node, [&format!("{id}_files"), level, tile], grid, &selection, headers).await?
             };
             let (parts, body) = response.into_parts();
-            let tile = axum::body::to_bytes(body, usize::MAX)
+            let bytes = axum::body::to_bytes(body, usize::MAX)
                 .await
                 .map_err(|error| Problem::new(Code::Internal, error.to_string()))?;
-            context.record_viewing();
-            Ok(Response::from_parts(parts, redact_tile(tile, shared.hide).into()))
+            record_tile(context, tree, tile).await?;
+            Ok(Response::from_parts(parts, redact_tile(bytes, shared.hide).into()))
         }
         _ => Err(not_found(&format!("'{rest}'"))),
     }
+}
+
+async fn record_tile(context: LinkRequest<'_>, tree: &str, tile: &str) -> Result<(), Problem> {
+    if context.has_viewing() {
+        return Ok(());
+    }
+    let material = &context.shared.material;
+    let path = format!("/{tree}/{material}/{tile}");
+    if Box::pin(is_thumbnail(context.node, material, &path, context.request.uri.query())).await {
+        return context.record_part(SlidePart::Thumbnail).await;
+    }
+    context.record_viewing().await
 }
 
 /// Replaces the URLs with those of the link, and removes what its policy hides.
