@@ -184,10 +184,10 @@ def test_a_patient_is_found_by_the_whole_id_for_those_who_may_see_it(ward):
 def test_the_log_tells_guests_tables_and_wrong_passwords(ward):
     tile = f"/tiles/{ward.slide}/0/0_0.jpg"
     ward.request(tile, token=ward.tokens["reader"]).raise_for_status()
-    link = ward.json("shares", "add", ward.slide, "--hide=label", "--token", ward.tokens["senior"])["url"]
+    link = ward.json("shares", "add", ward.slide, "--hide=label", "--label", "class")["url"]
     name = ward.get(f"materials/{ward.slide}")["name"]
     requests.get(link.replace("/files/", f"/slides/{name}/-/tiles/0/0_0.jpg")).raise_for_status()
-    viewers = {"reader", "link of senior"}
+    viewers = {"reader", "link 'class' of administrator"}
     eventually(lambda: viewers <= {it.get("by_name") for it in ward.log("--action", "view_material")})
 
     ward.run("materials", "table", "--filter", "diagnosis is not empty", "--token", ward.tokens["reader"])
