@@ -2,14 +2,14 @@
 
 import type { PatchSpace, Space, SpaceRole, Team } from "../api/generated.ts";
 import { fetchAll } from "../api/paging.ts";
-import { HIDDEN } from "../files/share_dialog.ts";
+import { HIDDEN } from "../files/link_contents.tsx";
 import { api } from "../services.ts";
 import type { Child } from "../ui/controls.tsx";
 import { confirm, openForm } from "../ui/dialog.tsx";
 import { choice, fixed, type Input } from "../ui/dialog_fields.tsx";
 import { useLive } from "../ui/hooks.ts";
 import { tableSection } from "./layout.tsx";
-import { personInput, userId } from "./user_and_team_lookup.ts";
+import { alreadyMember, personInput, teamInput, userId } from "./user_and_team_lookup.ts";
 
 const ROLES: Record<SpaceRole, string> = {
   reader: "Can read",
@@ -39,7 +39,12 @@ export function SpaceMembers({ space }: { space: Space }): Child {
       title,
       fields: { member, role: choice("Role", ROLES, current) },
       action: "Save",
-      send: async ({ member, role }) => save(kind, kind === "user" ? await userId(member) : member, role),
+      send: async ({ member, role }) => {
+        const id = kind === "user" ? await userId(member) : member;
+        const found = members.find((other) => other.id === id);
+        if (found && !current) throw alreadyMember(found.name, ROLES[found.role]);
+        return save(kind, id, role);
+      },
     });
   const hiddenFrom = ({ kind, id }: Member) => space.hide_from?.[`${kind}:${id}`] ?? "nothing";
   const setHidden = (member: Member) =>
@@ -50,7 +55,7 @@ export function SpaceMembers({ space }: { space: Space }): Child {
       action: "Save",
       send: ({ hide }) => api.patch(path, { hide_from: { [`${member.kind}:${member.id}`]: hide } } satisfies PatchSpace),
     });
-  const addTeam = () => setRole("Add a team", "team", choice("Team", Object.fromEntries(teams.map(({ id, name }) => [id, name]))));
+  const addTeam = () => setRole("Add a team", "team", teamInput(teams));
   return tableSection<Member>(
     {
       label: "Members",

@@ -16,7 +16,7 @@ import { useLive } from "../ui/hooks.ts";
 import type { TableOptions } from "../ui/table.tsx";
 import { Invitations } from "./invitations.tsx";
 import { itemLink, itemPath, properties, Section, tableSection } from "./layout.tsx";
-import { personInput, TEAM_ROLES } from "./user_and_team_lookup.ts";
+import { alreadyMember, personInput, TEAM_ROLES } from "./user_and_team_lookup.ts";
 
 export function TeamsPart({ me }: { me: Me }): Child {
   const table: TableOptions<Team> = {
@@ -97,8 +97,18 @@ function setMember(team: Team, member?: TeamMember): Promise<unknown> {
     title: member ? `Role of ${nameOfLogin(member.name)}` : `Add a member to ${team.name}`,
     fields: { user: member ? fixed(member.user) : personInput("User"), role: choice("Role", TEAM_ROLES, member?.role) },
     action: "Save",
-    send: ({ user, role }) => joinTeam(team, user, role),
+    send: async ({ user, role }) => {
+      if (!member) await refuseMember(team, user);
+      return joinTeam(team, user, role);
+    },
   });
+}
+
+async function refuseMember({ id }: Team, typed: string): Promise<void> {
+  // A colleague may have added them while the form was open.
+  const { members } = await api.get<Team>(`/v1/teams/${id}`);
+  const found = members.find(({ user, name }) => user === typed || name.toLowerCase() === typed.toLowerCase());
+  if (found) throw alreadyMember(nameOfLogin(found.name), TEAM_ROLES[found.role]);
 }
 
 function removeMember(team: Team, { name, user }: TeamMember): Promise<unknown> {

@@ -1,13 +1,13 @@
-// Finds users by name or id.
+// Finds users by name or id, and lets people choose a team.
 
-import type { FoundUser, TeamRole } from "../api/generated.ts";
+import type { FoundUser, Team, TeamRole } from "../api/generated.ts";
 import { fetchAll } from "../api/paging.ts";
 import { inputProblem } from "../api/problem.ts";
 import type { Page } from "../api/types.ts";
 import { colleagueId, colleagueLogins } from "../cases/colleagues.ts";
 import { isAdministrator } from "../live/identity.ts";
 import { api, store } from "../services.ts";
-import { type Input, text } from "../ui/dialog_fields.tsx";
+import { choice, type Input, text } from "../ui/dialog_fields.tsx";
 
 export const TEAM_ROLES: Record<TeamRole, string> = { member: "Member", administrator: "Team administrator" };
 
@@ -34,6 +34,28 @@ export function personInput(title: string, value?: string): Input<string> {
     hint: "Their login name or ID",
     suggest: async (typed) => (await findPeople(typed)).map((user) => [user.name, user.display_name ?? ""]),
   });
+}
+
+/** Of several teams none is chosen beforehand, because the choice decides who reads. Namesakes get their ID too. */
+export function teamInput(teams: Team[]): Input<string> {
+  const labels: Record<string, string> = {};
+  if (teams.length > 1) labels[""] = "Choose a team";
+  for (const { id, name } of teams) {
+    const hasNamesake = teams.some((other) => other.id !== id && other.name.toLowerCase() === name.toLowerCase());
+    labels[id] = hasNamesake ? `${name} (${id})` : name;
+  }
+  const input = choice("Team", labels);
+  const read = (): string => {
+    const team = input.read();
+    if (team === "") throw inputProblem("Team", "no team is chosen", "Choose one. All its members get access.");
+    return team;
+  };
+  return { ...input, read };
+}
+
+/** Adding somebody again must not change their role. */
+export function alreadyMember(name: string, role: string): Error {
+  return inputProblem("Nothing was changed", `${name} is a member already (${role})`, "To give another role, use Change role in their row.");
 }
 
 export async function userId(typed: string): Promise<string> {

@@ -1,5 +1,6 @@
 // Creates, edits and deletes cases, and marks them as read.
 
+import { teamInput } from "../administration/user_and_team_lookup.ts";
 import type { Case, CaseState, CreateCase, FoundCase, Me, PatchAssignment, PatchCase, PatchCaseStatus, Team } from "../api/generated.ts";
 import { Edit } from "../api/edits.ts";
 import { fetchAll } from "../api/paging.ts";
@@ -7,7 +8,7 @@ import { findCases } from "../api/search.ts";
 import { api, navigate, searches } from "../services.ts";
 import { ExpiryNote } from "../trash/rule.tsx";
 import { openForm, showMessage } from "../ui/dialog.tsx";
-import { choice, DAY_S, limit, prose, text, withNote } from "../ui/dialog_fields.tsx";
+import { DAY_S, limit, prose, text, withNote } from "../ui/dialog_fields.tsx";
 import { offerUndo } from "../ui/notices.tsx";
 import { caseName } from "../ui/privacy.ts";
 import { refuseTypedText } from "./case_changes.ts";
@@ -37,7 +38,7 @@ export async function createCase(): Promise<void> {
     fields: {
       name: text("Case number", { hint: "Uploads whose name or barcode begins with it go into this case" }),
       description: prose("Description"),
-      team: choice("Team", Object.fromEntries(teams.map(({ id, name }) => [id, name]))),
+      team: teamInput(teams),
     },
     action: "Create",
     send: (values) => api.post<Case>("/v1/cases", values satisfies CreateCase),
