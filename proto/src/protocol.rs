@@ -16,6 +16,8 @@ pub const TWO_COPIES: u32 = 11;
 pub const FINAL_SHUTOUT: u32 = 11;
 /// The audit log's entry for a list of several cases has their numbers.
 pub const NUMBERS_OF_READ_CASES: u32 = 11;
+/// Links and key pairs are removed soon after their end.
+pub const ENDED_LINKS_GO: u32 = 11;
 /// A link can show annotations and include plain pictures.
 pub const FULLER_LINKS: u32 = 11;
 

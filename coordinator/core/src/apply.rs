@@ -213,6 +213,7 @@ fn dispatch_account(
         AccountCommand::PruneExpired => {
             sessions::prune(txn, at)?;
             invitations::prune(txn, at)?;
+            shares::apply::prune(txn, at)?;
             revoked_tokens::prune(txn, at)
         }
         AccountCommand::CreateTeam { request, name, administrator } => {

@@ -21,13 +21,14 @@ use crate::{
         cluster::records::Meta,
         command::Command,
         outcome::Outcome,
+        shares::records::Shares,
         state::reader::{StateError, StateReader, TableReader as _},
     },
     login::{AccountSettings, Passwords},
     raft::RaftGroup,
     store::folder::DataFolder,
 };
-use microtome_proto::{Timestamp, UserId, limits::PASSWORD_LEN_MIN, token::Secret};
+use microtome_proto::{Timestamp, UserId, limits::PASSWORD_LEN_MIN, protocol::ENDED_LINKS_GO, token::Secret};
 use microtome_server::{Auth, auth::ISSUED_BEFORE, durable_fs};
 use std::{fs, io, path::Path, sync::Arc, time::Duration};
 use tokio::time::{MissedTickBehavior, interval, sleep};
@@ -197,7 +198,7 @@ pub(crate) async fn clean_up(
     );
 }
 
-/// Purges expired sessions and tokens. Pauses while the clocks disagree, because a revoked token could become valid
+/// Purges expired sessions, links and tokens. Pauses while the clocks disagree, because a revoked token could become valid
 /// again.
 async fn purge_expired(control: &Control, group: &RaftGroup, stop: &CancellationToken) {
     let mut timer = LeaderTimer::every(CLEANUP_INTERVAL, control, Job::upkeep("Removing expired sessions"));
@@ -220,6 +221,13 @@ fn has_expired_records(view: &dyn StateReader) -> Result<bool, StateError> {
     for entry in view.scan_records::<Invitations>(&[], None) {
         if entry?.1.ends_at <= now {
             return Ok(true);
+        }
+    }
+    if view.get_record::<Meta>(&())?.unwrap_or_default().protocol() >= ENDED_LINKS_GO {
+        for entry in view.scan_records::<Shares>(&[], None) {
+            if entry?.1.expires_at <= now {
+                return Ok(true);
+            }
         }
     }
     for entry in view.scan_records::<Revoked>(&[], None) {

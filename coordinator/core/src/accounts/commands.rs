@@ -108,7 +108,7 @@ pub enum AccountCommand {
         #[serde(default, skip_serializing_if = "String::is_empty")]
         bearer: String,
     },
-    /// Removes a limited number of expired sessions, invitations and revoked tokens.
+    /// Removes a limited number of expired sessions, invitations and revoked tokens, and all expired shares.
     #[serde(rename = "tidy")]
     PruneExpired,
     /// Writes an audit log entry for an action that does not change the state.

@@ -7,6 +7,7 @@ use super::{
 use crate::{
     access::Subject,
     apply_error::{ApplyResult, reject},
+    cluster::id_allocation::meta,
     materials::records::MaterialRecord,
     outcome::Outcome,
     results::dependents::Dependents,
@@ -19,6 +20,7 @@ use crate::{
 use microtome_proto::{
     Code, MaterialId, Timestamp,
     limits::{SHARES_MAX, SHARES_PER_USER_MAX},
+    protocol::ENDED_LINKS_GO,
     share::ShareTarget,
 };
 
@@ -44,6 +46,14 @@ pub(crate) fn apply(txn: &mut StateTransaction<'_>, at: Timestamp, command: &Sha
         }
     }
     Ok(Outcome::Done)
+}
+
+/// Removes the shares that have ended, because a clock that is set back would let them work again.
+pub(crate) fn prune(txn: &mut StateTransaction<'_>, at: Timestamp) -> Result<(), StateError> {
+    if meta(txn)?.protocol() >= ENDED_LINKS_GO {
+        remove_where(txn, |record| record.expires_at <= at)?;
+    }
+    Ok(())
 }
 
 /// Revokes the shares of a deleted space, because another space may get its name.

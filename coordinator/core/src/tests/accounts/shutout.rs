@@ -8,7 +8,7 @@ use crate::{
 };
 use microtome_proto::{
     InvitationId, ShareId,
-    protocol::{FINAL_SHUTOUT, OLDEST_SUPPORTED},
+    protocol::{ENDED_LINKS_GO, FINAL_SHUTOUT, OLDEST_SUPPORTED},
     share::ShareTarget,
 };
 use serde_json::json;
@@ -96,4 +96,18 @@ fn an_administrator_whose_maker_is_not_in_the_audit_log_is_listed() {
     let listed = leftovers::list(&world.view, &ada, world.at()).unwrap();
     assert_eq!(listed.len(), 1, "{listed:?}");
     assert!(listed[0].id == "u-9" && listed[0].text.contains("does not say who has made"), "{listed:?}");
+}
+
+#[test]
+fn a_link_that_has_ended_is_gone_when_the_clock_is_set_back() {
+    for (protocol, links_left) in [(ENDED_LINKS_GO, 0), (OLDEST_SUPPORTED, 1)] {
+        let mut world = TestCluster::at_protocol(protocol);
+        let ada = user(&mut world, "ada");
+        grant(&mut world, &ada, 1);
+        world.accept(account(AccountCommand::PruneExpired));
+        assert!(has_grants(&world, &ada));
+        world.now_ms = far_future().as_millis();
+        world.accept(account(AccountCommand::PruneExpired));
+        assert_eq!(world.view.scan_keys::<Shares>(&[], None).count(), links_left, "with protocol {protocol}");
+    }
 }
