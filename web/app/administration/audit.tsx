@@ -23,13 +23,14 @@ const COMMON_ACTIONS = [...MATERIAL_VERBS.map((verb) => `${verb} file`), "view l
 
 export function AuditPart(): Child {
   const query = filterQuery();
-  const [remark, setRemark] = useState<Remarks & { query: string }>();
+  // By query, because the answer to an earlier filter may come last.
+  const [remarks, setRemarks] = useState<Record<string, Remarks>>({});
   const source = async (cursor?: string) => {
     const page: Page<AuditEntry> & Remarks = await serverPages<AuditEntry>(api, `/v1/audit${query}`)(cursor);
-    setRemark({ query, unknown: page.unknown ?? [], left_out: page.left_out ?? [] });
+    setRemarks((all) => ({ ...all, [query]: { unknown: page.unknown ?? [], left_out: page.left_out ?? [] } }));
     return page;
   };
-  const { unknown = [], left_out: leftOut = [] }: Remarks = remark?.query === query ? remark : {};
+  const { unknown = [], left_out: leftOut = [] } = remarks[query] ?? {};
   const table: TableOptions<AuditEntry> = {
     label: "Audit log",
     source,

@@ -47,9 +47,8 @@ test("a consultant who touches nothing has viewed only the first slide", async (
 });
 
 test("a filter matches or gives the reason, and a list of cases has their numbers", async () => {
-  await desk.cluster.call("PATCH", "/v1/users/u-3", { display_name: "Ada Lovelace" });
-  const worklist = await desk.visit("/", "second");
-  await worklist.getByText("S26-2").first().waitFor();
+  await desk.cluster.call("PATCH", "/v1/users/u-2", { display_name: "Ada Lovelace" });
+  await desk.cases();
   const page = await desk.visit("/", "admin");
   await follow(page, "Manage");
   await follow(page.getByRole("navigation", { name: "Manage" }), "Audit log");
@@ -58,8 +57,10 @@ test("a filter matches or gives the reason, and a list of cases has their number
   assert.equal(await page.getByText("No entry matches.").count(), 0);
 
   await page.getByLabel("Action", { exact: true }).fill("Read case");
+  await row(page, "S26-1, S26-2").first().waitFor();
   await page.getByLabel("User", { exact: true }).fill("ada lovelace");
-  await row(page, "S26-1, S26-2").waitFor({ timeout: 20_000 });
+  await row(page, "consultation").waitFor({ state: "detached" });
+  await row(page, "Ada Lovelace").first().waitFor();
 
   await page.getByLabel("File or other object").fill("A1_HE.svs");
   await page.getByText(/knows no file or other object 'A1_HE.svs' .*'S26-1_A1_HE.svs'/).waitFor();
