@@ -44,6 +44,8 @@ enum Theme {
     Revoke,
     Unshare,
     Disable,
+    Enable,
+    ReplacePassword,
 }
 
 /// Themes, and how often each is allowed and refused.
@@ -63,9 +65,9 @@ const PHASES: [&[(Theme, usize)]; 5] = {
             (Join, 3), (Upload, 2), (Annotate, 1), (Rename, 2), (Move, 2), (Trash, 2), (Restore, 1), (Delete, 1),
             (Hold, 2), (Open, 1), (Policy, 1), (Token, 1), (Redirect, 1), (Link, 3), (ReadKey, 1), (Submit(Run), 2),
             (Submit(Queued), 1), (Resume, 1), (RemoveUploader, 2), (DisturbRun, 1), (LogOut, 1), (Revoke, 2),
-            (Unshare, 1), (Disable, 1),
+            (Unshare, 1), (Disable, 2), (ReplacePassword, 1),
         ],
-        &[(FinishUpload, 2), (UploadByS3, 1), (Resume, 3)],
+        &[(Enable, 1), (FinishUpload, 2), (UploadByS3, 1), (Resume, 3)],
     ]
 };
 const DRAWS: usize = 200;
@@ -232,14 +234,14 @@ impl Generator {
                 credential = world.login(ADMINISTRATOR);
                 Action::Execute(self.pick(waiting)?)
             }
-            Theme::Token => Action::Grant(self.pick([Scope::MaterialToken(file?), Scope::GuestLink(file?)])?),
+            Theme::Token => Action::Grant(self.pick([Scope::MaterialToken(file?), Scope::ViewerToken(file?)])?),
             Theme::Redirect => {
                 credential = if self.chance(0.3) { world.login(ANONYMOUS) } else { credential };
                 Action::Grant(Scope::Redirect(file?))
             }
             Theme::Link => {
                 let target = if self.chance(0.7) { Target::Place(place) } else { Target::File(file?) };
-                Action::Grant(Scope::Link(target, self.pick(POLICIES)?))
+                Action::Grant(Scope::Link(target, self.pick(POLICIES)?, self.chance(0.5)))
             }
             Theme::Consult => {
                 let Place::Case(case) = place else { return None };
@@ -268,14 +270,14 @@ impl Generator {
             }
             Theme::Revoke => {
                 let (grant, it) = self.pick(credentials())?;
-                let is_token = matches!(it.scope, Scope::MaterialToken(_) | Scope::GuestLink(_));
+                let is_token = matches!(it.scope, Scope::MaterialToken(_) | Scope::ViewerToken(_));
                 credential = world.login(ADMINISTRATOR);
                 revocation(world, if is_token && self.chance(0.5) { grant } else { it.made_with? })?
             }
             Theme::Unshare => {
                 let (share, it) = self.pick(credentials()).filter(|(share, _)| world.is_valid(*share))?;
                 match it.scope {
-                    Scope::Link(Target::File(file), _) if world.state(file) != State::Stored => return None,
+                    Scope::Link(Target::File(file), ..) if world.state(file) != State::Stored => return None,
                     Scope::Consultation(..) => Action::EndGrant(share),
                     Scope::Link(..) | Scope::ReadKey(..) | Scope::WriteKey(_) => {
                         self.pick([Action::Unshare(share), Action::EndGrant(share)])?
@@ -283,6 +285,12 @@ impl Generator {
                     _ => return None,
                 }
             }
+            Theme::Enable => {
+                let is_waiting = |user: &usize| world.disabled.contains(user) && !world.removed.contains(user);
+                Action::Enable(self.pick((1..SERVICE).filter(is_waiting))?)
+            }
+            Theme::ReplacePassword if user == person || user == SERVICE => return None,
+            Theme::ReplacePassword => Action::ReplacePassword(user),
             Theme::Disable if user == person => return None,
             Theme::Disable => self.pick([Action::Disable(user), Action::RemoveAccount(user)])?,
         };

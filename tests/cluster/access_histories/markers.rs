@@ -17,6 +17,8 @@ pub enum Part {
     Annotation = b'a',
     /// The name and the value of an attached attribute.
     Attribute = b't',
+    /// The value of an attribute that came with the upload.
+    Sent = b's',
     CaseName = b'k',
     /// A run's output file.
     Output = b'o',
@@ -26,8 +28,8 @@ pub enum Part {
 }
 use Part::*;
 
-const PARTS: [Part; 11] =
-    [Attribute, Name, Folder, Content, Label, Property, Annotation, CaseName, Output, OutputKey, Log];
+const PARTS: [Part; 12] =
+    [Attribute, Sent, Name, Folder, Content, Label, Property, Annotation, CaseName, Output, OutputKey, Log];
 
 /// The number is that of the file, case or run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -93,6 +95,7 @@ impl World {
             let knows_name = person.is_some_and(|person| person == ADMINISTRATOR || self.sees_upload(person, file));
             let sees_in_trash =
                 self.state(file) == State::Trashed && person.is_some_and(|person| self.changes(person, file));
+            let knows_name = knows_name || self.finds_former_key(credential, file);
             if knows_name || sees_in_trash || verdict != Refuse && hide != Hide::Identifiers {
                 allowed.extend(self.markers_in_names(file));
             }
@@ -108,8 +111,16 @@ impl World {
             {
                 allowed.insert(Marker(Attribute, file));
             }
+            let is_sender = person.is_some_and(|person| self.sees_upload(person, file));
+            let writes_by_s3 = verdict != Refuse && matches!(self.credentials[credential].scope, Scope::WriteKey(_));
+            if is_sender || writes_by_s3 || allowed.contains(&Marker(Attribute, file)) {
+                allowed.insert(Marker(Sent, file));
+            }
+            // An annotation's marker is its name, which could be a patient's.
+            let hides_texts =
+                hide == Hide::Identifiers && matches!(self.credentials[credential].scope, Scope::Link(..));
             let is_in_backup = sees_in_trash && person == Some(ADMINISTRATOR);
-            if is_in_backup || self.reads_annotations(credential, file) != Refuse {
+            if is_in_backup || self.reads_annotations(credential, file) != Refuse && !hides_texts {
                 allowed.insert(Marker(Annotation, file));
             }
         }
@@ -131,7 +142,7 @@ impl World {
             Scope::Consultation(own, Hide::Nothing | Hide::Label, _) => {
                 own == *case && self.is_valid(credential) && self.may_grant(creator, scope) != Refuse
             }
-            Scope::Link(Target::Place(place), Hide::Nothing | Hide::Label) => {
+            Scope::Link(Target::Place(place), Hide::Nothing | Hide::Label, _) => {
                 place == Place::Case(*case) && self.is_valid(credential) && self.may_grant(creator, scope) != Refuse
             }
             _ => person.is_some_and(|person| self.is_reader(person, Place::Case(*case))),

@@ -4,6 +4,9 @@
 //! on every reading route. The test fails if a step or request has another outcome than in the model, or if one of the
 //! [markers] reaches a credential that must not see it.
 //!
+//! The cluster has only the settings of one of the [installations], and a request leaves out what the manual calls the
+//! default. So a default that gives out more than the manual says fails the test too.
+//!
 //! | variable | effect |
 //! |---|---|
 //! | `MICROTOME_HISTORY_SEEDS=7,8` | the long form: these histories, with every route for every file on both servers |
@@ -12,6 +15,7 @@
 mod driver;
 mod generator;
 mod http;
+mod installations;
 mod marked_files;
 mod markers;
 mod model;
@@ -24,14 +28,15 @@ mod world;
 use driver::Driver;
 use futures_util::{StreamExt, stream};
 use generator::Generator;
+use installations::Settings;
 use probes::{Form, Probe, events::EventStreams};
-use std::{env, ops::Range};
+use std::{collections::BTreeSet, env, ops::Range};
 use steps::{Action, Step};
 use violations::{Violations, mismatch, variant};
 use world::{Hide, PEOPLE, Place, Scope, Target, World};
 
 /// Together they reach all [situations]. If they no longer do, the failure names others.
-const SHORT_FORM_SEEDS: [u64; 2] = [163, 166];
+const SHORT_FORM_SEEDS: [u64; 2] = [1005, 1050];
 
 #[tokio::test]
 async fn every_credential_gets_what_the_model_allows_and_no_more() {
@@ -42,7 +47,13 @@ async fn every_credential_gets_what_the_model_allows_and_no_more() {
         Ok(seeds) => (Form::Long, seeds.split(',').map(|seed| seed.trim().parse().unwrap()).collect()),
         Err(_) => (Form::Short, SHORT_FORM_SEEDS.to_vec()),
     };
-    let histories = stream::iter(seeds).map(|seed| Box::pin(History::check(seed, form)));
+    let installations = installations::distinct_settings();
+    let installation = |seed: u64| seed as usize % installations.len();
+    let tried: BTreeSet<_> = SHORT_FORM_SEEDS.map(installation).into();
+    assert_eq!(tried.len(), installations.len(), "each of these needs a seed of its own: {installations:#?}");
+
+    let check = |seed| Box::pin(History::check(seed, form, &installations[installation(seed)]));
+    let histories = stream::iter(seeds).map(check);
     let histories: Vec<_> = histories.buffer_unordered(2).collect().await;
 
     // Each prints its violations when it is dropped.
@@ -68,9 +79,8 @@ struct History {
 }
 
 impl History {
-    async fn check(seed: u64, form: Form) -> Self {
-        let relays = seed % 2 == 1;
-        let mut driver = Driver::start(relays).await;
+    async fn check(seed: u64, form: Form, settings: &Settings) -> Self {
+        let mut driver = Driver::start(settings).await;
         let world = World::initial();
         let mut history = Self {
             seed,
@@ -104,7 +114,7 @@ impl History {
         for credential in 0..earlier {
             let links = Probe::new(driver, &self.world, credential, &self.violations).open_reading_links().await;
             for (space, secret) in links {
-                let scope = Scope::Link(Target::Place(Place::Space(space)), Hide::Nothing);
+                let scope = Scope::Link(Target::Place(Place::Space(space)), Hide::Nothing, false);
                 self.world.add_credential(self.world.credentials[credential].person, scope, Some(credential));
                 driver.secrets.push(secret);
             }

@@ -198,12 +198,12 @@ impl World {
     }
 
     pub fn is_valid(&self, credential: usize) -> bool {
-        let Credential { scope, made_with, logged_out, .. } = self.credentials[credential];
+        let Credential { scope, made_with, logged_out, shut_out, .. } = self.credentials[credential];
         let parent_lasts = made_with.is_none_or(|parent| match scope {
-            Scope::Redirect(_) => self.is_valid(parent),
+            Scope::Redirect(_) | Scope::ViewerToken(_) => self.is_valid(parent),
             _ => self.carries_grants(parent),
         });
-        parent_lasts && !logged_out && self.carries_grants(credential)
+        parent_lasts && !logged_out && !shut_out && self.carries_grants(credential)
     }
 
     /// The person, if the credential has all of their rights.
@@ -218,9 +218,12 @@ impl World {
             _ if person == ANONYMOUS || person == SCANNER => Refuse,
             Scope::Person | Scope::ReadKey(None, _) => Allow,
             Scope::Consultation(case, ..) => allow_if(self.is_reader(person, Place::Case(case))),
-            Scope::MaterialToken(file) | Scope::GuestLink(file) => self.reads(person, file),
-            Scope::Link(Target::File(file), _) => self.gives_out(person, file),
-            Scope::Link(Target::Place(place), _) => {
+            Scope::MaterialToken(file) if person != SERVICE => {
+                self.reads(person, file).min(self.gives_out(person, file))
+            }
+            Scope::MaterialToken(file) | Scope::ViewerToken(file) => self.reads(person, file),
+            Scope::Link(Target::File(file), ..) => self.gives_out(person, file),
+            Scope::Link(Target::Place(place), ..) => {
                 let needs_link = self.is_reader(person, place) && !self.lists(person, place);
                 allow_if(self.manages(person, place) || self.is_creator(person, place) || needs_link)
             }
@@ -237,8 +240,8 @@ impl World {
             Scope::Consultation(case, ..) => {
                 allow_if(self.manages(person, Place::Case(case)) || self.is_creator(person, Place::Case(case)))
             }
-            Scope::Link(Target::File(file), _) => self.gives_out(person, file),
-            Scope::Link(Target::Place(place), _) => {
+            Scope::Link(Target::File(file), ..) => self.gives_out(person, file),
+            Scope::Link(Target::Place(place), ..) => {
                 allow_if(self.manages(person, place) || self.is_creator(person, place))
             }
             Scope::ReadKey(Some(space), _) | Scope::WriteKey(space) => {
@@ -251,9 +254,15 @@ impl World {
     /// Whether a credential reads a file, and what it must not see of it.
     pub fn view(&self, credential: usize, file: usize) -> (Verdict, Hide) {
         let Credential { person, scope, .. } = self.credentials[credential];
+        let (verdict, hide) = self.view_through(person, scope, file);
+        (verdict.and(self.is_valid(credential)), hide)
+    }
+
+    /// The same for any valid credential of a person that has this scope.
+    pub fn view_through(&self, person: usize, scope: Scope, file: usize) -> (Verdict, Hide) {
         let (place, is_stored) = (self.place(file), self.state(file) == State::Stored);
         let hide = match scope {
-            Scope::Link(_, hide) | Scope::Consultation(_, hide, _) | Scope::ReadKey(_, hide) => {
+            Scope::Link(_, hide, _) | Scope::Consultation(_, hide, _) | Scope::ReadKey(_, hide) => {
                 hide.max(self.policy(place)).max(self.hidden_from(person, place))
             }
             Scope::WriteKey(_) => self.hidden_from(person, place),
@@ -266,14 +275,16 @@ impl World {
         // Results without a key are not part of a shared place. One that was moved to a case is also an ordinary file.
         let is_listed = !matches!(self.files[file].kind, Kind::ResultOf(_))
             || self.has_key(file)
-            || matches!(scope, Scope::Link(Target::File(_), _));
+            || matches!(scope, Scope::Link(Target::File(_), ..));
         let shared = shared.and(is_stored && (is_listed || self.files[file].inputs.is_empty())).promised_if(is_listed);
         let verdict = match scope {
             Scope::Person => self.reads(person, file),
             Scope::Redirect(own) => self.reads(person, file).and(own == file),
-            Scope::MaterialToken(own) | Scope::GuestLink(own) => self.reads(person, file).and(own == file && is_stored),
-            Scope::Link(Target::File(own), _) => shared.and(own == file).min(self.may_grant(person, scope)),
-            Scope::Link(Target::Place(own), _) => shared.and(own == place).min(self.may_grant(person, scope)),
+            Scope::MaterialToken(own) | Scope::ViewerToken(own) => {
+                self.reads(person, file).and(own == file && is_stored)
+            }
+            Scope::Link(Target::File(own), ..) => shared.and(own == file).min(self.may_grant(person, scope)),
+            Scope::Link(Target::Place(own), ..) => shared.and(own == place).min(self.may_grant(person, scope)),
             Scope::Consultation(own, ..) => {
                 let kind = self.files[file].kind;
                 let shown =
@@ -283,7 +294,7 @@ impl World {
             Scope::ReadKey(None, _) => shared.and(matches!(place, Place::Space(_))),
             Scope::ReadKey(Some(own), _) | Scope::WriteKey(own) => shared.and(place == Place::Space(own)),
         };
-        (verdict.and(self.is_valid(credential)), hide)
+        (verdict, hide)
     }
 
     pub fn reads_annotations(&self, credential: usize, file: usize) -> Verdict {
@@ -292,11 +303,22 @@ impl World {
             scope,
             Scope::Person
                 | Scope::MaterialToken(_)
-                | Scope::GuestLink(_)
+                | Scope::ViewerToken(_)
                 | Scope::Redirect(_)
+                | Scope::Link(.., true)
                 | Scope::Consultation(.., true)
         );
         self.view(credential, file).0.and(covers && person != ANONYMOUS)
+    }
+
+    /// docs/reference/arrivals.md: a sender's key pair still finds the key that their file has left.
+    pub fn finds_former_key(&self, credential: usize, file: usize) -> bool {
+        let Credential { person, scope: Scope::WriteKey(space), .. } = self.credentials[credential] else {
+            return false;
+        };
+        let File { uploader, first_place, .. } = self.files[file];
+        let has_left = first_place == Place::Space(space) && self.place(file) != first_place;
+        has_left && uploader == person && self.is_valid(credential)
     }
 
     /// A dropper sees the state of their uploads.

@@ -18,7 +18,9 @@ pub fn find_seeds() -> Option<[usize; 2]> {
             world.record(&step, world.verdict(&step) == Allow);
         }
         let missing = missing_in(&world);
-        let partner = earlier.iter().position(|other| !other.iter().any(|it| missing.contains(it)));
+        // Odd and even seeds have different installations.
+        let fits = |other: &usize| other % 2 != seed % 2 && !earlier[*other].iter().any(|it| missing.contains(it));
+        let partner = (0..seed).find(fits);
         earlier.push(missing);
         Some([partner?, seed])
     })
@@ -75,6 +77,30 @@ fn missing_in(world: &World) -> Vec<&'static str> {
         ("a TES task succeeded", ended(Submission::Task, true)),
         ("a share's parent was revoked", any_grant(&|_, it, parent| is_share(it) && parent.revoked)),
         ("a grant's creator was disabled", any_grant(&|_, it, _| world.disabled.contains(&it.person))),
+        (
+            "a share's creator was enabled again",
+            any_grant(&|_, it, _| is_share(it) && it.shut_out && world.enabled_again.contains(&it.person)),
+        ),
+        (
+            "a grant's creator got a new password",
+            any_grant(&|_, it, _| it.shut_out && is_active(it.person) && !world.enabled_again.contains(&it.person)),
+        ),
+        (
+            "a mere reader has a token for viewing",
+            any_grant(&|at, it, _| {
+                matches!(it.scope, Scope::ViewerToken(file)
+                    if world.view(at, file).0 == Allow && world.may_grant(it.person, Scope::MaterialToken(file)) == Refuse)
+            }),
+        ),
+        (
+            "a link shows annotations",
+            any_grant(&|at, it, _| {
+                matches!(it.scope, Scope::Link(..))
+                    && any_file(&|file, it| {
+                        it.annotated && it.kind == Kind::Slide && world.reads_annotations(at, file) == Allow
+                    })
+            }),
+        ),
         ("a grant outlasts a logout", any_grant(&|at, _, parent| parent.logged_out && world.is_valid(at))),
         ("a share hides nothing", any_grant(&|at, it, _| is_share(it) && shows(at, Hide::Nothing))),
         (
@@ -97,7 +123,7 @@ fn missing_in(world: &World) -> Vec<&'static str> {
         (
             "a link hides a scanned report",
             any_grant(&|at, it, _| {
-                matches!(it.scope, Scope::Link(Target::Place(_), _)) && hides_beside_slide(at, Kind::ScannedReport)
+                matches!(it.scope, Scope::Link(Target::Place(_), ..)) && hides_beside_slide(at, Kind::ScannedReport)
             }),
         ),
         (

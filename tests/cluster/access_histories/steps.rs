@@ -52,6 +52,8 @@ pub enum Action {
     Unshare(usize),
     EndGrant(usize),
     Disable(usize),
+    Enable(usize),
+    ReplacePassword(usize),
     RemoveAccount(usize),
 }
 
@@ -95,6 +97,12 @@ impl World {
                 let place = Place::Space(space);
                 self.may_grant(person, scope).promised_if(self.writes(person, place) && self.lists(person, place))
             }
+            // A reader under a policy gets no annotations, and so cannot pass them on.
+            Action::Grant(Scope::Link(Target::Place(place), _, true)) if !self.lists(person, place) => Verdict::Refuse,
+            Action::Grant(scope @ (Scope::Link(..) | Scope::Consultation(..))) => {
+                let shown = (0..self.files.len()).map(|file| self.view_through(person, scope, file).0);
+                self.may_grant(person, scope).min(shown.max().unwrap_or(Verdict::Refuse))
+            }
             Action::Grant(scope) => self.may_grant(person, scope),
             Action::Unshare(share) | Action::EndGrant(share) => self.controls_share(person, share),
             Action::Hold(..)
@@ -102,6 +110,8 @@ impl World {
             | Action::SetPolicy(..)
             | Action::RevokeToken(_)
             | Action::Disable(_)
+            | Action::Enable(_)
+            | Action::ReplacePassword(_)
             | Action::RemoveAccount(_) => allow_if(person == ADMINISTRATOR),
         };
         verdict.and(self.is_valid(step.credential))
@@ -174,7 +184,25 @@ impl World {
 
             Action::Grant(scope) => self.add_credential(person, self.with_policy(person, scope), Some(credential)),
             Action::RevokeToken(it) | Action::Unshare(it) | Action::EndGrant(it) => self.credentials[it].revoked = true,
-            Action::Disable(user) | Action::RemoveAccount(user) => _ = self.disabled.insert(user),
+            Action::Disable(user) => {
+                self.disabled.insert(user);
+                self.shut_out(user);
+            }
+            Action::Enable(user) => {
+                self.disabled.remove(&user);
+                self.enabled_again.insert(user);
+            }
+            Action::ReplacePassword(user) => self.shut_out(user),
+            Action::RemoveAccount(user) => {
+                self.disabled.insert(user);
+                self.removed.insert(user);
+            }
+        }
+    }
+
+    fn shut_out(&mut self, user: usize) {
+        for credential in self.credentials.iter_mut().filter(|credential| credential.person == user) {
+            credential.shut_out = true;
         }
     }
 }
@@ -184,8 +212,12 @@ impl World {
     fn with_policy(&self, person: usize, scope: Scope) -> Scope {
         let in_force = |asked: Hide, place: Place| asked.max(self.policy(place)).max(self.hidden_from(person, place));
         match scope {
-            Scope::Link(target @ Target::File(file), asked) => Scope::Link(target, in_force(asked, self.place(file))),
-            Scope::Link(target @ Target::Place(place), asked) => Scope::Link(target, in_force(asked, place)),
+            Scope::Link(target @ Target::File(file), asked, annotations) => {
+                Scope::Link(target, in_force(asked, self.place(file)), annotations)
+            }
+            Scope::Link(target @ Target::Place(place), asked, annotations) => {
+                Scope::Link(target, in_force(asked, place), annotations)
+            }
             Scope::ReadKey(Some(space), asked) => Scope::ReadKey(Some(space), in_force(asked, Place::Space(space))),
             _ => scope,
         }
@@ -194,11 +226,12 @@ impl World {
     fn keep_policies_of_links(&mut self, moved: usize) {
         let place = self.place(moved);
         for link in 0..self.credentials.len() {
-            if let Scope::Link(target @ Target::File(file), asked) = self.credentials[link].scope
+            if let Scope::Link(target @ Target::File(file), asked, annotations) = self.credentials[link].scope
                 && (file == moved || self.sources(file)[0] == moved)
             {
                 let hidden = self.hidden_from(self.credentials[link].person, place);
-                self.credentials[link].scope = Scope::Link(target, asked.max(self.policy(place)).max(hidden));
+                self.credentials[link].scope =
+                    Scope::Link(target, asked.max(self.policy(place)).max(hidden), annotations);
             }
         }
     }

@@ -157,10 +157,13 @@ pub enum Target {
 pub enum Scope {
     /// A session, a service token, a token without an account, or no token at all.
     Person,
+    /// For somebody else.
     MaterialToken(usize),
-    GuestLink(usize),
+    /// For the maker's own viewer.
+    ViewerToken(usize),
     Redirect(usize),
-    Link(Target, Hide),
+    /// With `true`, it shows annotations.
+    Link(Target, Hide, bool),
     /// Of a case. With `true`, the guest may download and annotate.
     Consultation(usize, Hide, bool),
     /// Without a space, the key pair is for all.
@@ -175,6 +178,8 @@ pub struct Credential {
     pub made_with: Option<usize>,
     pub revoked: bool,
     pub logged_out: bool,
+    /// Its person's account has been disabled since, or an administrator has replaced its password.
+    pub shut_out: bool,
 }
 
 #[derive(Default)]
@@ -183,6 +188,8 @@ pub struct World {
     pub teams: [BTreeMap<usize, TeamRole>; CASES],
     /// Disabled or removed accounts.
     pub disabled: BTreeSet<usize>,
+    pub removed: BTreeSet<usize>,
+    pub enabled_again: BTreeSet<usize>,
     pub files: Vec<File>,
     pub runs: Vec<Run>,
     pub credentials: Vec<Credential>,
@@ -198,7 +205,14 @@ impl World {
     }
 
     pub fn add_credential(&mut self, person: usize, scope: Scope, made_with: Option<usize>) {
-        self.credentials.push(Credential { person, scope, made_with, revoked: false, logged_out: false });
+        self.credentials.push(Credential {
+            person,
+            scope,
+            made_with,
+            revoked: false,
+            logged_out: false,
+            shut_out: false,
+        });
     }
 
     /// The person's newest token.

@@ -10,4 +10,4 @@ mod manual_commands;
 mod runbooks;
 mod secret_rotation;
 mod setup;
-mod test_servers;
+pub(super) mod test_servers;

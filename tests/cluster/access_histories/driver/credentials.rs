@@ -3,11 +3,12 @@
 use super::{Driver, Outcome, PASSWORD, SECRET, space_name};
 use crate::cluster::access_histories::{
     http::{Secret, until_available},
+    model::Verdict,
     world::*,
 };
 use microtome_proto::token::{Claims, Role, Signer, now_s};
 use reqwest::Method;
-use serde_json::json;
+use serde_json::{Value, json};
 
 impl Driver {
     pub(super) async fn add_person(&mut self, person: usize) {
@@ -53,17 +54,24 @@ impl Driver {
         at_most - self.secrets.len() as u64
     }
 
-    pub(super) async fn grant(&mut self, parent: &Secret, scope: Scope) -> Outcome {
+    pub(super) async fn grant(&mut self, world: &World, person: usize, parent: &Secret, scope: Scope) -> Outcome {
         let space = |space| Target::Place(Place::Space(space));
         let secret = match scope {
             Scope::Person => unreachable!("people log in"),
-            Scope::MaterialToken(file) => self.material_token(parent, file, "tokens").await?,
-            Scope::GuestLink(file) => self.material_token(parent, file, "guest-links").await?,
+            Scope::MaterialToken(file) => self.material_token(parent, file, Some("share")).await?,
+            Scope::ViewerToken(file) if world.may_grant(person, Scope::MaterialToken(file)) == Verdict::Refuse => {
+                self.material_token(parent, file, None).await?
+            }
+            Scope::ViewerToken(file) => self.material_token(parent, file, Some("view")).await?,
             Scope::Redirect(file) => self.redirect_token(parent, file).await?,
-            Scope::Link(target, hide) => self.share(parent, Some(target), hide, None).await?,
+            Scope::Link(target, hide, annotations) => {
+                self.share(parent, Some(target), link_terms(hide, annotations)).await?
+            }
             Scope::Consultation(case, hide, may_do_all) => self.consult(parent, case, hide, may_do_all).await?,
-            Scope::ReadKey(own, hide) => self.share(parent, own.map(space), hide, Some("read")).await?,
-            Scope::WriteKey(own) => self.share(parent, Some(space(own)), Hide::Nothing, Some("write")).await?,
+            Scope::ReadKey(own, hide) => {
+                self.share(parent, own.map(space), json!({"s3": "read", "hide": hide})).await?
+            }
+            Scope::WriteKey(own) => self.share(parent, Some(space(own)), json!({"s3": "write"})).await?,
         };
         self.secrets.push(secret);
         Ok(())
@@ -78,9 +86,9 @@ impl Driver {
         Ok(Secret::Link { id: created.text("/id"), token: unlocked.text("/key") })
     }
 
-    async fn material_token(&self, parent: &Secret, file: usize, route: &str) -> Outcome<Secret> {
-        let path = format!("/v1/materials/{}/{route}", self.files[file]);
-        let body = json!({"expires_in_s": self.unique_lifetime_s(900)});
+    async fn material_token(&self, parent: &Secret, file: usize, purpose: Option<&str>) -> Outcome<Secret> {
+        let path = format!("/v1/materials/{}/tokens", self.files[file]);
+        let body = json!({"expires_in_s": self.unique_lifetime_s(900), "purpose": purpose});
         Ok(Secret::Token(self.call(parent, Method::POST, &path, body).await?.text("/token")))
     }
 
@@ -92,20 +100,33 @@ impl Driver {
         token.map(|token| Secret::Token(token.to_owned())).ok_or_else(|| Box::new(answer))
     }
 
-    async fn share(&self, parent: &Secret, target: Option<Target>, hide: Hide, s3: Option<&str>) -> Outcome<Secret> {
-        let target = match target {
+    async fn share(&self, parent: &Secret, target: Option<Target>, mut body: Value) -> Outcome<Secret> {
+        body["target"] = match target {
             Some(Target::Place(Place::Space(space))) => json!({"space": space_name(space)}),
             Some(Target::Place(Place::Case(case))) => json!({"case": self.cases[case]}),
             Some(Target::Place(Place::Own(_))) => unreachable!("own files are shared one by one"),
             Some(Target::File(file)) => json!({"material": self.files[file]}),
             None => json!("all_spaces"),
         };
-        let body = json!({"target": target, "hide": hide, "s3": s3, "expires_in_s": 3600});
+        body["expires_in_s"] = json!(3600);
+        let is_key_pair = body.get("s3").is_some();
         let share = self.call(parent, Method::POST, "/v1/shares", body).await?;
         let id = share.text("/id");
-        Ok(match s3 {
-            Some(_) => Secret::KeyPair { id, key: share.text("/secret_key") },
-            None => Secret::Link { id, token: share.text("/path").split('/').nth(2).unwrap().to_owned() },
-        })
+        if is_key_pair {
+            return Ok(Secret::KeyPair { id, key: share.text("/secret_key") });
+        }
+        Ok(Secret::Link { id, token: share.text("/path").split('/').nth(2).unwrap().to_owned() })
     }
+}
+
+/// Only what differs from the defaults.
+fn link_terms(hide: Hide, annotations: bool) -> Value {
+    let mut terms = json!({});
+    if hide != Hide::Identifiers {
+        terms["hide"] = json!(hide);
+    }
+    if annotations {
+        terms["annotations"] = json!(true);
+    }
+    terms
 }

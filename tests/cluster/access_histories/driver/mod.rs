@@ -6,6 +6,7 @@ mod uploads;
 
 use super::{
     http::{Answer, Http, Secret},
+    installations::Settings,
     marked_files,
     markers::{Marker, Part},
     steps::{Action, Step},
@@ -52,13 +53,13 @@ pub struct Driver {
 }
 
 impl Driver {
-    /// Sets up [`World::initial`]. With `relays`, the coordinator answers for the node instead of redirecting.
-    pub async fn start(relays: bool) -> Self {
+    /// Sets up [`World::initial`].
+    pub async fn start(installed: &Settings) -> Self {
         let mut specs = loopback(2);
         for spec in &mut specs {
             spec.program = env::var_os("MICROTOME_HISTORY_PROGRAM").map(Into::into);
+            spec.environment.extend(installed.clone());
         }
-        specs[0].environment.push(("MICROTOME_CLUSTER_RELAY".to_owned(), relays.to_string()));
         let sources = tempfile::tempdir().unwrap();
         let settings = format!("secret = {SECRET:?}\n[sources.root]\nlocation = {:?}\n", sources.path());
         let cluster = Cluster::start_with(&specs[..1], &specs[1..], &settings, Some(token(SECRET))).await;
@@ -134,6 +135,7 @@ impl Driver {
 
     pub async fn perform(&mut self, world: &World, step: &Step) -> Outcome {
         let secret = &self.secrets[step.credential].clone();
+        let person = world.credentials[step.credential].person;
         let material = |file: usize, rest: &str| format!("/v1/materials/{}{rest}", self.files[file]);
         let settings = |space, body| (Method::PATCH, format!("/v1/spaces/{}", space_name(space)), body);
         let account = |user: usize| format!("/v1/users/{}", self.users[user]);
@@ -143,12 +145,12 @@ impl Driver {
             Member::Team(team) => format!("team:{}", self.teams[team]),
         };
         let (method, path, body) = match step.action {
-            Action::Upload(kind, place, protocol) => return self.upload(secret, kind, place, protocol).await,
+            Action::Upload(kind, place, protocol) => return self.upload(person, secret, kind, place, protocol).await,
             Action::FinishUpload(file) => return self.finish_upload(secret, file, world.files[file].kind).await,
             Action::Submit { ref inputs, to, how } => return self.submit(world, secret, inputs, to, how).await,
             Action::Execute(run) => return self.execute(run, world.runs[run].how).await,
             Action::LogIn(person) => return self.log_in(person).await,
-            Action::Grant(scope) => return self.grant(secret, scope).await,
+            Action::Grant(scope) => return self.grant(world, person, secret, scope).await,
             Action::Annotate(file) => {
                 let feature = json!({
                     "type": "Feature",
@@ -198,6 +200,8 @@ impl Driver {
             Action::Unshare(it) => (Method::DELETE, format!("/v1/shares/{}", share(it)), Value::Null),
             Action::EndGrant(it) => (Method::DELETE, format!("/v1/grants/{}", share(it)), Value::Null),
             Action::Disable(user) => (Method::PATCH, account(user), json!({"disabled": true})),
+            Action::Enable(user) => (Method::PATCH, account(user), json!({"disabled": false})),
+            Action::ReplacePassword(user) => (Method::PATCH, account(user), json!({"password": PASSWORD})),
             Action::RemoveAccount(user) => (Method::DELETE, account(user), Value::Null),
         };
         self.call(secret, method, &path, body).await?;

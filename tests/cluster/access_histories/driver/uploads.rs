@@ -17,22 +17,38 @@ use serde_json::json;
 use test_servers::saw;
 
 impl Driver {
-    pub(super) async fn upload(&mut self, secret: &Secret, kind: Kind, place: Place, protocol: Protocol) -> Outcome {
+    pub(super) async fn upload(
+        &mut self,
+        person: usize,
+        secret: &Secret,
+        kind: Kind,
+        place: Place,
+        protocol: Protocol,
+    ) -> Outcome {
         let file = self.files.len();
         let (name, key) = (marked_files::name(file, kind), marked_files::key(file, kind));
         let bytes = marked_files::bytes(file, kind);
         let mut fields = match place {
-            Place::Space(space) => json!({"space": space_name(space), "key": key, "private": true}),
+            Place::Space(space) => json!({"space": space_name(space), "key": key}),
             Place::Case(case) => json!({"case": self.cases[case]}),
             Place::Own(_) => json!({}),
         };
+        let sent = Marker(Part::Sent, file).to_string();
+        if matches!(person, VISITOR | SCANNER)
+            && matches!(protocol, Protocol::Rest | Protocol::Tus | Protocol::Unfinished)
+        {
+            // Their tokens name the space.
+            fields.as_object_mut().unwrap().remove("space");
+        }
         let id = match protocol {
             Protocol::Rest => {
+                fields["metadata"] = json!({"patient": sent});
                 (fields["name"], fields["size"]) = (json!(name), json!(bytes.len()));
                 self.call(secret, Method::POST, "/v1/materials", fields).await?.text("/id")
             }
             Protocol::Tus | Protocol::Unfinished => {
                 fields["filename"] = json!(name);
+                fields["patient"] = json!(sent);
                 let pairs = fields.as_object().unwrap().iter();
                 let pairs =
                     pairs.map(|(name, it)| format!("{name} {}", STANDARD.encode(it.to_string().trim_matches('"'))));

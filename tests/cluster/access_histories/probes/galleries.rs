@@ -4,6 +4,7 @@ use super::{
     super::{
         driver::space_name,
         http::{Answer, Secret},
+        markers::{Marker, Part},
         model::{
             Verdict::{self, Allow, Refuse},
             allow_if,
@@ -34,6 +35,8 @@ impl Probe<'_> {
         let link = format!("{}/t/{key}", self.driver.http.coordinator);
         let index = self.link_paths(&link).await;
         let mut pixels = String::new();
+        let mut annotations = String::new();
+        let shows_annotations = allow_if(matches!(self.scope, Scope::Link(.., true)));
         for slide in listed.json()["items"].as_array().unwrap() {
             let path = slide["path"].as_str().unwrap();
             if !index.iter().any(|indexed| indexed == path) {
@@ -41,6 +44,21 @@ impl Probe<'_> {
             }
             let region = format!("{link}/slides/{path}/-/region?level=0&x=0&y=0&w=16&h=1&format=raw");
             pixels += &self.get(GALLERY, &region, Verdict::Either).await.body;
+            let asked = json!({"key": key, "slide": path});
+            annotations +=
+                &self.post_as(&Secret::None, GALLERY, "/v1/link/annotations", asked, shows_annotations).await.body;
+        }
+        let named = self.world.files_where(|file| {
+            let is_annotated = self.is_slide(file) && self.world.files[file].annotated;
+            is_annotated && matches!(self.view(file), (Allow, Hide::Nothing | Hide::Label))
+        });
+        if shows_annotations == Allow {
+            self.require(
+                GALLERY,
+                &listed.request,
+                &annotations,
+                named.into_iter().map(|file| Marker(Part::Annotation, file)),
+            );
         }
         let slides = self.promised_files().into_iter().filter(|file| self.is_slide(*file));
         self.require(GALLERY, &listed.request, &pixels, slides.map(|file| self.world.content_marker(file)));

@@ -25,7 +25,7 @@ impl Probe<'_> {
         let Some(token) = self.secret.token().or(self.secret.share_id()) else { return };
         let link = format!("{server}/t/{token}");
         let target = match self.scope {
-            Scope::Link(target, _) => target,
+            Scope::Link(target, ..) => target,
             Scope::Consultation(case, _, true) => Target::Place(Place::Case(case)),
             _ => {
                 self.get("link", &format!("{link}/files/"), Refuse).await;

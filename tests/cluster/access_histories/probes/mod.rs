@@ -235,6 +235,9 @@ impl<'a> Probe<'a> {
     fn keys(&self, space: usize) -> Vec<(String, Verdict)> {
         let (world, place) = (self.world, Place::Space(space));
         let key = |file| {
+            if world.finds_former_key(self.credential, file) {
+                return (self.key(file), Verdict::Either);
+            }
             let (verdict, hide) = self.view(file);
             let is_there = world.has_key(file) && world.state(file) == State::Stored;
             (self.key(file), verdict.and(is_there && hide != Hide::Identifiers))

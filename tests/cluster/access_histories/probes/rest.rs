@@ -76,7 +76,7 @@ impl Probe<'_> {
             let mut chosen =
                 self.sample(if is_main && self.is(|_| true) { Form::Long } else { form }, turn, requests.clone());
             // A token's own file matters most when the token has ended.
-            if let Scope::MaterialToken(own) | Scope::GuestLink(own) | Scope::Redirect(own) = self.scope {
+            if let Scope::MaterialToken(own) | Scope::ViewerToken(own) | Scope::Redirect(own) = self.scope {
                 let own = requests.into_iter().find(|((path, _), _)| path.contains(&self.driver.files[own]));
                 chosen.extend(own.filter(|own| !chosen.contains(own)));
             }
@@ -169,6 +169,7 @@ impl Probe<'_> {
         let sees_state = Either.and(self.is(|person| person == ADMINISTRATOR || world.sees_upload(person, file)));
         let annotations = world.reads_annotations(self.credential, file).and(self.secret.share_id().is_none());
         let verdict = match route.trim_start_matches("/v1/materials/{id}") {
+            "/file" | "/files" | "/files.zip" | "/dicom" if matches!(self.scope, Scope::ViewerToken(_)) => Refuse,
             "/file" => return (reads, world.markers_in_bytes(file)),
             "/annotations" | "/annotations/export" if world.files[file].annotated => {
                 return (annotations, vec![Marker(Part::Annotation, file)]);

@@ -28,8 +28,11 @@ impl Probe<'_> {
             if keys != self.s3_keys(&bucket, "&list-type=2").await {
                 self.report("withheld", "S3 listing", &format!("versions 1 and 2 differ in {bucket}"));
             }
+            let former = self.world.files_where(|file| self.world.finds_former_key(self.credential, file));
             for key in keys {
-                received += &self.get("S3", &format!("{bucket}/{key}"), Allow).await.body;
+                let is_former = former.iter().any(|file| self.key(*file) == key);
+                let verdict = if is_former { Refuse } else { Allow };
+                received += &self.get("S3", &format!("{bucket}/{key}"), verdict).await.body;
             }
             for (key, verdict) in self.keys(space) {
                 self.ask("S3", Method::HEAD, &format!("{bucket}/{key}"), verdict).await;
