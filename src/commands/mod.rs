@@ -248,6 +248,15 @@ impl Context {
         let has_token = token.as_ref().is_some_and(|token| !token.is_empty());
         let credentials = if uses_login && !has_token { Credentials::of_user() } else { None };
         let destination = Destination::resolve(&global.server, authority.as_deref(), credentials.as_ref())?;
+        // A script whose token is missing must not get the rights of whoever is logged in.
+        if token.is_some()
+            && let Some(credentials) = &credentials
+            && credentials.find(destination.login_servers())?.is_some()
+        {
+            anyhow::bail!(
+                "the token in --token or MICROTOME_TOKEN is empty: give one, or unset it to use your saved login"
+            );
+        }
         let client = destination.client(Arc::new(move || token.clone()));
         let context = Self {
             terminal: Terminal { json: global.json, yes: global.yes },

@@ -350,11 +350,21 @@ def log_in(lab, name, address):
     return done.stderr
 
 
-def test_a_login_counts_for_its_address_in_capitals(lab):
+def test_a_login_counts_for_its_address_in_capitals(lab, monkeypatch):
     address = f"https://localhost:{urlsplit(lab.url).port}"
     log_in(lab, "ada", address)
+    monkeypatch.delitem(lab.environment, "MICROTOME_TOKEN")
     for client in CLIENTS:
-        lab.round_trip(client, MICROTOME_SERVER=address.upper(), MICROTOME_TOKEN="")
+        lab.round_trip(client, MICROTOME_SERVER=address.upper())
+
+
+def test_an_empty_token_does_not_borrow_the_saved_login(lab):
+    address = f"https://localhost:{urlsplit(lab.url).port}"
+    log_in(lab, "ada", address)
+    variables = {"MICROTOME_SERVER": address, "MICROTOME_TOKEN": ""}
+    for done in [lab.attempt("ls", **variables), lab.python("list(client.materials())", **variables)]:
+        assert done.returncode != 0
+        assert "MICROTOME_TOKEN is empty" in done.stderr
 
 
 def test_a_second_login_names_the_one_that_stays_at_other_addresses(lab):

@@ -134,6 +134,14 @@ def default_credentials(servers: Sequence[str]) -> Credentials:
     token = os.environ.get("MICROTOME_TOKEN")
     if token:
         return FixedToken(token)
+    login = _saved_login(servers)
+    # A script whose token is missing must not get the rights of whoever is logged in.
+    if token is not None and login.servers():
+        raise MicrotomeError("MICROTOME_TOKEN is empty. Give a token, or unset it to use your saved login.")
+    return login
+
+
+def _saved_login(servers: Sequence[str]) -> SavedLogin:
     own = SavedLogin(servers)
     # The login may be from another coordinator of the cluster, or from before the address was used with TLS.
     plain = [server.replace("https:", "http:", 1) for server in servers]
