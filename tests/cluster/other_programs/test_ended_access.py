@@ -99,7 +99,10 @@ def test_the_command_lists_what_a_disabled_administrator_has_made(lab):
     lab.run("users", "token", "robot", "--label", "nightly, all", *by)
     lab.run("users", "add", "friend", "--password-file", "password", *by)
     key = lab.request("/v1/admission-keys", "POST", lab.tokens["leaver"], json={"admits": "nodes"}).json()["id"]
+    lab.run("spaces", "set", "opened", "--visibility", "anonymous", *by)
+    lab.run("users", "set", "deputy", "--email", "leaver@home.example", *by)
     printed = lab.says("users", "set", "leaver", "--disabled", "true")[1]
+    assert "that stays: account deputy, space opened." in printed
     for made in ["administrator's service account robot", "token 'nightly, all' of robot", f"admission key {key}"]:
         assert f"has made the {made}" in printed
     assert "which still work: friend\n" in printed
@@ -114,7 +117,9 @@ def test_a_class_behind_one_address_registers_and_logs_in(tmp_path):
     with Cluster(tmp_path, '[accounts]\nregistration = "invitation"\n', nodes=0) as cluster:
 
         def register(name, token):
-            return requests.post(f"{cluster.url}/v1/register", json={"name": name, "password": PASSWORD, "token": token})
+            return requests.post(
+                f"{cluster.url}/v1/register", json={"name": name, "password": PASSWORD, "token": token}
+            )
 
         def at_once(action, *arguments):
             with ThreadPoolExecutor(CLASS_SIZE) as pool:

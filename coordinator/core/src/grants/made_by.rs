@@ -1,18 +1,21 @@
-//! The accounts, service tokens and admission keys that a user has made. They belong to the cluster, and so outlast
-//! their maker's access. Only the audit log says who made them.
+//! The accounts, service tokens and admission keys that a user has made, and the rights that they have given. These belong
+//! to the cluster, and so outlast their maker's access. Only the audit log says who made them.
 
 use crate::{
-    accounts::records::{Sessions, Users},
+    accounts::{
+        owners::subject_name,
+        records::{Sessions, Teams, Users},
+    },
     admission::views::unexpired_keys,
-    audit::records::Audit,
+    audit::records::{Audit, AuditRecord},
     state::reader::{StateError, StateReader, TableReader as _},
     time_in_words::time,
 };
 use microtome_proto::{Timestamp, UserId, grant::Leftover};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// An administrator may have made the accounts of a whole hospital.
-const PEOPLE_NAMED_MAX: usize = 20;
+const NAMES_MAX: usize = 20;
 
 /// Something that lets somebody in.
 struct Entrance {
@@ -35,10 +38,17 @@ pub(super) fn list(view: &dyn StateReader, user: &UserId, at: Timestamp) -> Resu
     let subject = record.identity.map(|identity| identity.subject);
     let mut all = Vec::new();
     let mut people = Vec::new();
+    let mut opened = BTreeSet::new();
     for entry in view.scan_records::<Audit>(&[], None) {
         let (_, entry) = entry?;
-        if unexplained.is_empty() || entry.at < since {
+        // No older entry is the user's. Times cannot tell that, because reads are entered late.
+        if entry.act == "create_user" && entry.object == user.as_str() {
+            unexplained.retain(|_, entrance| entrance.created_at >= record.created_at);
             break;
+        }
+        let is_own = entry.by == user.as_str() || Some(&entry.by) == subject.as_ref();
+        if is_own && entry.object != user.as_str() {
+            opened.extend(opened_by(view, &entry)?);
         }
         let id = match entry.act.as_str() {
             "create_user" | "create_admission_key" => &entry.object,
@@ -46,7 +56,7 @@ pub(super) fn list(view: &dyn StateReader, user: &UserId, at: Timestamp) -> Resu
             _ => continue,
         };
         let Some(entrance) = unexplained.remove(id) else { continue };
-        if entry.by != user.as_str() && Some(&entry.by) != subject.as_ref() {
+        if !is_own {
             continue;
         }
         match entrance.person {
@@ -57,12 +67,45 @@ pub(super) fn list(view: &dyn StateReader, user: &UserId, at: Timestamp) -> Resu
     if !people.is_empty() {
         all.push(of_people(user, &people));
     }
+    if !opened.is_empty() {
+        all.push(of_rights(user, &opened));
+    }
     for (id, entrance) in unexplained {
         if entrance.person.is_none() {
             all.push(entrance.leftover(&id, "The recent audit log does not say who has made"));
         }
     }
     Ok(all)
+}
+
+/// Names the space, team or account whose readers, members or means of logging in an entry may have changed.
+fn opened_by(view: &dyn StateReader, entry: &AuditRecord) -> Result<Option<String>, StateError> {
+    let mentions = |words: &[&str]| words.iter().any(|word| entry.detail.contains(word));
+    match entry.act.as_str() {
+        "describe_space" if mentions(&["visibility", "members", "hide"]) => Ok(Some(format!("space {}", entry.object))),
+        "update_user" if mentions(&["password", "e-mail", "administrator true", "disabled false"]) => {
+            Ok(Some(format!("account {}", subject_name(view, &entry.object)?)))
+        }
+        "set_member" => {
+            let Ok(id) = entry.object.parse() else { return Ok(None) };
+            Ok(view.get_record::<Teams>(&id)?.map(|team| format!("team {}", team.name)))
+        }
+        _ => Ok(None),
+    }
+}
+
+fn of_rights(user: &UserId, opened: &BTreeSet<String>) -> Leftover {
+    let named: Vec<_> = opened.iter().take(NAMES_MAX).map(String::as_str).collect();
+    let mut list = named.join(", ");
+    if opened.len() > named.len() {
+        list = format!("{list}, and {} more", opened.len() - named.len());
+    }
+    let text = format!(
+        "The user has changed who gets into these, and that stays: {list}. 'microtome cluster audit --user {user}' shows how"
+    );
+    let mut leftover = Leftover::new(user, text);
+    leftover.gives_access = true;
+    leftover
 }
 
 /// Returns all that work, by id, except the user's own account.
@@ -113,7 +156,7 @@ impl Entrance {
 }
 
 fn of_people(user: &UserId, names: &[String]) -> Leftover {
-    let newest = &names[..names.len().min(PEOPLE_NAMED_MAX)];
+    let newest = &names[..names.len().min(NAMES_MAX)];
     let mut text = format!("The user has made these people's accounts, which still work: {}", newest.join(", "));
     if names.len() > newest.len() {
         let others = names.len() - newest.len();
