@@ -162,11 +162,7 @@ async fn create(context: &Context, options: ShareArgs) -> anyhow::Result<()> {
     }
     let Share { id, target, expires_at, hide, .. } = &created.share;
     context.terminal.line(&url)?;
-    let files = match hide {
-        Redaction::Nothing => format!("the original files of {target}"),
-        Redaction::Label => format!("the slides of {target}, without their labels,"),
-        Redaction::Identifiers => format!("the de-identified slides of {target}"),
-    };
+    let files = files_given_out(target, *hide);
     let annotations = if created.share.annotations { " and their annotations" } else { "" };
     note(&format!(
         "anyone with this link can read {files}{annotations} until {}; it is shown only once, and \
@@ -174,6 +170,14 @@ async fn create(context: &Context, options: ShareArgs) -> anyhow::Result<()> {
         time(*expires_at)
     ));
     Ok(())
+}
+
+fn files_given_out(target: &ShareTarget, hide: Redaction) -> String {
+    match hide {
+        Redaction::Nothing => format!("the original files of {target}"),
+        Redaction::Label => format!("the slides of {target}, without their labels,"),
+        Redaction::Identifiers => format!("the de-identified slides of {target}"),
+    }
 }
 
 async fn create_s3_key(
@@ -208,8 +212,10 @@ async fn create_s3_key(
         share.id
     ))?;
     note(&format!(
-        "try 'aws s3 ls s3://{}'; the key pair works until {}, is shown only once, and 'microtome shares rm {}' revokes it",
+        "try 'aws s3 ls s3://{}'; the key pair {} {} until {}, is shown only once, and 'microtome shares rm {}' revokes it",
         bucket.unwrap_or_default(),
+        if write { "reads and changes" } else { "reads" },
+        files_given_out(&share.target, share.hide),
         time(share.expires_at),
         share.id
     ));

@@ -194,6 +194,9 @@ pub(crate) async fn show(context: &Context) -> anyhow::Result<()> {
     context.terminal.pairs(&pairs)
 }
 
+const LINKS_GO_ON: &str = "Your links and key pairs go on, also any that a thief has made: 'microtome account grants' \
+                           lists and ends them";
+
 /// `passwd`.
 pub(crate) async fn passwd(context: &Context, options: PasswdArgs) -> anyhow::Result<()> {
     if let Some(user) = options.forgotten {
@@ -203,7 +206,7 @@ pub(crate) async fn passwd(context: &Context, options: PasswdArgs) -> anyhow::Re
     if let Some(token) = options.reset {
         let new = password_input::get_new(options.new_file.as_deref(), "new password: ")?;
         context.client.reset_password(extract_token(&token), &new).await?;
-        return context.terminal.done("password reset; all sessions were logged out");
+        return context.terminal.done(&format!("password reset; all sessions were logged out. {LINKS_GO_ON}"));
     }
     if let Some(email) = options.email {
         let password = Some(Confidential(password_input::get(options.old_file.as_deref(), "current password: ")?));
@@ -214,5 +217,5 @@ pub(crate) async fn passwd(context: &Context, options: PasswdArgs) -> anyhow::Re
     let old = password_input::get(options.old_file.as_deref(), "current password: ")?;
     let new = password_input::get_new(options.new_file.as_deref(), "new password: ")?;
     context.client.change_password(&old, &new).await?;
-    context.terminal.done("password changed; all other sessions were logged out")
+    context.terminal.done(&format!("password changed; all other sessions were logged out. {LINKS_GO_ON}"))
 }

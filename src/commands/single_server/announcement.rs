@@ -46,6 +46,10 @@ impl Announcement {
         }
         let mut pairs = Vec::new();
         if let (Some(folder), Some(space)) = (&settings.folder, &self.space) {
+            // The space has all of a served folder, also if only a part of it was named.
+            let served = settings.served_folders().unwrap_or_default();
+            let whole = served.iter().find(|(root, name)| name == space && folder.starts_with(root));
+            let folder = whole.map_or(folder, |(root, _)| root);
             pairs.push(("slides", format!("{}, which is only read, as the space '{space}'", folder.display())));
         }
         let state = if self.is_new { ", which is new: it has no annotations or accounts yet" } else { "" };

@@ -53,7 +53,12 @@ impl Settings {
         }
         fs::read_dir(folder).with_context(|| format!("cannot read the folder {}", folder.display()))?;
         if let Some(root) = served().find(|root| folder.starts_with(&root.location)) {
-            note(&format!("{} is a part of {}, which is served already", folder.display(), root.location));
+            note(&format!(
+                "{0} is a part of {1}, which is served already. To share only this part, give it a space of its own: \
+                 microtome spaces attach NAME '{0}'",
+                folder.display(),
+                root.location
+            ));
             return Ok(root.space.clone());
         }
         let marked = self.mark_of(folder).and_then(|mark| fs::read_to_string(mark).ok());

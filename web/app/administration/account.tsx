@@ -54,7 +54,7 @@ function changeAddress(user: User): Promise<unknown> {
 function changePassword(): Promise<unknown> {
   return openForm({
     title: "Change password",
-    text: ["This logs you out in all other browsers."],
+    text: ["This logs you out in all other browsers.", "Your links and key pairs go on, also any that a thief has made. You can end them under Manage, Grants."],
     fields: {
       old: password("Current password", "current"),
       next: password("New password", "new"),
