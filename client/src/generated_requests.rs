@@ -83,7 +83,7 @@ pub(crate) fn show_announcement(id: impl Display) -> Call { Call::new(Method::GE
 /// Sets a case's assignee or priority.
 pub(crate) fn assign_case(id: impl Display, body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::PATCH, format!("/v1/cases/{id}/assignment", id = segment(id))).json(body) }
 
-/// Creates a guest link to a case.
+/// Creates a consultation on a case.
 pub(crate) fn create_consultation(id: impl Display, body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::POST, format!("/v1/cases/{id}/consultations", id = segment(id))).json(body) }
 
 /// Lists the materials of a case.
@@ -205,6 +205,9 @@ pub(crate) fn accept_invitation(body: &impl Serialize) -> Result<Call, ClientErr
 
 /// Revokes an invitation.
 pub(crate) fn delete_invitation(id: impl Display) -> Call { Call::new(Method::DELETE, format!("/v1/invitations/{id}", id = segment(id))) }
+
+/// Tells what a link would leave out.
+pub(crate) fn preview_link(body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::POST, "/v1/link/preview").json(body) }
 
 /// Exchanges a name and password for tokens.
 pub(crate) fn login(body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::POST, "/v1/login").json(body) }

@@ -83,7 +83,9 @@ def test_without_a_group_only_existing_accounts_enter_and_status_fails(tmp_path)
         assert provider.log_in(cluster).ok
         cluster.run("users", "rm", "reader")
         assert provider.log_in(cluster).status_code == 403
-        eventually(lambda: re.search("failed: Admitting new people.*member_group", cluster.evidence("identity_provider")))
+        eventually(
+            lambda: re.search("failed: Admitting new people.*member_group", cluster.evidence("identity_provider"))
+        )
         assert cluster.says("status")[0] != 0
 
         restart_with(MEMBERS, instead_of="# nothing")

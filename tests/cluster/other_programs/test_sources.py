@@ -76,7 +76,9 @@ def test_links_s3_redaction_search_and_runs(lab, source):
     assert lab.by("outsider", f"POST sources/{source.space}/scans").status_code == 403
     lab.s3(source.space).download_file(source.space, "2026/findable.svs", str(lab.folder / "by-s3"))
     assert (lab.folder / "by-s3").read_bytes() == slide(2)
-    assert requests.get(lab.json("shares", "add", material, "--hide=nothing")["url"] + "findable.svs").content == slide(2)
+    assert requests.get(lab.json("shares", "add", material, "--hide=nothing")["url"] + "findable.svs").content == slide(
+        2
+    )
     lab.run("materials", "set", material, "--pixel-size", "5")
     eventually(lambda: lab.get(f"materials/{material}/slide")["mpp_x"] == 5)
     link = lab.json("shares", "add", material, "--hide=identifiers")["url"]

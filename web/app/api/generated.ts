@@ -98,6 +98,7 @@ export type AnySchema =
   | CreatedConsultation
   | LoginOptions
   | BrowserLogin
+  | LinkContents
   | LinkedSlides
   | ReadingLink
   | SentConsultation
@@ -125,6 +126,7 @@ export type Checks = "on" | "off";
 export type ClusterId = string;
 export type Missed = "skip" | "once";
 export type Overlap = "skip" | "queue" | "replace";
+export type MaterialTokenPurpose = "view" | "download" | "share";
 export type UserId = string;
 export type ArchiveState = "archiving" | "archived" | "restoring" | "restored";
 export type CaseId = string;
@@ -273,6 +275,7 @@ export type ShareTarget =
       material: MaterialId;
     }
   | "all_spaces";
+export type LeftOutReason = "other_patient" | "picture" | "not_read_yet" | "not_a_slide" | "not_allowed" | "too_many";
 export type ShareId = string;
 export type GrantKind = "session" | "service_token" | "guest_link" | "share_link" | "s3_key";
 export type IntakeSource = "accession" | "container" | "patient" | "metadata" | "label" | "name" | "folder";
@@ -409,6 +412,7 @@ export interface CreateSchedule {
 }
 export interface CreateToken {
   expires_in_s?: number;
+  purpose?: MaterialTokenPurpose;
 }
 export interface ForgottenPassword {
   user: string;
@@ -450,6 +454,7 @@ export interface Login {
 }
 export interface MadeToken {
   expires_at: Timestamp;
+  purpose: MaterialTokenPurpose;
   token: string;
 }
 export interface Material {
@@ -1438,14 +1443,18 @@ export interface PatchHold {
   legal_hold?: string | null;
 }
 export interface CreateShare {
+  annotations?: boolean;
   attributes?: boolean;
   expires_in_s: number;
   hide?: Redaction;
   label?: string;
+  pictures?: MaterialId[];
   s3?: S3Access;
   target: ShareTarget;
 }
 export interface CreatedShare {
+  annotations?: boolean;
+  contents?: LinkContents;
   created_at: Timestamp;
   created_by: string;
   expires_at: Timestamp;
@@ -1453,10 +1462,23 @@ export interface CreatedShare {
   id: ShareId;
   label?: string;
   path?: string;
+  pictures?: MaterialId[];
   s3?: S3Access;
   secret_key?: string;
   target: ShareTarget;
   used_at?: Timestamp;
+}
+export interface LinkContents {
+  files: number;
+  hide: Redaction;
+  left_out: number;
+  left_out_files: LeftOutFile[];
+}
+export interface LeftOutFile {
+  material: MaterialId;
+  may_include: boolean;
+  name: string;
+  reason: LeftOutReason;
 }
 export interface Grant {
   created_at: Timestamp;
@@ -1599,6 +1621,7 @@ export interface Consultation {
   annotates: boolean;
   downloads: boolean;
   expires_at: Timestamp;
+  left_out?: number;
   missing?: number;
   name: string;
   opinions?: string[];
@@ -1608,12 +1631,12 @@ export interface Consultation {
 export interface ConsultedSlide {
   block?: string;
   id: MaterialId;
-  mismatch?: boolean;
   name: string;
   rescanned?: boolean;
   stain?: string;
 }
 export interface CreatedConsultation {
+  contents?: LinkContents;
   expires_at: Timestamp;
   id: ShareId;
   path: string;
@@ -1630,7 +1653,9 @@ export interface BrowserLogin {
   verifier: string;
 }
 export interface LinkedSlides {
+  annotations: boolean;
   items: LinkedSlide[];
+  left_out?: number;
   next_cursor?: string;
 }
 export interface LinkedSlide {

@@ -305,6 +305,7 @@ test("the page's token never appears in node URLs", async () => {
     assert.ok(!seenTokens.has(cluster.token) && !seenTokens.has("none"));
     assert.ok(!other.url().includes("token"));
     const [forViewing = ""] = seenTokens;
+    await showSidebar(other, "Details and analysis");
     const original = other.locator("a.button", { hasText: "Original file" });
     await original.focus();
     await original.and(other.locator('[href*="token="]')).waitFor();

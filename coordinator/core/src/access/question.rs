@@ -19,7 +19,7 @@ pub enum Action {
     /// Get its content.
     Read,
     ReadAnnotations,
-    /// Get the entries of its metadata that were set after the upload.
+    /// Get its attributes, however they arrived.
     ReadAttributes,
     Annotate,
     /// Add files to a place or cases to a team, or continue an upload.

@@ -52,11 +52,7 @@ impl Scope {
                 Some("a share that hides something has only slides")
             }
             (Self::Share { attributes, hide, .. }, _) if action == Action::ReadAttributes => {
-                if *attributes && *hide != Redaction::Identifiers {
-                    None
-                } else {
-                    Some("the share has no attached attributes")
-                }
+                if *attributes && *hide != Redaction::Identifiers { None } else { Some("the share has no attributes") }
             }
             (Self::Share { writes, hide, .. }, _) => {
                 let is_write =

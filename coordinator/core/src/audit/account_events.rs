@@ -48,7 +48,9 @@ pub(super) fn of_account(command: &AccountCommand, outcome: &Outcome) -> Coverag
         }
         AccountCommand::RevokeToken { bearer, .. } => OldEntry(AuditEvent::new("revoke_token", bearer)),
         AccountCommand::Audit { act: action, object } => OldEntry(AuditEvent::new(action.clone(), object)),
-        AccountCommand::PruneExpired => Exempt("removes sessions, invitations, links and tokens that have already ended"),
+        AccountCommand::PruneExpired => {
+            Exempt("removes sessions, invitations, links and tokens that have already ended")
+        }
         AccountCommand::CreateTeam { name, .. } => creation("create_team", outcome, name),
         AccountCommand::UpdateTeam { team, name } => {
             OldEntryWithNewDetail(AuditEvent::new("update_team", team).with(join([field("name", name.as_ref())])))

@@ -106,7 +106,7 @@ fn a_link_that_has_ended_is_gone_when_the_clock_is_set_back() {
         grant(&mut world, &ada, 1);
         world.accept(account(AccountCommand::PruneExpired));
         assert!(has_grants(&world, &ada));
-        world.now_ms = far_future().as_millis();
+        world.now_ms = far_future().as_millis().cast_unsigned();
         world.accept(account(AccountCommand::PruneExpired));
         assert_eq!(world.view.scan_keys::<Shares>(&[], None).count(), links_left, "with protocol {protocol}");
     }

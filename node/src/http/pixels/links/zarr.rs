@@ -53,7 +53,8 @@ pub(super) async fn respond(
                     let (selection, column, row) =
                         position.and_then(|position| locate(slide, &dimensions, position)).ok_or_else(missing)?;
                     let square = Square { level: index, column, row, format: SquareFormat::ZarrChunk(version) };
-                    let chunk = context.render(&context.open(&selection).await?, ImageSpec::Square(square)).await?;
+                    let chunk =
+                        context.render(&context.open(&selection).await?, ImageSpec::Square(square), None).await?;
                     return Ok(([(header::CONTENT_TYPE, media_type::UNKNOWN)], chunk).into_response());
                 }
             }
