@@ -152,7 +152,7 @@ async fn data_from_an_interrupted_connection_is_kept() {
     let node = TestNode::start().await;
     let (id, data) = (material(4), bytes(4 * MIB, 4));
     node.reserve(&reserve(&id, data.len() as u64)).await;
-    let sent = 2 * MIB + 11;
+    let sent = 3 * MIB + 11;
     let head = format!(
         "PATCH /v1/uploads/{id} HTTP/1.1\r\nHost: localhost\r\nContent-Length: {}\r\nTus-Resumable: 1.0.0\r\n\
          Upload-Offset: 0\r\nContent-Type: application/offset+octet-stream\r\n\r\n",
@@ -160,7 +160,10 @@ async fn data_from_an_interrupted_connection_is_kept() {
     );
     let mut connection = TcpStream::connect(node.url.trim_start_matches("http://")).await.unwrap();
     connection.write_all(head.as_bytes()).await.unwrap();
-    connection.write_all(&data[..sent]).await.unwrap();
+    connection.write_all(&data[..2 * MIB]).await.unwrap();
+    // A node without logins refuses a connection that is closed before it has asked whose that is.
+    wait_until_written(&node, &id, &data[..2 * MIB]).await;
+    connection.write_all(&data[2 * MIB..sent]).await.unwrap();
     // As after a process exit, the kernel still delivers the buffered data.
     drop(connection);
     wait_until_written(&node, &id, &data[..sent]).await;
