@@ -88,6 +88,9 @@ pub struct Share {
     /// Set for an S3 key pair, whose access key is the id.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub s3: Option<S3Access>,
+    /// Whether its readers get the files' attributes.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub attributes: bool,
     /// Whether its readers see annotations.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub annotations: bool,

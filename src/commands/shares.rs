@@ -160,23 +160,36 @@ async fn create(context: &Context, options: ShareArgs) -> anyhow::Result<()> {
         document["url"] = url.into();
         return context.terminal.document(&document);
     }
-    let Share { id, target, expires_at, hide, .. } = &created.share;
+    let Share { id, expires_at, .. } = &created.share;
     context.terminal.line(&url)?;
-    let files = files_given_out(target, *hide);
-    let annotations = if created.share.annotations { " and their annotations" } else { "" };
+    let files = files_given_out(&created.share);
     note(&format!(
-        "anyone with this link can read {files}{annotations} until {}; it is shown only once, and \
+        "anyone with this link can read {files} until {}; it is shown only once, and \
          'microtome shares rm {id}' revokes it",
         time(*expires_at)
     ));
     Ok(())
 }
 
-fn files_given_out(target: &ShareTarget, hide: Redaction) -> String {
-    match hide {
+fn files_given_out(share: &Share) -> String {
+    let target = match &share.target {
+        ShareTarget::AllSpaces => "all your spaces".to_owned(),
+        target => target.to_string(),
+    };
+    let files = match share.hide {
         Redaction::Nothing => format!("the original files of {target}"),
         Redaction::Label => format!("the slides of {target}, without their labels,"),
         Redaction::Identifiers => format!("the de-identified slides of {target}"),
+    };
+    format!("{files}{}", further_contents(share))
+}
+
+fn further_contents(share: &Share) -> &'static str {
+    match (share.annotations, share.attributes) {
+        (true, true) => " with annotations and attributes",
+        (true, false) => " with annotations",
+        (false, true) => " with attributes",
+        (false, false) => "",
     }
 }
 
@@ -215,7 +228,7 @@ async fn create_s3_key(
         "try 'aws s3 ls s3://{}'; the key pair {} {} until {}, is shown only once, and 'microtome shares rm {}' revokes it",
         bucket.unwrap_or_default(),
         if write { "reads and changes" } else { "reads" },
-        files_given_out(&share.target, share.hide),
+        files_given_out(share),
         time(share.expires_at),
         share.id
     ));
@@ -252,14 +265,14 @@ async fn list(context: &Context) -> anyhow::Result<()> {
         return Ok(());
     }
     let row = |share: &Share| {
+        let kind = match share.s3 {
+            None => "link",
+            Some(S3Access::Read) => "S3 read",
+            Some(S3Access::Write) => "S3 write",
+        };
         vec![
             Cell::new(&share.id),
-            Cell::new(match share.s3 {
-                None if share.annotations => "link with annotations",
-                None => "link",
-                Some(S3Access::Read) => "S3 read",
-                Some(S3Access::Write) => "S3 write",
-            }),
+            Cell::new(format!("{kind}{}", further_contents(share))),
             Cell::new(&share.target),
             Cell::new(share.hide),
             Cell::new(share.label.as_deref().unwrap_or_default()),

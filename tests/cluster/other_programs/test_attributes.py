@@ -95,6 +95,8 @@ def test_links_and_key_pairs_get_them_only_on_request(shared):
         session = boto3.Session(pair["id"], pair["secret_key"], region_name="us-east-1")
         head = session.client("s3", endpoint_url=shared.url).head_object(Bucket="linked", Key="a.svs")
         assert (head["Metadata"], head.get("MissingMeta", 0)) == (headers, len(flags))
+    listed = shared.run("shares", "ls")
+    assert (listed.count("link with attributes"), listed.count("S3 read with attributes")) == (1, 1)
     assert shared.says("shares", "add", "linked", "--attributes", "--hide", "identifiers")[0] == 4
 
 

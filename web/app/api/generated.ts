@@ -1454,6 +1454,7 @@ export interface CreateShare {
 }
 export interface CreatedShare {
   annotations?: boolean;
+  attributes?: boolean;
   contents?: LinkContents;
   created_at: Timestamp;
   created_by: string;

@@ -141,20 +141,19 @@ pub fn present(view: &dyn StateReader, id: ShareId, record: ShareRecord) -> Resu
         Ok(hide) => hide,
         Err(_) => record.hide.max(policy_of_space(view, &record)?),
     };
-    let ShareRecord { target, label, s3, annotations, pictures, created_by, created_at, expires_at, used_at, .. } =
-        record;
     Ok(Share {
         id,
-        target,
-        label,
+        target: record.target,
+        label: record.label,
         hide,
-        s3,
-        annotations,
-        pictures,
-        created_by: subject_name(view, &created_by)?,
-        created_at,
-        expires_at,
-        used_at,
+        s3: record.s3,
+        attributes: record.attributes,
+        annotations: record.annotations,
+        pictures: record.pictures,
+        created_by: subject_name(view, &record.created_by)?,
+        created_at: record.created_at,
+        expires_at: record.expires_at,
+        used_at: record.used_at,
     })
 }
 
