@@ -1,9 +1,10 @@
 // A coordinator with authentication and, optionally, a node with one slide.
 
-import { type ChildProcess, execFileSync, spawn } from "node:child_process";
+import { type ChildProcess, execFile, execFileSync, spawn } from "node:child_process";
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { promisify } from "node:util";
 import { createInterface } from "node:readline";
 import { binary } from "./demo.ts";
 import { reservePort } from "./ports.ts";
@@ -130,9 +131,17 @@ export class AuthCluster {
     return this.run(...args, "--server", this.server, "--token", this.token);
   }
 
+  /** While `command` blocks, `fetch` does not notice that the server closes its idle connections. */
+  async longCommand(...args: string[]): Promise<void> {
+    await promisify(execFile)(binary(), [...args, "--server", this.server, "--token", this.token], { env: this.commandEnvironment() });
+  }
+
+  private commandEnvironment(): NodeJS.ProcessEnv {
+    return { ...ENVIRONMENT, ...this.settings, XDG_STATE_HOME: this.folder, XDG_CONFIG_HOME: this.folder };
+  }
+
   private run(...args: string[]): string {
-    const env = { ...ENVIRONMENT, ...this.settings, XDG_STATE_HOME: this.folder, XDG_CONFIG_HOME: this.folder };
-    return execFileSync(binary(), args, { encoding: "utf8", env, stdio: ["ignore", "pipe", "pipe"] }).trim();
+    return execFileSync(binary(), args, { encoding: "utf8", env: this.commandEnvironment(), stdio: ["ignore", "pipe", "pipe"] }).trim();
   }
 
   /** Starts a server and returns its URL once it is listening. */

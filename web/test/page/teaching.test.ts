@@ -296,7 +296,7 @@ test("the gallery of a link has more slides than one answer of the server holds"
   }
   await addSpace("large", {});
   const share = { target: { space: "large" }, hide: "label", expires_in_s: 600 };
-  cluster.command("put", folder, "--space", "large", "--population", "1", "--wait");
+  await cluster.longCommand("put", folder, "--space", "large", "--population", "1", "--wait");
   const { path } = await cluster.call<{ path: string }>("POST", "/v1/shares", share);
   const page = await visit(browser, cluster.server + path);
   const count = page.locator(".visit-status [role=status]");
