@@ -22,7 +22,7 @@ use crate::{
 use axum::{Extension, extract::State};
 use microtome_proto::{
     Code, MaterialId, Problem, ShareId, Timestamp,
-    link_contents::{HIDDEN_BY_DEFAULT, INCLUDED_PICTURES_MAX, LinkContents, PreviewLink},
+    link_contents::{HIDDEN_BY_DEFAULT, INCLUDED_PICTURES_MAX, LeftOutReason, LinkContents, PreviewLink},
     share::ShareTarget,
 };
 use microtome_server::{auth::Caller, extract::Json};
@@ -118,6 +118,11 @@ fn shows_nothing(target: &ShareTarget, contents: &LinkContents) -> Problem {
     }
     let detail =
         format!("the link would show nothing, because it leaves out every file of {target} ({})", reasons.join("; "));
-    let way_out = "Include single pictures, wait for new slides to be read, or make a share link that hides nothing.";
+    if contents.left_out_files.iter().any(|file| file.reason == LeftOutReason::NotReadYet) {
+        // Clients try again by themselves, so a script can share what it has just stored or served.
+        let way_out = "Try again once the new files have been read, or make a share link that hides nothing.";
+        return Problem { way_out: way_out.to_owned(), ..Problem::new(Code::NotReady, detail) };
+    }
+    let way_out = "Include single pictures, or make a share link that hides nothing.";
     Problem { way_out: way_out.to_owned(), ..Problem::new(Code::Conflict, detail) }
 }
