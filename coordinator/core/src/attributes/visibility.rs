@@ -24,6 +24,10 @@ impl VisibleAttributes {
         if caller.node().is_some() || caller.may(view, Action::Upload, files)? {
             return Ok(Self::Sent);
         }
+        // Only this right reaches into the trash, where `replicate` recognises its copies by an attribute.
+        if caller.may(view, Action::Delete, files)? {
+            return Ok(Self::Sent);
+        }
         Ok(Self::Nothing)
     }
 
