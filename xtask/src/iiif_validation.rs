@@ -7,7 +7,7 @@ use crate::{
     python, root,
     skips::skip,
 };
-use std::process::Command;
+use std::{fs, process::Command};
 
 /// The validator behind iiif.io. Pillow also generates the test image.
 const VALIDATOR: &[&str] = &["iiif-validator==1.0.5", "Pillow==11.3.0"];
@@ -16,6 +16,8 @@ const VALIDATOR: &[&str] = &["iiif-validator==1.0.5", "Pillow==11.3.0"];
 const VALIDATOR_NG: &[&str] = &["iiif-validator-ng==0.1.0", "pyvips[binary]==3.0.0"];
 /// Expected number of level 2 checks per API version, to notice checks that go missing.
 const CHECKS: [(&str, u32); 2] = [("3.0", 33), ("2.0", 30)];
+/// The validators ask in the name of this website, which a server without logins would refuse.
+const NODE_SETTINGS: &str = "[cluster]\nallowed_origins = ['http://iiif.io']\n";
 
 /// Runs both validators. Skipped if Python is missing.
 pub fn check() -> Outcome {
@@ -32,7 +34,9 @@ pub fn check() -> Outcome {
     let script = |name: &str| root().join("xtask/src").join(name);
     succeed(Command::new(&validator).arg(script("iiif_test_slide.py")).arg(&image), "generating the image")?;
     let coordinator = Server::start(folder.path(), "coordinator", &["coordinator"])?;
-    let node = Server::start(folder.path(), "node", &["node", "--coordinator", &coordinator.url])?;
+    fs::write(folder.path().join("node.toml"), NODE_SETTINGS).map_err(|error| error.to_string())?;
+    let node =
+        Server::start(folder.path(), "node", &["node", "--config", "node.toml", "--coordinator", &coordinator.url])?;
     let id = put(&coordinator.url, folder.path(), &image, None)?;
     let host = node.url.trim_start_matches("http://");
     for (version, checks) in CHECKS {

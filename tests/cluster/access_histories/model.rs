@@ -59,7 +59,10 @@ impl World {
 
     pub fn writes(&self, person: usize, place: Place) -> bool {
         match place {
-            Place::Space(space) => self.has_role(person, space, &[Writer, Manager]),
+            Place::Space(space) => {
+                let adds_up = self.has_role(person, space, &[Dropper]) && self.has_role(person, space, &[Reader]);
+                adds_up || self.has_role(person, space, &[Writer, Manager])
+            }
             Place::Case(case) if self.teams[case].contains_key(&person) => true,
             _ => self.manages(person, place),
         }
