@@ -98,9 +98,10 @@ fn the_majority_is_lost() {
     until("the survivor has no leader", || !survivor.try_run(&is_ready).status.success());
 
     let replacing = Page::read("events/server-dead.md");
-    replacing.set_join(&page.run(0, survivor));
+    page.run(0, survivor);
     page.run(1, survivor);
     until("the nodes have reported their files", || survivor.try_run(&page.commands(2)).status.success());
+    replacing.set_join(&survivor.run("sudo microtome cluster setup --invite"));
     replacing.run(4, second);
     survivor.assert_healthy(2, 2, &[&file, &survivor.put(2, LEN)]);
     page.assert_all_were_run();
