@@ -257,7 +257,8 @@ async fn earlier_credentials_wait_for_the_review_which_can_revoke_them() {
         .put_space("open", &serde_json::from_value(json!({ "visibility": "anonymous" })).unwrap())
         .await
         .unwrap();
-    let (share, old_token) = (document(&["shares", "add", "lab", "--hide", "nothing"]), token(SECRET));
+    let share = document(&["shares", "add", "lab", "--hide", "nothing"]);
+    let old_token = token(SECRET);
     let expect = async |cluster: &Cluster, expected| {
         let link = share["url"].as_str().unwrap();
         eventually(&format!("{expected:?}"), || async {

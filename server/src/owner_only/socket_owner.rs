@@ -42,7 +42,8 @@ impl SocketTable {
         }
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
         let client = TcpStream::connect(listener.local_addr()?)?;
-        let (from, to) = (client.local_addr()?, client.peer_addr()?);
+        let from = client.local_addr()?;
+        let to = client.peer_addr()?;
         for table in [Self::SockDiag, Self::Proc] {
             if table.user_of(from, to).is_ok_and(|user| user == Some(own_user)) {
                 return Ok(table);
@@ -207,7 +208,8 @@ mod tests {
     #[test]
     fn a_listener_on_the_port_of_a_reset_connection_is_not_its_user() {
         let (client, _server) = connected("127.0.0.1", "127.0.0.1").unwrap();
-        let (from, to) = (client.local_addr().unwrap(), client.peer_addr().unwrap());
+        let from = client.local_addr().unwrap();
+        let to = client.peer_addr().unwrap();
         SockRef::from(&client).set_linger(Some(Duration::ZERO)).unwrap();
         drop(client);
         let _listener = TcpListener::bind(from);

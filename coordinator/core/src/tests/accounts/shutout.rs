@@ -44,7 +44,8 @@ fn has_grants(world: &TestCluster, user: &UserId) -> bool {
 }
 
 fn replace_password(user: &UserId) -> Command {
-    let (user, password) = (user.clone(), Some(password("another")));
+    let user = user.clone();
+    let password = Some(password("another"));
     account(AccountCommand::UpdateUser { user, name: None, password, administrator: None, disabled: None })
 }
 
