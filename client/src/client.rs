@@ -16,6 +16,7 @@ use microtome_calls::{
 use microtome_proto::{
     internal::{calls::CallFailure, relay},
     proxy,
+    tls::is_loopback,
 };
 use reqwest::{
     Response, Url,
@@ -234,7 +235,7 @@ impl Client {
     /// computer, this has the one that the cluster is configured with.
     pub async fn page_url_for_others(&self, path: &str) -> String {
         let own = self.page_url(path);
-        if !server_addresses::is_loopback(&own) {
+        if !is_loopback(&own) {
             return own;
         }
         match self.login_options().await.ok().and_then(|options| options.page_url) {

@@ -1,11 +1,9 @@
 //! The list of known servers, and address parsing.
 
 use crate::ClientError;
+use microtome_proto::{proxy::split_base, tls::is_loopback};
 use reqwest::Url;
-use std::{
-    net::IpAddr,
-    sync::{Mutex, PoisonError},
-};
+use std::sync::{Mutex, PoisonError};
 
 /// Limits the list, because servers could report arbitrarily many addresses.
 const SERVERS_MAX: usize = 64;
@@ -75,10 +73,6 @@ fn with_scheme(text: &str) -> String {
     if is_loopback(&plain) { plain } else { format!("https://{base}") }
 }
 
-/// Web and API paths that users tend to paste along with a server address.
-const KNOWN_PATHS: [&str; 9] =
-    ["v1", "view", "docs", "tiles", "healthz", "readyz", "metrics", "openapi.json", "index.html"];
-
 /// Normalises user input, such as `HOST:PORT` or a URL copied from a browser, to a server's base URL. Without a
 /// scheme, that is `https`, unless the host is this computer's loopback address.
 ///
@@ -89,15 +83,19 @@ pub fn check_address(text: &str) -> Result<String, ClientError> {
     let base = with_scheme(text);
     let url = parse(&base).map_err(|_| invalid())?;
     let rest = base.split_once("://").map_or(base.as_str(), |(_, rest)| rest);
-    let (authority, path) = rest.split_once(['/', '?', '#']).unwrap_or((rest, ""));
+    let authority = rest.split(['/', '?', '#']).next().unwrap_or_default();
     // 'http:/HOST' and 'http//HOST' would be read as a host of the name 'http'.
     let is_scheme = matches!(url.host_str(), Some("http" | "https")) && !text.trim().starts_with(&base);
     if authority.ends_with(':') || is_scheme && url.port().is_none() {
         return Err(invalid());
     }
-    let first = path.split(['/', '?', '#']).next().unwrap_or_default();
-    let is_page = KNOWN_PATHS.contains(&first) || url.query().is_some() || url.fragment().is_some();
-    Ok(if is_page { base[..base.len() - rest.len() + authority.len()].to_owned() } else { base })
+    if let Some((server, _)) = split_base(&base) {
+        return Ok(server.to_owned());
+    }
+    let Some((page, _)) = base.split_once(['?', '#']) else { return Ok(base) };
+    // Only pages have a query or a fragment, and the last part of the path is the page's own.
+    let host_end = base.len() - rest.len() + authority.len();
+    Ok(page[..page.rfind('/').unwrap_or_default().max(host_end)].to_owned())
 }
 
 /// Returns a hint for an unreachable address that has no port.
@@ -116,13 +114,6 @@ pub(crate) fn parse(text: &str) -> Result<Url, ClientError> {
         "http" | "https" if url.host().is_some() && plain => Ok(url),
         _ => Err(ClientError::Address(truncated(text))),
     }
-}
-
-/// Whether a URL leads to this computer.
-pub(crate) fn is_loopback(url: &str) -> bool {
-    let Ok(url) = Url::parse(url) else { return false };
-    let host = url.host_str().unwrap_or_default().trim_matches(['[', ']']);
-    host == "localhost" || host.parse::<IpAddr>().is_ok_and(|address| address.is_loopback())
 }
 
 /// Whether a request to a URL would cross a network unencrypted.
@@ -145,6 +136,10 @@ mod tests {
         assert_eq!(check_address("lab:7400/view/m-1?x=1#y").unwrap(), "https://lab:7400");
         assert_eq!(check_address("http://lab:7400/#/runs").unwrap(), "http://lab:7400");
         assert_eq!(check_address("https://lab.example/microtome/").unwrap(), "https://lab.example/microtome");
+        for page in ["app/slides/view/m-1#x=1", "app/slides/?state=open", "app/slides/slides?q=a", "app/slides/v1"] {
+            assert_eq!(check_address(page).unwrap(), "https://app/slides");
+        }
+        assert_eq!(check_address("lab:7400?x").unwrap(), "https://lab:7400");
         assert_eq!(check_address("HTTPS://lab:7400").unwrap(), "https://lab:7400");
         assert_eq!(check_address("http:7400").unwrap(), "https://http:7400");
         let misspelt = ["htp://lab:7400", "http//lab:7400", "http:/lab:7400", "https:lab:7400", "lab:", "lab:port"];

@@ -114,7 +114,7 @@ pub fn is_loopback(address: &str) -> bool {
         _ => authority,
     };
     host.eq_ignore_ascii_case("localhost")
-        || host.trim_matches(['[', ']']).parse::<IpAddr>().is_ok_and(|address| address.is_loopback())
+        || host.trim_matches(['[', ']']).parse::<IpAddr>().is_ok_and(|address| address.to_canonical().is_loopback())
 }
 
 #[cfg(test)]
@@ -126,6 +126,8 @@ mod tests {
         for address in ["localhost", "http://127.0.0.2:7400/x", "[::1]", "https://[::1]:1?x", "LOCALHOST:7400"] {
             assert!(is_loopback(address), "{address}");
         }
+        assert!(is_loopback("http://[::ffff:127.0.0.1]:7400"));
+        assert!(!is_loopback("http://a.localhost"), "a resolver may ask the network for it");
         for address in ["", "s1:7400", "0.0.0.0:7400", "localhost.example", "http://s1/localhost", "localhost:1@s1"] {
             assert!(!is_loopback(address), "{address}");
         }

@@ -6,8 +6,7 @@
 
 use crate::forwarded_headers::is_plain_host;
 use http::{HeaderMap, HeaderName, Method, Uri, header};
-use microtome_proto::{Code, Problem};
-use std::net::IpAddr;
+use microtome_proto::{Code, Problem, tls::is_loopback};
 
 const FETCH_SITE: HeaderName = HeaderName::from_static("sec-fetch-site");
 const FETCH_MODE: HeaderName = HeaderName::from_static("sec-fetch-mode");
@@ -25,7 +24,7 @@ impl NamedOrigins {
     pub(super) fn check(&self, method: &Method, headers: &HeaderMap) -> Result<(), Problem> {
         // HTTP/1.0 may leave it out, and no browser does.
         let host = without_port(text(headers, &header::HOST).unwrap_or("localhost"));
-        let is_local = is_loopback(host);
+        let is_local = is_loopback(host) || is_below_localhost(host);
         if !is_local && !self.0.iter().any(|named| has_host(named, host)) {
             let name = if is_plain_host(host) { host } else { "in this request" };
             return Err(refusal(&format!("does not answer under the name {name}")));
@@ -57,7 +56,7 @@ impl NamedOrigins {
         let host = page.host().unwrap_or_default();
         let is_page =
             |named: &Uri| named.scheme() == page.scheme() && has_host(named, host) && port(named) == port(&page);
-        if is_loopback(host) || self.0.iter().any(is_page) {
+        if is_loopback(host) || is_below_localhost(host) || self.0.iter().any(is_page) {
             return Ok(());
         }
         Err(refusal(&format!("does not answer the web pages of {}", &url[..end])))
@@ -91,11 +90,8 @@ fn port(url: &Uri) -> u16 {
     url.port_u16().unwrap_or(if url.scheme_str() == Some("https") { 443 } else { 80 })
 }
 
-/// Names below `localhost` are loopback too (RFC 6761, 6.3).
-fn is_loopback(host: &str) -> bool {
-    if let Ok(address) = host.trim_start_matches('[').trim_end_matches(']').parse::<IpAddr>() {
-        return address.to_canonical().is_loopback();
-    }
+/// Browsers take these names to loopback without asking a resolver (RFC 6761, 6.3). Other programs may ask one.
+fn is_below_localhost(host: &str) -> bool {
     host.trim_end_matches('.').rsplit('.').next().is_some_and(|last| last.eq_ignore_ascii_case("localhost"))
 }
 

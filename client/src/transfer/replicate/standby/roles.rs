@@ -7,7 +7,10 @@ use crate::transfer::{
     replicate::{AT_TARGET, ReplicateOptions, status::counted},
 };
 use anyhow::Context as _;
-use microtome_proto::standby::{OwnContents, PageOptions, StandBy, StandbyState};
+use microtome_proto::{
+    standby::{OwnContents, PageOptions, StandBy, StandbyState},
+    tls::is_loopback,
+};
 use reqwest::Url;
 
 /// The two clusters, and what they said of themselves at the start.
@@ -81,5 +84,5 @@ impl<'a> Pair<'a> {
 }
 
 fn is_confidential(url: &Url) -> bool {
-    url.scheme() == "https" || crate::server_addresses::is_loopback(url.as_str())
+    url.scheme() == "https" || is_loopback(url.as_str())
 }
