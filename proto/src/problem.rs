@@ -62,8 +62,8 @@ codes! {
     /// The password is wrong, or the user is unknown or disabled. The response does not reveal which.
     WrongLogin = "wrong_login", 401, "Name or password is wrong",
         "Check both. If they are correct, ask an administrator whether the account exists and is enabled.";
-    /// A token for one material is past its expiry time.
-    MaterialTokenExpired = "material_token_expired", 403, "The token for this material has expired",
+    /// A ticket is past its expiry time.
+    MaterialTokenExpired = "material_token_expired", 403, "The ticket has expired",
         "Get a new one with POST /v1/materials/{id}/tokens. If that is rejected, you no longer have access to the \
          material.";
     /// The token is valid, but lacks the required permission.

@@ -39,9 +39,9 @@ pub enum TokenError {
     /// It has expired.
     #[error("the token expired {} ago", crate::wording::period(*.0))]
     Expired(u64),
-    /// A material token has expired. Separate from `Expired`, so that viewers do not mistake it for an expired login.
-    #[error("the token for this material expired {} ago", crate::wording::period(*.0))]
-    MaterialExpired(u64),
+    /// A ticket has expired. Separate from `Expired`, so that viewers do not mistake it for an expired login.
+    #[error("the ticket expired {} ago", crate::wording::period(*.0))]
+    TicketExpired(u64),
     /// It was revoked.
     #[error("the token was revoked")]
     Revoked,
@@ -64,7 +64,7 @@ impl TokenError {
     pub const fn code(&self) -> Code {
         match self {
             Self::Expired(_) => Code::TokenExpired,
-            Self::MaterialExpired(_) => Code::MaterialTokenExpired,
+            Self::TicketExpired(_) => Code::MaterialTokenExpired,
             Self::Revoked => Code::TokenRevoked,
             Self::NoRights(_) => Code::NoRights,
             Self::KeysNotThere { .. } => Code::NotReady,

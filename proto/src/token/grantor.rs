@@ -26,7 +26,7 @@ pub struct Parent {
     pub ends_at: Option<Timestamp>,
 }
 
-/// The maker of a material token, which carries this in its claim `by`.
+/// The maker of a ticket, which carries this in its claim `by`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Grantor {
@@ -39,9 +39,6 @@ pub struct Grantor {
     /// Whether the token also works while its material is in the trash.
     #[serde(skip_serializing_if = "Not::not")]
     pub even_in_trash: bool,
-    /// Whether the token gives no original file.
-    #[serde(skip_serializing_if = "Not::not")]
-    pub views_only: bool,
     /// The generation of the maker's account. A token that depends on no session ends when that rises.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub generation: Option<u32>,

@@ -5,7 +5,7 @@
 //! caches the result, and [`Bearer::may`] gives its scope. Each key has one fixed algorithm. A token's issuer, key
 //! id and algorithm only select among the keys, which prevents algorithm confusion.
 //!
-//! Tile URLs carry their token in the query, so such a token covers only one material and expires within minutes.
+//! Tile URLs carry their token in the query, so that is a [`Ticket`]: it covers one material and ends within minutes.
 //!
 //! A cluster without a secret or key checks no tokens and listens only on loopback.
 
@@ -21,6 +21,7 @@ mod settings;
 mod signer;
 #[cfg(test)]
 mod tests;
+mod ticket;
 mod verification_cache;
 mod verification_key;
 mod verified_identity;
@@ -37,6 +38,7 @@ pub use role_mapping::{Policy, find_claim};
 pub use scope::{Allowed, Denied, admits_wrong_clocks, material_read, may_be_anonymous};
 pub use settings::{KeysAt, Provider, Secret, Settings};
 pub use signer::{Claims, Signer};
+pub use ticket::{CreateToken, IssuedTicket, Right, Ticket};
 pub use verification_cache::Checker;
 pub use verification_key::{InvalidKey, Key};
 pub use verified_identity::{Bearer, Role, Validity};
@@ -56,52 +58,14 @@ pub const LEEWAY_S: u64 = 30;
 pub const SERVER_LEEWAY_S: u64 = 86_400;
 /// Lifetime of a user's access token, in seconds.
 pub const ACCESS_TOKEN_S: u64 = 900;
-/// Default lifetime of a material token, in seconds.
-pub const MATERIAL_TOKEN_S: u64 = 300;
-/// Maximum lifetime of a material token, in seconds.
-pub const MATERIAL_TOKEN_S_MAX: u64 = 900;
+/// Default lifetime of a ticket that reads, in seconds.
+pub const TICKET_S: u64 = 300;
+/// Maximum lifetime of a ticket that reads, in seconds.
+pub const TICKET_S_MAX: u64 = 900;
 /// Maximum size of a key set, in bytes.
 pub const JWKS_LEN_MAX: usize = 256 << 10;
 /// Maximum keys in a key set.
 pub const JWKS_KEYS_MAX: usize = 64;
-
-/// `POST /v1/materials/{id}/tokens`: a token that reads this material and nothing else.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
-pub struct CreateToken {
-    /// Lifetime in seconds, 1 to 900. Defaults to 300.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(range(min = 1, max = MATERIAL_TOKEN_S_MAX))]
-    pub expires_in_s: Option<u64>,
-    /// Defaults to `share` for those who may have that, and to `view` for other readers.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub purpose: Option<MaterialTokenPurpose>,
-}
-
-/// What a material token is for.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "snake_case")]
-pub enum MaterialTokenPurpose {
-    /// The caller's own viewer. It gives no original file, and ends with the caller's session.
-    View,
-    /// The caller's own download. It ends with the caller's session, and after 300 seconds at the latest.
-    Download,
-    /// Somebody else. It gives the original too, and outlasts a logout. Only for service accounts, and for those who may
-    /// share the material.
-    Share,
-}
-
-/// A new token for one material.
-#[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[schemars(rename = "MadeToken")]
-pub struct MaterialToken {
-    /// The token.
-    pub token: String,
-    /// When it expires.
-    pub expires_at: Timestamp,
-    /// What it is for.
-    pub purpose: MaterialTokenPurpose,
-}
 
 /// A newly issued token.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]

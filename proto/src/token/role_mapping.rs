@@ -1,6 +1,6 @@
 //! Maps the claims of a token to a role.
 
-use super::{Bearer, Person, Role, TokenError, Validity};
+use super::{Bearer, Person, Role, Ticket, TokenError, Validity};
 use crate::{UserId, account::is_email, limits::NAME_LEN_MAX};
 use serde_json::{Map, Value};
 use std::sync::Arc;
@@ -69,18 +69,7 @@ impl Policy {
         let person = person.filter(|_| role != Role::Uploader).map(Arc::new);
         let email = email(role, claims);
         let has_goup_claim = has_goup_claim(claims);
-        Ok(Bearer {
-            name,
-            role,
-            material: None,
-            views_only: false,
-            space,
-            has_goup_claim,
-            session: None,
-            person,
-            email,
-            validity,
-        })
+        Ok(Bearer { name, role, ticket: None, space, has_goup_claim, session: None, person, email, validity })
     }
 
     /// Whether the provider replaced an oversized role claim with a reference (OpenID Connect Core, 5.6.2). Such
@@ -144,15 +133,10 @@ pub(super) fn cluster_bearer(
     if role == Role::User && name.parse::<UserId>().is_err() {
         return Err(TokenError::NoRights("a user's token must name a user"));
     }
-    let material = match (role, claims.get("material").and_then(Value::as_str)) {
-        (Role::Viewer, Some(id)) => Some(id.parse().map_err(|_| TokenError::NoRights("its material id is invalid"))?),
-        (Role::Viewer, None) => return Err(TokenError::NoRights("a viewer's token must name a material")),
-        _ => None,
-    };
+    let ticket = if role == Role::Ticket { Some(Ticket::of_claims(claims)?) } else { None };
     let email = email(role, claims);
     let has_goup_claim = has_goup_claim(claims);
-    let views_only = find_claim(claims, "by.views_only") == Some(&Value::Bool(true));
-    Ok(Bearer { name, role, material, views_only, space, has_goup_claim, session, person: None, email, validity })
+    Ok(Bearer { name, role, ticket, space, has_goup_claim, session, person: None, email, validity })
 }
 
 /// Returns an uploader's e-mail address, unless the provider marks it as unverified.

@@ -1,8 +1,8 @@
 //! The requests that a token covers by itself. Nodes have no cluster state, so they serve these and leave all others to
 //! a coordinator's decision. `/internal` requires the role `server`, which a provider's token never has.
 
-use super::{Bearer, Role};
-use crate::{Code, Problem};
+use super::{Bearer, Right, Role, Ticket};
+use crate::{Code, MaterialId, Problem};
 use http::Method;
 
 /// Classifies a path for authorisation.
@@ -13,9 +13,13 @@ enum PathKind<'a> {
     /// `/v1/uploads` and `/v1/materials`, which create uploads.
     UploadCreation,
     /// `/v1/uploads/{id}`.
-    Upload,
+    Upload(&'a str),
     /// One material's pixels, metadata or file.
     Material(&'a str),
+    /// The list of one material's results.
+    Analyses(&'a str),
+    /// A run, or the list of its outputs.
+    Run,
     /// A space's files and settings.
     Space,
     /// The nodes that an upload could go to.
@@ -37,10 +41,19 @@ pub fn material_read<'a>(method: &Method, path: &'a str) -> Option<&'a str> {
     }
 }
 
-/// Whether a path leads to a material's own bytes: as they are, unpacked, or as DICOM.
-fn is_original(path: &str) -> bool {
-    let part = path.strip_prefix("/v1/materials/").and_then(|rest| rest.split('/').nth(1));
-    matches!(part, Some("file" | "files" | "files.zip" | "dicom"))
+/// Returns the rights of which a ticket needs one for a path of its material.
+fn rights_for(path: &str) -> &'static [Right] {
+    let Some(rest) = path.strip_prefix("/v1/materials/") else { return &[Right::Pixels] };
+    match rest.split('/').nth(1).unwrap_or_default() {
+        "icc" | "shapes" => &[Right::Pixels],
+        // Nodes leave out of the description what takes `label`.
+        "slide" => &[Right::Pixels, Right::Label],
+        // In some formats, even the thumbnail shows the label.
+        "associated" | "previews" | "annotations" => &[Right::Label],
+        // A download needs the record's name, size and hash.
+        "" => &[Right::Label, Right::Original],
+        _ => &[Right::Original],
+    }
 }
 
 /// Whether a request tolerates clock skew of up to [`SERVER_LEEWAY_S`](super::SERVER_LEEWAY_S). Only registration and
@@ -57,15 +70,18 @@ pub enum Denied {
     /// The path is internal.
     #[error("only servers of the cluster may call this")]
     ServersOnly,
-    /// The token is for another material.
-    #[error("the token is for another material")]
+    /// The ticket is for another material.
+    #[error("the ticket is for another material")]
     OtherMaterial,
-    /// The token only reads a material.
-    #[error("the token only allows reading one material")]
+    /// The ticket only reads a material.
+    #[error("the ticket only allows reading one material")]
     ReadsOnly,
-    /// The token gives no original file.
-    #[error("the token is only for viewing, and gives no original file: download that with your own login")]
-    ViewsOnly,
+    /// The ticket only writes an upload.
+    #[error("the ticket only allows writing one upload")]
+    WritesOnly,
+    /// The ticket's scope is too narrow.
+    #[error("the ticket's scope does not include '{0}': ask for one that does")]
+    OutsideScope(Right),
     /// Only cluster administrators are allowed.
     #[error("only administrators of the cluster may do this")]
     AdministratorsOnly,
@@ -105,11 +121,11 @@ impl Bearer {
             (_, PathKind::Internal) => Err(Denied::ServersOnly),
             (Role::Administrator, _) => Ok(Allowed::Always),
             // The node that has the upload checks its owner.
-            (Role::User | Role::Member, PathKind::Upload) => Ok(Allowed::Always),
+            (Role::User | Role::Member, PathKind::Upload(_)) => Ok(Allowed::Always),
             (Role::User | Role::Member, _) => Ok(Allowed::DependsOnState),
             (Role::Uploader, PathKind::UploadCreation) if *method == Method::POST => Ok(Allowed::Always),
             // The node checks the owner. POST may carry a method override.
-            (Role::Uploader, PathKind::Upload)
+            (Role::Uploader, PathKind::Upload(_))
                 if matches!(*method, Method::HEAD | Method::PATCH | Method::DELETE | Method::POST) =>
             {
                 Ok(Allowed::Always)
@@ -118,16 +134,45 @@ impl Bearer {
             (Role::Uploader, PathKind::Space) if *method == Method::PUT => Ok(Allowed::DependsOnState),
             (Role::Uploader, PathKind::Candidates) if reads => Ok(Allowed::Always),
             (Role::Uploader, _) => Err(Denied::UploadsOnly),
-            (Role::Viewer, PathKind::Material(_)) if !reads => Err(Denied::ReadsOnly),
-            (Role::Viewer, PathKind::Material(_)) if self.views_only && is_original(path) => Err(Denied::ViewsOnly),
-            (Role::Viewer, PathKind::Material(id)) => match &self.material {
-                Some(own) if own.as_str() == id => Ok(Allowed::Always),
-                _ => Err(Denied::OtherMaterial),
-            },
-            (Role::Viewer, _) => Err(Denied::ReadsOnly),
+            (Role::Ticket, _) => self.ticket.as_ref().ok_or(Denied::OtherMaterial)?.may(method, path),
             (Role::Metrics, _) if reads && path == "/metrics" => Ok(Allowed::Always),
             (Role::Metrics, _) => Err(Denied::MetricsOnly),
         }
+    }
+}
+
+impl Ticket {
+    fn may(&self, method: &Method, path: &str) -> Result<Allowed, Denied> {
+        let own = self.material.as_str();
+        if self.gives(Right::Upload) {
+            // POST may carry a method override.
+            let writes = matches!(*method, Method::HEAD | Method::PATCH | Method::DELETE | Method::POST);
+            let is_own = PathKind::of(path) == PathKind::Upload(own);
+            return if writes && is_own { Ok(Allowed::Always) } else { Err(Denied::WritesOnly) };
+        }
+        if !matches!(*method, Method::GET | Method::HEAD) {
+            return Err(Denied::ReadsOnly);
+        }
+        match PathKind::of(path) {
+            PathKind::Material(id) if id == own => match rights_for(path) {
+                rights if rights.iter().any(|right| self.gives(*right)) => Ok(Allowed::Always),
+                rights => Err(Denied::OutsideScope(rights[0])),
+            },
+            PathKind::Analyses(id) if id == own && self.gives(Right::Results) => Ok(Allowed::DependsOnState),
+            PathKind::Analyses(id) if id == own => Err(Denied::OutsideScope(Right::Results)),
+            // Only the cluster state says what is a result. An escaped id could be the ticket's own.
+            PathKind::Material(id) if self.gives(Right::Results) && self.is_other_material(id) => {
+                Ok(Allowed::DependsOnState)
+            }
+            PathKind::Run if self.gives(Right::Results) => Ok(Allowed::DependsOnState),
+            PathKind::Run => Err(Denied::OutsideScope(Right::Results)),
+            PathKind::Material(_) | PathKind::Analyses(_) => Err(Denied::OtherMaterial),
+            _ => Err(Denied::ReadsOnly),
+        }
+    }
+
+    fn is_other_material(&self, id: &str) -> bool {
+        id.parse::<MaterialId>().is_ok_and(|id| id != self.material)
     }
 }
 
@@ -140,13 +185,10 @@ impl<'a> PathKind<'a> {
             ("tiles" | "regions", id) => Self::material(id),
             ("dzi", name) => Self::material(name.strip_suffix(".dzi").or(name.strip_suffix("_files")).unwrap_or("")),
             ("iiif", _) => Self::material(next()),
-            ("v1", "uploads") => {
-                if next().is_empty() {
-                    Self::UploadCreation
-                } else {
-                    Self::Upload
-                }
-            }
+            ("v1", "uploads") => match next() {
+                "" => Self::UploadCreation,
+                id => Self::Upload(id),
+            },
             ("files", "") | ("dicomweb", _) => Self::UploadCreation,
             ("v1", "materials") => match (next(), next()) {
                 ("", _) => Self::UploadCreation,
@@ -155,8 +197,10 @@ impl<'a> PathKind<'a> {
                     "" | "file" | "files" | "files.zip" | "dicom" | "slide" | "icc" | "associated" | "annotations"
                     | "previews" | "shapes",
                 ) => Self::material(id),
+                (id, "analyses") => Self::Analyses(id),
                 _ => Self::Other,
             },
+            ("v1", "runs") if !next().is_empty() && matches!(next(), "" | "outputs") => Self::Run,
             ("v1", "spaces") if !next().is_empty() => Self::Space,
             ("v1", "nodes") if next() == "candidates" => Self::Candidates,
             _ => Self::Other,
@@ -174,14 +218,13 @@ mod tests {
     use crate::token::Validity;
 
     fn bearer(role: Role) -> Bearer {
-        let material = (role == Role::Viewer).then(|| "m-1".parse().unwrap());
+        let ticket = (role == Role::Ticket).then(|| Ticket::for_whole_file("m-1".parse().unwrap()));
         let space = (role == Role::Uploader).then(|| "lab".to_owned());
         let validity = Validity { from_s: 0, until_s: u64::MAX };
         Bearer {
             name: String::new(),
             role,
-            material,
-            views_only: false,
+            ticket,
             space,
             has_goup_claim: false,
             session: None,
@@ -217,14 +260,14 @@ mod tests {
     ];
 
     #[test]
-    fn a_viewer_reads_all_of_its_material_and_nothing_else() {
+    fn a_ticket_without_a_scope_reads_all_of_its_material_and_nothing_else() {
         for request in PIXELS {
-            assert_eq!(may(Role::Viewer, request), Ok(()), "{request}");
+            assert_eq!(may(Role::Ticket, request), Ok(()), "{request}");
             let other = request.replace("m-1", "m-12");
-            assert_eq!(may(Role::Viewer, &other), Err(Denied::OtherMaterial), "{other}");
+            assert_eq!(may(Role::Ticket, &other), Err(Denied::OtherMaterial), "{other}");
             let (_, path) = request.split_once(' ').unwrap();
             for method in ["POST", "PUT", "PATCH", "DELETE"] {
-                assert_eq!(may(Role::Viewer, &format!("{method} {path}")), Err(Denied::ReadsOnly), "{method} {path}");
+                assert_eq!(may(Role::Ticket, &format!("{method} {path}")), Err(Denied::ReadsOnly), "{method} {path}");
             }
         }
         for request in [
@@ -244,24 +287,10 @@ mod tests {
             "GET /tiles",
             "GET ",
         ] {
-            assert!(may(Role::Viewer, request).is_err(), "{request}");
+            assert!(may(Role::Ticket, request).is_err(), "{request}");
         }
         // Percent-encoded ids do not match, although the router would decode them.
-        assert_eq!(may(Role::Viewer, "GET /tiles/m%2D1/0/0_0.jpg"), Err(Denied::OtherMaterial));
-    }
-
-    #[test]
-    fn a_token_for_viewing_gives_no_original_in_any_form() {
-        let viewer = Bearer { views_only: true, ..bearer(Role::Viewer) };
-        for part in ["file", "file/", "files", "files/a/Index.dat", "files.zip", "dicom", "dicom/1.2.3"] {
-            let path = format!("/v1/materials/m-1/{part}");
-            assert_eq!(viewer.may(&Method::GET, &path), Err(Denied::ViewsOnly), "{path}");
-        }
-        assert!(viewer.may(&Method::GET, "/v1/materials/m-1/%66ile").is_err());
-        for request in PIXELS.into_iter().filter(|request| !request.ends_with("/file")) {
-            let (method, path) = request.split_once(' ').unwrap();
-            assert_eq!(viewer.may(&method.parse().unwrap(), path), Ok(Allowed::Always), "{request}");
-        }
+        assert_eq!(may(Role::Ticket, "GET /tiles/m%2D1/0/0_0.jpg"), Err(Denied::OtherMaterial));
     }
 
     #[test]
@@ -362,7 +391,7 @@ mod tests {
     fn only_servers_may_call_the_internal_api() {
         let internal = "POST /internal/v1/uploads";
         assert_eq!(may(Role::Server, internal), Ok(()));
-        for role in [Role::Administrator, Role::Uploader, Role::Viewer] {
+        for role in [Role::Administrator, Role::Uploader, Role::Ticket] {
             assert_eq!(may(role, internal), Err(Denied::ServersOnly), "{role:?}");
         }
         for request in ["DELETE /v1/materials/m-1", "POST /v1/materials/m-1/tokens", "GET /metrics"] {

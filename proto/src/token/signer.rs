@@ -1,10 +1,10 @@
 //! Signing tokens.
 
 use super::{
-    Grantor, InvalidKey, Key, Link, Role,
+    Grantor, InvalidKey, Key, Link, Role, Ticket,
     pass::{AUDIENCE, PASS_PREFIX, Pass, PassClaims},
 };
-use crate::{MaterialId, SessionId};
+use crate::SessionId;
 use base64::{
     Engine as _,
     engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD},
@@ -39,9 +39,9 @@ pub struct Claims {
     pub iat: u64,
     /// Not valid after, seconds since 1970.
     pub exp: u64,
-    /// For a viewer, the material that it may read.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub material: Option<MaterialId>,
+    /// For a ticket, what it passes on.
+    #[serde(flatten, serialize_with = "super::ticket::as_claims::serialize")]
+    pub ticket: Option<Ticket>,
     /// For an uploader or member, the space that it writes to.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub space: Option<String>,
@@ -54,7 +54,7 @@ impl Claims {
     /// Claims that are valid for `seconds` from `now_s` (seconds since 1970).
     pub fn new(subject: &str, role: Role, now_s: u64, seconds: u64) -> Self {
         let exp = now_s.saturating_add(seconds);
-        Self { sub: subject.to_owned(), role, iat: now_s, exp, material: None, space: None, session: None }
+        Self { sub: subject.to_owned(), role, iat: now_s, exp, ticket: None, space: None, session: None }
     }
 }
 
@@ -131,7 +131,7 @@ impl Signer {
         self.encode(claims)
     }
 
-    /// Signs a material token that uses its maker's rights.
+    /// Signs a ticket that uses its maker's rights.
     ///
     /// # Errors
     /// As [`Signer::sign`].

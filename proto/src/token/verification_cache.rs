@@ -77,7 +77,7 @@ impl Checker {
 
     /// Looks a token up in the cache, without verifying a signature.
     pub fn remembered(&self, token: &str, now_s: u64) -> Option<Arc<Bearer>> {
-        self.lookup(token).filter(|bearer| bearer.validity.holds(now_s).is_ok())
+        self.lookup(token).filter(|bearer| bearer.validity.holds(now_s).is_ok() && bearer.holds(now_s).is_ok())
     }
 
     fn lookup(&self, token: &str) -> Option<Arc<Bearer>> {

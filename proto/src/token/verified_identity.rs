@@ -1,7 +1,7 @@
 //! The identity and validity period of a verified token.
 
-use super::{LEEWAY_S, Person, SERVER_LEEWAY_S, TokenError};
-use crate::{MaterialId, SessionId, material::Owner};
+use super::{LEEWAY_S, Person, SERVER_LEEWAY_S, Ticket, TokenError};
+use crate::{SessionId, material::Owner};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
@@ -19,13 +19,14 @@ pub enum Role {
     Member,
     /// Can upload to one space, but not read.
     Uploader,
-    /// Can read one material's pixels and metadata, and its file unless it [only views](Bearer::views_only).
-    Viewer,
+    /// Can do what its [`Ticket`] says.
+    #[serde(rename = "viewer")]
+    Ticket,
     /// Can only read `/metrics`.
     Metrics,
 }
 
-/// The claims of a verified token. An uploader has a space, a viewer a material, a user a session, and a member a space
+/// The claims of a verified token. An uploader has a space, a user a session, and a member a space
 /// or an account.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Bearer {
@@ -33,11 +34,9 @@ pub struct Bearer {
     pub name: String,
     /// The role.
     pub role: Role,
-    /// For a viewer, the material that it may read.
-    pub material: Option<MaterialId>,
-    /// For a viewer, whether it may not read the original file.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub views_only: bool,
+    /// For a ticket, what it passes on.
+    #[serde(flatten, with = "super::ticket::as_claims")]
+    pub ticket: Option<Ticket>,
     /// The space that it writes to, unless a request names another.
     pub space: Option<String>,
     /// Whether one of goup's claims names that space.
@@ -64,16 +63,15 @@ pub struct Validity {
 
 impl Bearer {
     /// Checks the validity period. Servers get a day of leeway, which
-    /// [`admits_wrong_clocks`](super::admits_wrong_clocks) restricts to a few requests.
+    /// [`admits_wrong_clocks`](super::admits_wrong_clocks) restricts to a few requests. A ticket ends when it says.
     ///
     /// # Errors
-    /// [`TokenError::Expired`], [`TokenError::MaterialExpired`] or [`TokenError::Early`].
+    /// [`TokenError::Expired`], [`TokenError::TicketExpired`] or [`TokenError::Early`].
     pub fn holds(&self, now_s: u64) -> Result<(), TokenError> {
-        let leeway_s = if self.role == Role::Server { SERVER_LEEWAY_S } else { LEEWAY_S };
-        self.validity.holds_within(now_s, leeway_s).map_err(|rejected| match rejected {
-            TokenError::Expired(ago_s) if self.role == Role::Viewer => TokenError::MaterialExpired(ago_s),
-            other => other,
-        })
+        if self.role == Role::Ticket && self.validity.until_s <= now_s {
+            return Err(TokenError::TicketExpired(now_s - self.validity.until_s));
+        }
+        self.validity.holds_within(now_s, if self.role == Role::Server { SERVER_LEEWAY_S } else { LEEWAY_S })
     }
 
     /// Returns the owner of this bearer's uploads, or `None` if they belong to the administrators.
@@ -87,7 +85,7 @@ impl Bearer {
             },
             // Users own their uploads in any space.
             Role::User => String::new(),
-            Role::Server | Role::Administrator | Role::Viewer | Role::Metrics => return None,
+            Role::Server | Role::Administrator | Role::Ticket | Role::Metrics => return None,
         };
         Some(Owner { space, name: self.name.clone() })
     }

@@ -5,6 +5,7 @@ mod clocks;
 mod keys;
 pub(crate) mod mock_identity_provider;
 mod role_mapping;
+mod tickets;
 
 use super::*;
 use mock_identity_provider::{Forge, Kind};
