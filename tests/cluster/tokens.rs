@@ -14,7 +14,7 @@ use microtome_client::Client;
 use microtome_proto::{
     MaterialId,
     material::CreateMaterial,
-    token::{Claims, IssuedToken, Role, Signer, now_s},
+    token::{Claims, IssuedToken, Role, Signer, Ticket, now_s},
 };
 use reqwest::{Method, Response, header};
 use serde_json::{Value, json};
@@ -126,7 +126,7 @@ async fn coordinators_and_nodes_accept_identity_provider_tokens() {
     let end = end.header("X-HTTP-Method-Override", "DELETE").send().await.unwrap();
     assert_eq!(status_and_code(end).await, rejection(403, "forbidden"));
     check_upload_ownership(&cluster, trusted, &partner).await;
-    let dropped = url.rsplit('/').next().unwrap();
+    let dropped = crate::support::harness::upload_id(&url);
     for path in
         [format!("/v1/materials/{dropped}/file"), format!("/v1/materials/{dropped}"), "/v1/materials".to_owned()]
     {
@@ -192,7 +192,8 @@ async fn an_upload_resumes_with_a_new_token_after_expiry() {
     let bytes = noise(1_000_000, 7);
     let created = cluster.http.post(format!("{}/v1/uploads", cluster.coordinators[0].url)).bearer_auth(&fresh);
     let created = created.header("Tus-Resumable", "1.0.0").header("Upload-Length", bytes.len());
-    let url = cluster.send(&created).await.headers()[header::LOCATION].to_str().unwrap().to_owned();
+    let created = cluster.send(&created).await;
+    let url = crate::support::harness::without_ticket(created.headers()[header::LOCATION].to_str().unwrap()).to_owned();
     assert_eq!(send(&cluster, &url, 0, &bytes[..400_000], &fresh).await.status(), 204);
     cluster.nodes[0].kill();
     cluster.nodes[0].start();
@@ -210,7 +211,7 @@ async fn an_upload_resumes_with_a_new_token_after_expiry() {
 
 /// The web page puts these tokens into URLs, so a leak must expose only one slide, for a few minutes.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_material_token_reads_only_its_material_and_expires() {
+async fn a_ticket_reads_only_its_material_and_expires() {
     let specs = loopback(3);
     let cluster = Cluster::start_at(&specs[..1], &specs[1..], Some(SECRET)).await;
     let (_, bytes) = slides::generate(cluster.dir.path(), 700, 500);
@@ -280,9 +281,9 @@ async fn a_material_token_reads_only_its_material_and_expires() {
         }
     }
 
-    // A token that expires during the test, allowing for the clock skew tolerance.
-    let mut ending = Claims::new("page", Role::Viewer, now_s() - 300, 300 - 24);
-    ending.material = Some(id.clone());
+    // A ticket that ends during the test.
+    let mut ending = Claims::new("page", Role::Ticket, now_s() - 300, 300 + 6);
+    ending.ticket = Some(Ticket::for_whole_file(id.clone()));
     let ending = Signer::from_secret(SECRET).unwrap().sign(&ending).unwrap();
     let holder = cluster.client.material(&id).await.unwrap().replicas[0].url.clone();
     let tile = format!("{holder}/tiles/{id}/0/0_0.jpg?token={ending}");
@@ -292,7 +293,7 @@ async fn a_material_token_reads_only_its_material_and_expires() {
         (response.status() != 200).then_some(response)
     })
     .await;
-    // No login challenge: the user only needs to request another material token.
+    // No login challenge: the user only needs to request another ticket.
     assert!(!ended.headers().contains_key(header::WWW_AUTHENTICATE));
     assert_eq!(status_and_code(ended).await, rejection(403, "material_token_expired"));
 }
@@ -379,7 +380,7 @@ async fn tokens_never_appear_in_logs_or_responses() {
     for (path, response) in responses {
         *statuses.entry(response.status().as_u16()).or_default() += 1;
         for (name, value) in response.headers() {
-            // A redirect has to carry the token.
+            // A redirect's ticket shares parts with other tokens. test_passing_on.py checks that it is no more.
             if name != header::LOCATION {
                 assert!(
                     !parts.iter().any(|part| String::from_utf8_lossy(value.as_bytes()).contains(part)),
@@ -466,7 +467,7 @@ async fn a_cluster_uses_its_signing_key_and_the_command_line_issues_tokens() {
     };
     assert_eq!(bearer(&issue(&[])).role, Role::Administrator);
     let viewer = bearer(&issue(&["--role", "viewer", "--material", "m-1", "--expires-in", "90s"]));
-    assert_eq!((viewer.role, viewer.material), (Role::Viewer, Some("m-1".parse().unwrap())));
+    assert_eq!((viewer.role, viewer.ticket.unwrap().material), (Role::Ticket, "m-1".parse().unwrap()));
     assert!((60..=90).contains(&(viewer.validity.until_s - now_s())));
     let uploader = bearer(&issue(&["--space", "lab", "--name", "bob", "--expires-in", "1h"]));
     assert_eq!(

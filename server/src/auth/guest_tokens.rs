@@ -13,7 +13,7 @@ pub(super) fn subject(maker: &str, link: &ShareId) -> String {
 }
 
 fn split(bearer: &Bearer) -> Option<(&str, &str)> {
-    if bearer.role != Role::Viewer {
+    if bearer.role != Role::Ticket {
         return None;
     }
     bearer.name.rsplit_once(SEPARATOR).filter(|(_, link)| link.starts_with("share-"))

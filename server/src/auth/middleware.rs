@@ -8,10 +8,10 @@ use axum::{
     response::{IntoResponse as _, Response},
 };
 use microtome_proto::{
-    Code, Problem, UserId,
+    Code, MaterialId, Problem, UserId,
     account::Confidential,
     material::Owner,
-    token::{Bearer, Denied, Grantor, Parent, Pass, Role},
+    token::{Bearer, Denied, Grantor, Parent, Pass, Right, Role, Ticket},
 };
 use std::sync::Arc;
 
@@ -54,9 +54,26 @@ impl Caller {
         self.pass.as_deref()
     }
 
+    /// Returns what the caller's ticket passes on, if the token is one.
+    pub fn ticket(&self) -> Option<&Ticket> {
+        self.bearer()?.ticket.as_ref()
+    }
+
+    /// Returns the application's user whom the caller's ticket names.
+    pub fn user(&self) -> Option<&str> {
+        self.ticket()?.user.as_deref()
+    }
+
+    /// Returns the material of the request, if the caller's ticket is for that and does not give its label.
+    pub fn material_without_label(&self) -> Option<&MaterialId> {
+        let ticket = self.ticket()?;
+        // A request that takes a decision is for one of its results.
+        if self.needs_permission_check || ticket.gives(Right::Label) { None } else { Some(&ticket.material) }
+    }
+
     /// Returns the token if a redirect can reuse it: it is short-lived already, and a copy would survive its revocation.
-    pub fn material_token(&self) -> Option<&str> {
-        if self.bearer()?.role == Role::Viewer && Grantor::of_verified(self.token()?).is_some() {
+    pub fn reusable_ticket(&self) -> Option<&str> {
+        if self.bearer()?.role == Role::Ticket && Grantor::of_verified(self.token()?).is_some() {
             self.token()
         } else {
             None
@@ -81,14 +98,14 @@ impl Caller {
         }
     }
 
-    /// Returns whose rights the caller uses: their own, or those of the maker of their material token.
+    /// Returns whose rights the caller uses: their own, or those of the maker of their ticket.
     pub fn grantor(&self) -> Grantor {
         let own = || Grantor { owner: self.owner(), parent: self.credential(), ..Grantor::default() };
         match self.bearer() {
             None => Grantor { anonymous: self.needs_permission_check, ..own() },
-            Some(bearer) if bearer.role == Role::Viewer => {
+            Some(bearer) if bearer.role == Role::Ticket => {
                 self.token().and_then(Grantor::of_verified).unwrap_or_else(|| {
-                    // Before protocol 8, a user's material tokens named only the user.
+                    // Before protocol 8, a user's tickets named only the user.
                     let user = bearer.name.parse::<UserId>().ok();
                     Grantor { owner: user.map(|user| Owner { space: String::new(), name: user.to_string() }), ..own() }
                 })

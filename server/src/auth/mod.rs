@@ -8,9 +8,6 @@
 //!
 //! Each server verifies tokens locally ([`verifying_keys`]), and the fast path accepts only cached ones. Coordinators
 //! decide what a caller may do. Nodes serve what is in a token's [scope](microtome_proto::token::Bearer::may).
-//!
-//! Nodes have no cluster state, and clients drop their `Authorization` header on a redirect. A redirect to a node
-//! therefore carries a short-lived token for the material ([`Auth::add_redirect_token`]).
 
 mod guest_tokens;
 mod middleware;
@@ -22,29 +19,28 @@ mod revoked;
 mod secret_rotation;
 #[cfg(test)]
 mod tests;
+mod tickets;
 mod verifying_keys;
 
 pub use guest_tokens::maker_of;
 pub use middleware::{Caller, administrators, server, user};
 pub use on_node::Confirmer;
+pub(crate) use request_token::{in_query, token_cookie};
 pub use revoked::{ISSUED_BEFORE, token_hash};
+pub use tickets::{new_ticket, set_redirect_token};
 pub use verifying_keys::with_remedy_for_any_holder;
 
-use axum::{
-    http::{HeaderMap, HeaderValue, Method, Uri, header},
-    response::Response,
-};
+use axum::http::{HeaderMap, Method, Uri};
 use microtome_proto::{
-    Code, MaterialId, Problem, SessionId, Timestamp, UserId,
+    Code, Problem, SessionId, Timestamp, UserId,
     account::Confidential,
     internal::SecretsInUse,
     token::{
-        Allowed, Bearer, Claims, Denied, Grantor, InvalidKey, IssuedToken, LEEWAY_S, Link, MATERIAL_TOKEN_S,
-        PASS_PREFIX, Purpose, Role, SERVER_LEEWAY_S, Settings, Signer, admits_wrong_clocks, material_read,
-        may_be_anonymous, now_s,
+        Allowed, Bearer, Claims, Denied, Grantor, InvalidKey, LEEWAY_S, Link, PASS_PREFIX, Purpose, Role,
+        SERVER_LEEWAY_S, Settings, Signer, admits_wrong_clocks, may_be_anonymous, now_s,
     },
 };
-use request_token::{in_query, method_override, token};
+use request_token::{method_override, token};
 use std::{
     net::IpAddr,
     sync::{Arc, Mutex, PoisonError},
@@ -206,9 +202,13 @@ impl Auth {
             return state.caller_with_pass(&token, method, uri.path());
         }
         let leeway_s = if admits_wrong_clocks(method, uri.path()) { SERVER_LEEWAY_S } else { LEEWAY_S };
-        let bearer = state.verify(&token, leeway_s).await?;
+        let bearer = match state.verify(&token, leeway_s).await {
+            Ok(bearer) => bearer,
+            Err(problem) if problem.code == Code::TokenRevoked || in_query(uri) == Some(&token) => return Err(problem),
+            Err(problem) => return Box::pin(self.holder_of_upload_ticket(method, uri, headers)).await.ok_or(problem),
+        };
         let needs_permission_check = Self::scope(role, &bearer, method, uri, headers)? == Allowed::DependsOnState;
-        // Some redirected clients send their own token along with the material token in the query. Prefer the latter.
+        // Some redirected clients send their own token along with the ticket in the query. Prefer the latter.
         if needs_permission_check
             && let Some(given) = in_query(uri)
             && let Ok(bearer) = state.verify(given, LEEWAY_S).await
@@ -225,6 +225,18 @@ impl Auth {
             token: Some(Confidential(token.into_owned())),
             needs_permission_check,
         })
+    }
+
+    /// A tus client that resumes still sends the token that it began with. The ticket in its address outlasts that.
+    async fn holder_of_upload_ticket(&self, method: &Method, uri: &Uri, headers: &HeaderMap) -> Option<Caller> {
+        let given = in_query(uri)?;
+        let bearer = self.0.as_ref()?.verify(given, LEEWAY_S).await.ok()?;
+        if !bearer.ticket.as_ref()?.gives(microtome_proto::token::Right::Upload) {
+            return None;
+        }
+        Self::scope(Role::Administrator, &bearer, method, uri, headers).ok()?;
+        let token = Some(Confidential(given.to_owned()));
+        Some(Caller { pass: None, bearer: Some(bearer), token, needs_permission_check: false })
     }
 
     /// Checks that a request is in the token's scope.
@@ -319,69 +331,6 @@ impl Auth {
             Problem::new(Code::Conflict, detail)
         })
     }
-
-    /// Issues a token in the caller's name that can read one material for `seconds`, with the rights of `by`.
-    ///
-    /// # Errors
-    /// `conflict` if tokens are not checked.
-    pub fn material_token(
-        &self,
-        caller: &Caller,
-        by: &Grantor,
-        material: &MaterialId,
-        seconds: u64,
-    ) -> Result<IssuedToken, Problem> {
-        match &by.parent.share {
-            Some(link) => self.state()?.viewer(&guest_tokens::subject(caller.name(), link), by, material, seconds),
-            None => self.state()?.viewer(caller.name(), by, material, seconds),
-        }
-    }
-
-    /// Returns the material for which a redirect needs a token, if any. HTTP clients drop `Authorization` when the host
-    /// or port changes. A sufficient token in the query is kept, so that the URL stays stable.
-    pub fn material_needing_token(
-        &self,
-        caller: &Caller,
-        method: &Method,
-        uri: &Uri,
-        headers: &HeaderMap,
-    ) -> Option<MaterialId> {
-        let survives_redirect =
-            !caller.needs_permission_check() && !headers.contains_key(header::AUTHORIZATION) && in_query(uri).is_some();
-        if !self.is_on() || survives_redirect || caller.pass().is_some() {
-            return None;
-        }
-        material_read(method, uri.path())?.parse().ok()
-    }
-
-    /// Returns the token for a redirect, which only a server that signs can make.
-    ///
-    /// # Errors
-    /// `conflict` if tokens are not checked.
-    pub fn redirect_token(&self, caller: &Caller, material: &MaterialId) -> Result<String, Problem> {
-        if let Some(token) = caller.material_token() {
-            return Ok(token.to_owned());
-        }
-        let is_viewer = caller.bearer().is_some_and(|bearer| bearer.role == Role::Viewer);
-        let by = Grantor { even_in_trash: !is_viewer, ..caller.grantor() };
-        Ok(self.state()?.viewer(caller.name(), &by, material, MATERIAL_TOKEN_S)?.token)
-    }
-
-    /// Adds a material token to a redirect. A node gets none, because it would outlast the node's removal.
-    ///
-    /// # Errors
-    /// `conflict` if tokens are not checked.
-    pub fn add_redirect_token(
-        &self,
-        caller: &Caller,
-        material: &MaterialId,
-        response: &mut Response,
-    ) -> Result<(), Problem> {
-        if caller.pass().is_some() {
-            return Ok(());
-        }
-        set_redirect_token(&self.redirect_token(caller, material)?, response)
-    }
 }
 
 impl AuthState {
@@ -401,36 +350,6 @@ impl AuthState {
     fn signer(&self) -> Result<&Signer, Problem> {
         self.public_signer.as_ref().ok_or_else(|| Problem::new(Code::NotReady, "only coordinators sign tokens"))
     }
-
-    fn viewer(&self, subject: &str, by: &Grantor, material: &MaterialId, seconds: u64) -> Result<IssuedToken, Problem> {
-        let mut claims =
-            Claims { material: Some(material.clone()), ..Claims::new(subject, Role::Viewer, now_s(), seconds) };
-        claims.exp = claims.exp.min(by.parent.ends_at.map_or(u64::MAX, |at| at.as_millis().unsigned_abs() / 1000));
-        let signer = self.signer()?;
-        let token = self
-            .recent
-            .get_or_sign(&claims, by, || signer.sign_grant(&claims, by))
-            .map_err(|error| Problem::new(Code::Internal, error.to_string()))?;
-        Ok(IssuedToken { token, expires_at: time_of(claims.exp) })
-    }
-}
-
-/// Puts a token into the `Location` of a redirect. It replaces any token in the query, which would take precedence.
-///
-/// # Errors
-/// `bad_request` if the result is no header.
-pub fn set_redirect_token(token: &str, response: &mut Response) -> Result<(), Problem> {
-    let Some(location) = response.headers().get(header::LOCATION).and_then(|value| value.to_str().ok()) else {
-        return Ok(());
-    };
-    let (path, query) = location.split_once('?').unwrap_or((location, ""));
-    let others = query.split('&').filter(|pair| !pair.is_empty() && !pair.starts_with("token="));
-    let own = format!("token={token}");
-    let query = others.chain([own.as_str()]).collect::<Vec<_>>().join("&");
-    let location = HeaderValue::try_from(format!("{path}?{query}"));
-    let location = location.map_err(|_| Problem::new(Code::BadRequest, "the path cannot be used in a redirect"))?;
-    response.headers_mut().insert(header::LOCATION, location);
-    Ok(())
 }
 
 /// Converts a time of a token's claims.

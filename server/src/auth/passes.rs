@@ -96,8 +96,7 @@ impl AuthState {
         let bearer = Bearer {
             name,
             role: Role::Server,
-            material: None,
-            views_only: false,
+            ticket: None,
             space: None,
             has_goup_claim: false,
             session: None,

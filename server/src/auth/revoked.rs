@@ -73,14 +73,14 @@ impl RevocationList {
         self.current().has_ids || self.issued_before_s() > 0
     }
 
-    /// Whether the token is from before a restore, or its session is revoked, or the user who created this material token.
+    /// Whether the token is from before a restore, or its session is revoked, or the user who made this ticket.
     pub(super) fn has_claims_of(&self, bearer: &Bearer) -> bool {
         let revoked = &self.current().tokens;
         // Logging in again would not help the users of a provider whose tokens have no time of issue.
         let is_exempt = bearer.role == Role::Server || (bearer.person.is_some() && bearer.validity.from_s == 0);
         (bearer.validity.from_s < self.issued_before_s() && !is_exempt)
             || bearer.session.as_ref().is_some_and(|session| revoked.contains(session.as_str()))
-            || (bearer.role == Role::Viewer && revoked.contains(super::maker_of(bearer)))
+            || (bearer.role == Role::Ticket && revoked.contains(super::maker_of(bearer)))
     }
 
     fn current(&self) -> Arc<RevokedSet> {

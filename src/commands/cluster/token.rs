@@ -9,11 +9,14 @@ use crate::{
 use anyhow::Context as _;
 use clap::{Args, Subcommand, ValueEnum};
 use microtome_client::transfer::failure::WrongUsage;
-use microtome_coordinator::join::{JoinToken, authorities};
+use microtome_coordinator::{
+    join::{JoinToken, authorities},
+    new_ticket, time_of,
+};
 use microtome_proto::{
-    MaterialId, Timestamp,
+    MaterialId,
     admission::ADMISSION_KEY_S_MAX,
-    token::{Claims, IssuedToken, Role, now_s},
+    token::{Claims, IssuedTicket, IssuedToken, Right, Role, now_s},
 };
 use std::{io::Read as _, path::PathBuf, time::Duration};
 
@@ -26,7 +29,7 @@ enum RoleArg {
     Uploader,
     /// Can upload to and read from one space (--space)
     Member,
-    /// Can read one material (--material)
+    /// A ticket for one material (--material)
     Viewer,
     /// Can only read /metrics, for Prometheus
     Metrics,
@@ -58,9 +61,15 @@ pub(crate) struct TokenArgs {
     /// Space that an uploader or member token is limited to
     #[arg(long, value_name = "NAME")]
     space: Option<String>,
-    /// Material that a viewer token is limited to
+    /// Make a ticket for this material
     #[arg(long, value_name = "ID", conflicts_with = "space")]
     material: Option<MaterialId>,
+    /// What the ticket gives, separated by commas: pixels, label, original, results [default: all but results]
+    #[arg(long, value_name = "RIGHTS", value_delimiter = ',', requires = "material")]
+    scope: Vec<Right>,
+    /// Whom the ticket is for; the audit log shows this name beside --name
+    #[arg(long = "for", value_name = "USER", requires = "material")]
+    for_user: Option<String>,
     /// Token lifetime, such as 90s, 30min, 12h, 7d or 6mo
     #[arg(long, value_name = "TIME", default_value = "12h", value_parser = parse_duration)]
     expires_in: Duration,
@@ -112,13 +121,17 @@ pub(crate) async fn run(context: &Context, options: &TokenArgs) -> anyhow::Resul
     let name = options.name.as_deref().unwrap_or(match role {
         Role::Uploader => "uploader",
         Role::Member => "member",
-        Role::Viewer => "viewer",
+        Role::Ticket => "viewer",
         Role::Metrics => "metrics",
         _ => "administrator",
     });
     let mut claims = Claims::new(name, role, now_s(), options.expires_in.as_secs());
     claims.space.clone_from(&options.space);
-    claims.material.clone_from(&options.material);
+    if let Some(material) = &options.material {
+        let scope = if options.scope.is_empty() { Right::WHOLE_FILE.into() } else { options.scope.clone() };
+        let ticket = new_ticket(material, scope, options.for_user.clone());
+        claims.ticket = Some(ticket.map_err(|problem| WrongUsage(problem.detail))?);
+    }
     let token = match auth.secrets().next() {
         Some(secret) if options.admits_nodes => {
             anyhow::ensure!(
@@ -131,8 +144,11 @@ pub(crate) async fn run(context: &Context, options: &TokenArgs) -> anyhow::Resul
         _ => signer.sign(&claims)?,
     };
     if terminal.json {
-        let expires_ms = i64::try_from(claims.exp.saturating_mul(1000)).unwrap_or(i64::MAX);
-        return terminal.document(&IssuedToken { token, expires_at: Timestamp::from_millis(expires_ms) });
+        let expires_at = time_of(claims.exp);
+        return match claims.ticket {
+            Some(ticket) => terminal.document(&IssuedTicket::new(token, ticket, expires_at)),
+            None => terminal.document(&IssuedToken { token, expires_at }),
+        };
     }
     terminal.line(&token)
 }
@@ -150,7 +166,7 @@ impl TokenArgs {
         match (self.role.unwrap_or(implied), implied) {
             (RoleArg::Uploader, RoleArg::Uploader) => Ok(Role::Uploader),
             (RoleArg::Member, RoleArg::Uploader) => Ok(Role::Member),
-            (RoleArg::Viewer, RoleArg::Viewer) => Ok(Role::Viewer),
+            (RoleArg::Viewer, RoleArg::Viewer) => Ok(Role::Ticket),
             (RoleArg::Administrator, RoleArg::Administrator) => Ok(Role::Administrator),
             (RoleArg::Metrics, RoleArg::Administrator) => Ok(Role::Metrics),
             (RoleArg::Metrics, _) => {

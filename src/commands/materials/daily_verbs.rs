@@ -352,7 +352,7 @@ pub(crate) async fn get(context: &Context, options: GetArgs) -> anyhow::Result<(
         })?,
     };
     let mut material = context.client.material(&id).await?;
-    // Anonymous readers and material tokens may not ask for a restore, but their download starts one.
+    // Anonymous readers and tickets may not ask for a restore, but their download starts one.
     if material.state == MaterialState::Archived
         && let Ok(restoring) = context.client.unarchive_material(&id).await
     {

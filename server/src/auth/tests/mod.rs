@@ -6,6 +6,11 @@ mod mock_provider;
 mod providers;
 
 use super::*;
+use axum::{
+    http::{HeaderValue, header},
+    response::Response,
+};
+use microtome_proto::token::{Right, TICKET_S, Ticket};
 
 const SECRET: &str = "a secret of some length";
 
@@ -45,17 +50,18 @@ async fn a_secret_makes_tokens_mandatory() {
 }
 
 #[tokio::test]
-async fn a_material_token_passes_the_fast_path_once_verified() {
+async fn a_ticket_passes_the_fast_path_once_verified() {
     let auth = Auth::new(&Settings::of_secret(SECRET)).unwrap();
     let caller =
         authenticate(&auth, "POST /v1/materials/m-1/tokens", auth.server_token("page").as_deref()).await.unwrap();
-    let issued = auth.material_token(&caller, &caller.grantor(), &"m-1".parse().unwrap(), 300).unwrap();
+    let ticket = new_ticket(&"m-1".parse().unwrap(), [Right::Pixels], None).unwrap();
+    let issued = auth.issue_ticket(&caller, &caller.grantor(), ticket.clone(), 300).unwrap();
     assert!((290_000..=300_000).contains(&issued.expires_at.millis_since(Timestamp::now())));
     let uri: Uri = format!("/tiles/m-1/0/0_0.jpg?token={}", issued.token).parse().unwrap();
     let nothing = HeaderMap::new();
     assert!(auth.fast_path_caller(&Method::GET, &uri, &nothing).is_none());
     let viewer = auth.check(Role::Administrator, &Method::GET, &uri, &nothing).await.unwrap();
-    assert_eq!((viewer.name(), viewer.bearer().unwrap().role), ("page", Role::Viewer));
+    assert_eq!((viewer.name(), viewer.bearer().unwrap().role), ("page", Role::Ticket));
     assert!(auth.fast_path_caller(&Method::GET, &uri, &nothing).is_some());
     let other: Uri = format!("/tiles/m-2/0/0_0.jpg?token={}", issued.token).parse().unwrap();
     assert!(auth.fast_path_caller(&Method::GET, &other, &nothing).is_none());
@@ -63,33 +69,41 @@ async fn a_material_token_passes_the_fast_path_once_verified() {
         auth.check(Role::Administrator, &Method::GET, &other, &nothing).await.unwrap_err().code,
         Code::Forbidden
     );
-    let open =
-        Auth::default().material_token(&Caller::unrestricted(), &Grantor::default(), &"m-1".parse().unwrap(), 300);
+    let open = Auth::default().issue_ticket(&Caller::unrestricted(), &Grantor::default(), ticket, 300);
     assert_eq!(open.err().unwrap().code, Code::Conflict);
 }
 
 /// Otherwise a reader could extend their access for ever by asking again with each new token.
 #[tokio::test]
-async fn a_redirect_token_does_not_outlive_the_callers_token() {
+async fn a_redirect_neither_widens_nor_prolongs_a_ticket() {
     let auth = Auth::new(&Settings::of_secret(SECRET)).unwrap();
-    let material: MaterialId = "m-1".parse().unwrap();
-    // The last token has expired but is within the leeway.
-    for (left_s, expected_s) in [(3600, MATERIAL_TOKEN_S.cast_signed()), (100, 100), (-20, -20)] {
+    let ticket = new_ticket(&"m-1".parse().unwrap(), [Right::Pixels], Some("ben".to_owned())).unwrap();
+    for (left_s, expected_s) in [(3600, TICKET_S), (100, 100)] {
         let now = now_s();
-        let until_s = now.saturating_add_signed(left_s);
-        let claims = Claims { material: Some(material.clone()), ..Claims::new("ada", Role::Viewer, until_s, 0) };
-        let claims = Claims { iat: now.min(until_s), ..claims };
-        let token = Signer::from_secret(SECRET).unwrap().sign(&claims).unwrap();
-        let caller = authenticate(&auth, "GET /v1/materials/m-1/file", Some(&token)).await.unwrap();
-        let mut response = Response::default();
-        response.headers_mut().insert(header::LOCATION, HeaderValue::from_static("http://node/v1/materials/m-1/file"));
-        auth.add_redirect_token(&caller, &material, &mut response).unwrap();
-        let location = response.headers()[header::LOCATION].to_str().unwrap();
-        let (_, given) = location.split_once("?token=").unwrap();
-        let ends_s = auth.bearer(given).await.unwrap().validity.until_s;
-        let expected_s = now.saturating_add_signed(expected_s);
-        assert!((expected_s..expected_s + 5).contains(&ends_s), "{left_s}: {ends_s} instead of {expected_s}");
+        let claims = Claims { ticket: Some(ticket.clone()), ..Claims::new("ada", Role::Ticket, now, left_s) };
+        let given = redirected(&auth, &claims).await;
+        assert!((now + expected_s..now + expected_s + 5).contains(&given.validity.until_s), "{left_s}");
+        assert_eq!(Ticket { id: ticket.id.clone(), ..given.ticket.clone().unwrap() }, ticket);
     }
+}
+
+/// A ticket has no leeway of its own.
+#[tokio::test]
+async fn a_token_within_its_leeway_gets_through_a_redirect() {
+    let auth = Auth::new(&Settings::of_secret(SECRET)).unwrap();
+    let claims = Claims::new("ada", Role::Administrator, now_s() - 60, 55);
+    assert_eq!(redirected(&auth, &claims).await.validity.until_s, claims.exp + LEEWAY_S);
+}
+
+/// Returns the bearer of the ticket with which a caller is redirected.
+async fn redirected(auth: &Auth, claims: &Claims) -> Arc<Bearer> {
+    let token = Signer::from_secret(SECRET).unwrap().sign(claims).unwrap();
+    let caller = authenticate(auth, "GET /dzi/m-1.dzi", Some(&token)).await.unwrap();
+    let mut response = Response::default();
+    response.headers_mut().insert(header::LOCATION, HeaderValue::from_static("http://node/dzi/m-1.dzi"));
+    auth.add_redirect_token(&caller, &"m-1".parse().unwrap(), &mut response).unwrap();
+    let (_, given) = response.headers()[header::LOCATION].to_str().unwrap().split_once("?token=").unwrap();
+    auth.bearer(given).await.unwrap()
 }
 
 /// Otherwise a leaked server token would grant full access for a day.
