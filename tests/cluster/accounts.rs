@@ -11,6 +11,7 @@ mod s3_clients;
 mod search_move_annotate;
 mod share_links;
 mod space_pipelines;
+mod upload_tickets;
 
 use crate::support::{
     harness::{Cluster, Server, ServerSpec, TEST_TIMEOUT, eventually, loopback, noise, token},
@@ -133,7 +134,7 @@ async fn team_members_can_read_its_cases_until_removed() {
     }
     // Nodes verify the viewer's URL tokens locally until they expire, so these are short-lived.
     let short =
-        call_api(&cluster, &member, &format!("POST /v1/materials/{id}/tokens"), json!({ "expires_in_s": 1 })).await;
+        call_api(&cluster, &member, &format!("POST /v1/materials/{id}/tokens"), json!({ "expires_in_s": 30 })).await;
     let short = format!("{}/tiles/{id}/0/0_0.jpg?token={}", cluster.nodes[0].url, short["token"].as_str().unwrap());
     let url_token_tile = async || status_and_code(cluster.get_response(&short).await).await;
     assert_eq!(url_token_tile().await.0, 200);
@@ -199,12 +200,6 @@ async fn coordinators_and_nodes_reject_a_revoked_token() {
             .to_owned()
     };
     let (stolen, other) = (create_token().await, create_token().await);
-    // Tokens created in the same second are identical.
-    let other = if other == stolen {
-        eventually("another", || async { Some(saw(create_token().await)).filter(|new| *new != stolen) }).await
-    } else {
-        other
-    };
     let (control, tile) = (
         format!("{}/v1/materials/{id}", cluster.coordinators[0].url),
         format!("{}/tiles/{id}/0/0_0.jpg", cluster.nodes[0].url),

@@ -31,12 +31,14 @@ impl App {
             None => {}
         }
         let Grantor { owner, anonymous, even_in_trash, generation, parent, .. } = caller.grantor();
-        let scope = match caller.bearer().map(|bearer| (bearer.role, &bearer.material)) {
+        let scope = match caller.bearer().map(|bearer| (bearer.role, &bearer.ticket)) {
             Some((Role::Server, _)) => return Ok(Subject::administrator()),
             None | Some((Role::Administrator | Role::User | Role::Member, _)) => Scope::Everything,
             Some((Role::Uploader, _)) => Scope::Uploads,
-            Some((Role::Viewer, Some(id))) => Scope::Material { id: id.clone(), even_in_trash },
-            Some((Role::Metrics | Role::Viewer, _)) => Scope::Metrics,
+            Some((Role::Ticket, Some(ticket))) => {
+                Scope::Ticket { id: ticket.material.clone(), rights: ticket.scope.clone(), even_in_trash }
+            }
+            Some((Role::Metrics | Role::Ticket, _)) => Scope::Metrics,
         };
         let maker = if anonymous { Subject::anonymous() } else { self.subject_of_grant(owner.as_ref(), &parent)? };
         let depends_on_account = parent.session.is_none() && parent.ends_at.is_none();
@@ -85,6 +87,12 @@ impl App {
             None => self.account_of(caller)?.is_some(),
         };
         Ok(if is_person { Parent { session: None, ends_at: None, ..credential } } else { credential })
+    }
+
+    /// Returns the maker of a ticket for somebody else. It outlasts a person's login, and ends with their account.
+    pub(crate) fn grantor_for_others(&self, caller: &Caller, subject: &Subject) -> Result<Grantor, Problem> {
+        let generation = self.account_record(subject)?.map(|account| account.generation);
+        Ok(Grantor { parent: self.parent(caller)?, generation, ..caller.grantor() })
     }
 
     pub(crate) fn account_of(&self, caller: &Caller) -> Result<Option<UserId>, Problem> {

@@ -20,7 +20,7 @@ async fn until_refused(url: &str) {
 
 /// Returns the address of a file on the node, with a new token from `route`.
 async fn on_node(cluster: &Cluster, maker: &str, id: &str, route: &str) -> String {
-    let wanted = json!({ "purpose": "download" });
+    let wanted = json!({ "scope": ["original"] });
     let issued = call_api(cluster, maker, &format!("POST /v1/materials/{id}/{route}"), wanted).await;
     let url = format!("{}/v1/materials/{id}/file?token={}", cluster.nodes[0].url, issued["token"].as_str().unwrap());
     assert_eq!(status(&url).await, 200);

@@ -34,8 +34,8 @@ def join(lab, name, role, *flags):
         lab.tokens[name] = log_in(lab, name).json()["access_token"]
 
 
-def new_token(lab, user, **body):
-    return lab.by(user, f"POST materials/{lab.slide}/tokens", **body)
+def new_token(lab, maker, **body):
+    return lab.request(f"/v1/materials/{lab.slide}/tokens", "POST", lab.tokens[maker], json=body or None)
 
 
 def gives(lab, token):
@@ -53,20 +53,21 @@ def test_only_a_service_or_whoever_may_share_gets_a_token_for_somebody_else(lab)
     join(lab, "student", "reader")
     join(lab, "teacher", "manager")
     join(lab, "backend", "reader", "--service")
-    assert new_token(lab, "student", purpose="share").status_code == 403
-    assert new_token(lab, "outsider", purpose="download").status_code == 403
+    assert new_token(lab, "student", user="guest").status_code == 403
+    assert new_token(lab, "outsider", scope=["original"]).status_code == 403
     rows = [
-        ("student", {}, "view", {"tiles"}),
-        ("student", {"purpose": "download"}, "download", {"tiles", "file"}),
-        ("teacher", {"purpose": "view"}, "view", {"tiles"}),
-        ("teacher", {}, "share", {"tiles", "file"}),
-        ("backend", {}, "share", {"tiles", "file"}),
+        ("student", {}, ["pixels", "label"], {"tiles"}),
+        ("student", {"scope": ["original"]}, ["original"], {"file"}),
+        ("teacher", {"scope": ["pixels", "label"]}, ["pixels", "label"], {"tiles"}),
+        ("teacher", {"scope": ["original"], "user": "guest"}, ["original"], {"file"}),
+        ("teacher", {}, ["pixels", "label", "original"], {"tiles", "file"}),
+        ("backend", {}, ["pixels", "label", "original"], {"tiles", "file"}),
     ]
     made = [new_token(lab, user, **body).json() for user, body, _, _ in rows]
-    assert [(it["purpose"], gives(lab, it["token"])) for it in made] == [row[2:] for row in rows]
+    assert [(it["scope"], gives(lab, it["token"])) for it in made] == [row[2:] for row in rows]
     for user in ["student", "teacher"]:
         lab.by(user, "POST logout").raise_for_status()
-    after = [set(), set(), set(), {"tiles", "file"}, {"tiles", "file"}]
+    after = [set(), set(), set(), {"file"}, {"tiles", "file"}, {"tiles", "file"}]
     eventually(lambda: [gives(lab, it["token"]) for it in made] == after)
 
 

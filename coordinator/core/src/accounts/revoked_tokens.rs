@@ -19,7 +19,7 @@ use crate::{
 use microtome_proto::{
     Code, NodeId, SessionId, Timestamp, UserId,
     limits::REVOKED_MAX,
-    token::{LEEWAY_S, MATERIAL_TOKEN_S_MAX, PASS_S},
+    token::{LEEWAY_S, PASS_S, TICKET_S_MAX},
 };
 
 pub(crate) fn revoke(txn: &mut StateTransaction<'_>, at: Timestamp, token: &str, until: Timestamp) -> ApplyResult {
@@ -58,10 +58,10 @@ pub(crate) fn revoke_session(
     Ok(())
 }
 
-/// Revokes the material tokens that a user created. If the list is full, they work until they expire.
+/// Revokes the tickets that a user created. If the list is full, they work until they expire.
 pub(crate) fn revoke_user(txn: &mut StateTransaction<'_>, at: Timestamp, user: &UserId) -> Result<(), ApplyError> {
     if meta(txn)?.protocol() >= since::CLEANUP_AFTER_USERS && !is_full(txn) {
-        txn.put::<Revoked>(&user.to_string(), &at.plus_millis((MATERIAL_TOKEN_S_MAX + LEEWAY_S) * 1000))?;
+        txn.put::<Revoked>(&user.to_string(), &at.plus_millis((TICKET_S_MAX + LEEWAY_S) * 1000))?;
         bump_version(txn)?;
     }
     Ok(())

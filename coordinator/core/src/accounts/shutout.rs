@@ -13,7 +13,7 @@ use crate::{
 };
 use microtome_proto::UserId;
 
-/// Ends a user's links, key pairs, invitations, material tokens and reset links.
+/// Ends a user's links, key pairs, invitations, tickets and reset links.
 pub(crate) fn end_grants(txn: &mut StateTransaction<'_>, user: &UserId) -> Result<(), StateError> {
     for (id, share) in txn.scan_records::<Shares>(&[], None).collect::<Result<Vec<_>, _>>()? {
         if maker_of(txn, &share)?.as_ref() == Some(user) {

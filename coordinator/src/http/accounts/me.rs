@@ -40,7 +40,7 @@ pub(crate) async fn show(
         Some(Role::User) => "user",
         Some(Role::Member) => "member",
         Some(Role::Uploader) => "uploader",
-        Some(Role::Viewer) => "viewer",
+        Some(Role::Ticket) => "viewer",
         Some(Role::Metrics) => "metrics",
         None => "everybody",
     };

@@ -1,4 +1,4 @@
-//! Creation of material tokens, and token revocation.
+//! Creation of tickets that read, and token revocation.
 
 use crate::{
     control::account_maintenance::sync_revoked,
@@ -8,7 +8,7 @@ use crate::{
         command::Command,
     },
     http::{
-        Shared,
+        App, Shared,
         access::{RequestActor, forbidden},
         validate::bad_request,
     },
@@ -22,13 +22,12 @@ use axum::{
 use microtome_proto::{
     Code, MaterialId, Problem,
     account::Revoke,
-    token::{
-        Bearer, CreateToken, Grantor, IssuedToken, LEEWAY_S, MATERIAL_TOKEN_S, MATERIAL_TOKEN_S_MAX, MaterialToken,
-        MaterialTokenPurpose, Role,
-    },
+    material::Material,
+    protocol::TICKETS,
+    token::{Bearer, CreateToken, LEEWAY_S, Right, Role, TICKET_S, TICKET_S_MAX},
 };
 use microtome_server::{
-    auth::{Caller, maker_of, time_of, token_hash},
+    auth::{Caller, maker_of, new_ticket, time_of, token_hash},
     extract::{Json, Path},
 };
 
@@ -40,44 +39,72 @@ pub(crate) async fn create(
     Extension(subject): Extension<Subject>,
     body: Option<Json<CreateToken>>,
 ) -> Result<Response, Problem> {
-    let wanted = body.as_ref().and_then(|Json(params)| params.purpose);
-    let mut seconds = lifetime_s(body)?;
-    // The list of the trash shows thumbnails.
-    let even_in_trash = app.material(&id).await?.trashed_until.is_some();
-    let account = app.account_record(&subject)?;
-    let is_service = account.as_ref().is_some_and(|account| account.service);
-    let purpose = match wanted {
-        Some(own @ (MaterialTokenPurpose::View | MaterialTokenPurpose::Download)) => own,
-        _ if is_service => MaterialTokenPurpose::Share,
-        _ => match app.require_on(&subject, Action::Share, &id) {
-            Ok(_) => MaterialTokenPurpose::Share,
-            Err(problem) if wanted.is_none() && problem.code == Code::Forbidden => MaterialTokenPurpose::View,
-            Err(problem) => return Err(problem),
-        },
+    let wanted = body.map(|Json(wanted)| wanted).unwrap_or_default();
+    check(&wanted)?;
+    let material = app.material(&id).await?;
+    let is_service = app.account_record(&subject)?.is_some_and(|account| account.service);
+    let may_pass_on = match app.require_on(&subject, Action::Share, &id) {
+        Ok(()) => true,
+        Err(problem) if problem.code == Code::Forbidden => is_service,
+        Err(problem) => return Err(problem),
     };
-    let mut by = Grantor { even_in_trash, views_only: purpose == MaterialTokenPurpose::View, ..caller.grantor() };
-    if purpose == MaterialTokenPurpose::Share {
-        by.parent = app.parent(&caller)?;
-        by.generation = account.map(|account| account.generation);
+    if wanted.user.is_some() && !may_pass_on {
+        return Err(forbidden(&format!(
+            "only a service account, or whoever may share {id}, makes a ticket for somebody else: leave out 'user'"
+        )));
+    }
+    let mut by = caller.grantor();
+    if may_pass_on && (wanted.user.is_some() || wanted.scope.is_none()) {
+        by = app.grantor_for_others(&caller, &subject)?;
     } else if by.parent.session.is_some() {
         // It ends with the session, which outlasts its access tokens.
         by.parent.ends_at = None;
     }
-    if purpose == MaterialTokenPurpose::Download {
-        // It is no more than the token in the redirect of any download.
-        seconds = seconds.min(MATERIAL_TOKEN_S);
+    // The list of the trash shows thumbnails.
+    by.even_in_trash = material.trashed_until.is_some();
+    let knows_scopes = app.group.protocol() >= TICKETS && !is_on_older_node(&app, &material);
+    let scope = match wanted.scope {
+        Some(scope) => scope,
+        None if may_pass_on || !knows_scopes => Right::WHOLE_FILE.into(),
+        None => vec![Right::Pixels, Right::Label],
+    };
+    let ticket = new_ticket(&id, scope, wanted.user)?;
+    if !knows_scopes && (!ticket.suits_older_servers() || ticket.gives(Right::Results)) {
+        let detail = "servers of the previous version know no scopes and users of tickets: finish the upgrade, or ask \
+                      without 'scope' and 'user'";
+        return Err(Problem::new(Code::Upgrading, detail));
     }
-    let IssuedToken { token, expires_at } = app.auth.material_token(&caller, &by, &id, seconds)?;
-    Ok((StatusCode::CREATED, axum::Json(MaterialToken { token, expires_at, purpose })).into_response())
+    let mut seconds = wanted.expires_in_s.unwrap_or(TICKET_S);
+    if !may_pass_on && ticket.gives(Right::Original) {
+        // It is no more than the ticket in the redirect of any download.
+        seconds = seconds.min(TICKET_S);
+    }
+    Ok((StatusCode::CREATED, axum::Json(app.auth.issue_ticket(&caller, &by, ticket, seconds)?)).into_response())
 }
 
-pub(crate) fn lifetime_s(body: Option<Json<CreateToken>>) -> Result<u64, Problem> {
-    match body.and_then(|Json(params)| params.expires_in_s).unwrap_or(MATERIAL_TOKEN_S) {
-        seconds @ 1..=MATERIAL_TOKEN_S_MAX => Ok(seconds),
-        seconds => Err(bad_request(format!(
-            "expires_in_s is {seconds}: it must be 1 to {MATERIAL_TOKEN_S_MAX} seconds ({} minutes)",
-            MATERIAL_TOKEN_S_MAX / 60
-        ))),
+/// Such a node refuses all tickets but those for the whole file.
+fn is_on_older_node(app: &App, material: &Material) -> bool {
+    app.control.observe(|observed| {
+        let live = material.replicas.iter().filter(|replica| replica.live);
+        live.filter_map(|replica| observed.observation(&replica.node)).any(|node| node.report.protocol < TICKETS)
+    })
+}
+
+fn check(wanted: &CreateToken) -> Result<(), Problem> {
+    if let Some(seconds) = wanted.expires_in_s.filter(|seconds| !(1..=TICKET_S_MAX).contains(seconds)) {
+        let minutes = TICKET_S_MAX / 60;
+        return Err(bad_request(format!(
+            "expires_in_s is {seconds}: it must be 1 to {TICKET_S_MAX} seconds ({minutes} minutes)"
+        )));
+    }
+    match &wanted.scope {
+        Some(scope) if scope.is_empty() => {
+            Err(bad_request("'scope' is empty: name pixels, label, original or results"))
+        }
+        Some(scope) if scope.contains(&Right::Upload) => {
+            Err(bad_request("the scope 'upload' cannot be asked for: POST /v1/materials answers with such a ticket"))
+        }
+        _ => Ok(()),
     }
 }
 
@@ -115,11 +142,11 @@ pub(crate) async fn revoke(
             return Err(Problem::new(Code::TooManyRequests, detail));
         }
     }
-    // The material tokens that a person made with it can outlast it.
-    let children_s = if bearer.session.is_some() || bearer.person.is_some() { MATERIAL_TOKEN_S_MAX } else { 0 };
+    // The tickets that a person made with it can outlast it.
+    let children_s = if bearer.session.is_some() || bearer.person.is_some() { TICKET_S_MAX } else { 0 };
     let command = AccountCommand::RevokeToken {
         token: token_hash(token),
-        until: time_of(bearer.validity.until_s.saturating_add(LEEWAY_S + children_s)),
+        until: time_of(app.revocation_end_s(&bearer, bearer.validity.until_s.saturating_add(LEEWAY_S + children_s))?),
         bearer: bearer.name.clone(),
     };
     app.group.propose_by(by, Command::Account(command)).await?.into_result()?;
@@ -130,8 +157,8 @@ pub(crate) async fn revoke(
 /// Error codes of tokens that need no revocation.
 const ALREADY_INVALID: [Code; 3] = [Code::TokenExpired, Code::MaterialTokenExpired, Code::TokenRevoked];
 
-/// Whether `other` is the caller's own token: one of the same kind, or a material token that they created.
+/// Whether `other` is the caller's own token: one of the same kind, or a ticket that they made.
 fn is_same(own: &Bearer, other: &Bearer) -> bool {
-    let is_same_kind = (own.role, &own.space, &own.material) == (other.role, &other.space, &other.material);
-    own.name == maker_of(other) && !own.name.is_empty() && (is_same_kind || other.role == Role::Viewer)
+    let is_same_kind = own.role == other.role && own.space == other.space;
+    own.name == maker_of(other) && !own.name.is_empty() && (is_same_kind || other.role == Role::Ticket)
 }

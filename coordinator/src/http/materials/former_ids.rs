@@ -12,7 +12,7 @@ use axum::{
     response::{IntoResponse as _, Redirect, Response},
 };
 use microtome_proto::{Code, MaterialId, Problem, account::Confidential, token::now_s};
-use microtome_server::auth::token_hash;
+use microtome_server::auth::{new_ticket, token_hash};
 
 /// Opening the link again begins another visit.
 const GUEST_VISIT_S: u64 = 3_600;
@@ -52,19 +52,21 @@ async fn follow_once(app: &App, mut request: Request, next: Next) -> Response {
     next.run(request).await
 }
 
-/// A token in the address names one material. Its bearer gets a short one for the successor, which ends with it.
+/// A ticket in the address names one material. Its holder gets a like one for the successor, which ends with it.
 async fn with_guest_token(app: &App, former: &Uri, page: &Uri) -> Option<String> {
     let token = page.query()?.split('&').find_map(|pair| pair.strip_prefix("token="))?;
     let guest = app.auth.caller_of(Confidential(token.to_owned())).await.ok()?;
     let bearer = guest.bearer()?;
+    let ticket = guest.ticket()?;
     let mut grantor = guest.grantor();
-    if bearer.material.as_ref()?.as_str() != former.path().strip_prefix("/view/")? || app.subject(&guest).is_err() {
+    if ticket.material.as_str() != former.path().strip_prefix("/view/")? || app.subject(&guest).is_err() {
         return None;
     }
     grantor.parent.token = Some(token_hash(token));
     let left_s = bearer.validity.until_s.checked_sub(now_s())?;
     let id = page.path().strip_prefix("/view/")?.parse().ok()?;
-    let issued = app.auth.material_token(&guest, &grantor, &id, left_s.min(GUEST_VISIT_S)).ok()?;
+    let ticket = new_ticket(&id, ticket.scope.clone(), ticket.user.clone()).ok()?;
+    let issued = app.auth.issue_ticket(&guest, &grantor, ticket, left_s.min(GUEST_VISIT_S)).ok()?;
     Some(format!("/view/{id}?token={}", issued.token))
 }
 

@@ -15,7 +15,7 @@ use crate::{
         },
     },
 };
-use microtome_proto::{Code, deletion::DeleteOptions, material::Material, token::MaterialToken};
+use microtome_proto::{Code, deletion::DeleteOptions, material::Material, token::IssuedTicket};
 use serde_json::json;
 
 pub(crate) fn api_tag() -> ApiTag {
@@ -58,7 +58,7 @@ fn list() -> Operation {
 
 fn create() -> Operation {
     let text = "Reserves space on a node and returns a tus URL in `upload_url`. No upload is needed if the \
-                content is already stored.";
+                answer is a stored file.";
     Operation::post("/v1/materials", "createMaterial", "Creates a material for upload")
         .handler(Requires::Cluster(Action::Upload), Gives::Recorded, handlers::create)
         .text(text)
@@ -68,7 +68,7 @@ fn create() -> Operation {
         .returns_json::<Material>(201, "The new material.")
         .required_headers([location("The material.")])
         .links(links())
-        .returns_json::<Material>(200, "An existing material with the same idempotency key or the same content.")
+        .returns_json::<Material>(200, "The material of this idempotency key, or a stored file: see `blake3`.")
         .required_headers([location("The material.")])
         .errors(&[
             Code::NotFound,
@@ -162,14 +162,14 @@ fn delete() -> Operation {
 }
 
 fn token() -> Operation {
-    let text = "The token can only read this material. Only a service account, or whoever may share the material, \
+    let text = "The ticket gives what its scope says, and no more than its maker may. Only a service account, or whoever may share the material, \
                 gets one for somebody else. That of another reader ends with their session. \
                 Returns `conflict` if authentication is off.";
-    Operation::post("/v1/materials/{id}/tokens", "createMaterialToken", "Creates a short-lived token for one material")
+    Operation::post("/v1/materials/{id}/tokens", "createMaterialToken", "Makes a ticket that reads one material")
         .handler(Requires::Material(Action::Delegate), Gives::Nothing, tokens::create)
         .text(text)
         .with([material()])
-        .example(json!({ "expires_in_s": 300 }))
-        .returns_json::<MaterialToken>(201, "The token.")
-        .errors(&[Code::NotFound, Code::Conflict])
+        .example(json!({ "scope": ["pixels"], "expires_in_s": 300 }))
+        .returns_json::<IssuedTicket>(201, "The ticket.")
+        .errors(&[Code::NotFound, Code::Conflict, Code::Upgrading])
 }

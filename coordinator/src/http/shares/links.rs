@@ -1,6 +1,6 @@
 //! Serves the folders behind share links, and redirects requests for files to a node.
 //!
-//! The redirect keeps the link's token, and the node asks what the path leads to. A material token would also give
+//! The redirect keeps the link's token, and the node asks what the path leads to. A ticket would also give
 //! access to the material's annotations, and would hide nothing.
 
 use super::{dicom_search, gallery};

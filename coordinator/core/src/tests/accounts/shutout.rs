@@ -32,7 +32,7 @@ fn grant(world: &mut TestCluster, user: &UserId, nth: u64) {
     })));
 }
 
-/// Whether the user's link, invitation and material tokens are all there. Fails if only some are.
+/// Whether the user's link, invitation and tickets are all there. Fails if only some are.
 fn has_grants(world: &TestCluster, user: &UserId) -> bool {
     let is_own = |maker: Option<UserId>| maker.as_ref() == Some(user);
     let has_link = world.view.scan_records::<Shares>(&[], None).any(|entry| is_own(entry.unwrap().1.account));
