@@ -2,6 +2,7 @@
 
 use super::{
     ImageRequestError, check_read, open_slide, reply, require_replica, response::ImageResponder, srgb_transform,
+    without_label,
 };
 use crate::{
     node::Node,
@@ -14,6 +15,7 @@ use crate::{
     },
 };
 use axum::{
+    Extension,
     extract::{OriginalUri, State},
     http::{HeaderMap, HeaderValue, Method, header},
     response::{IntoResponse as _, Response},
@@ -25,6 +27,7 @@ use microtome_proto::{
 };
 use microtome_server::{
     accept::Accept,
+    auth::Caller,
     extract::{Path, Query},
 };
 use microtome_slide::{Selection, icc};
@@ -36,6 +39,7 @@ const PROFILED_IMAGE: &str = "thumbnail";
 
 pub(super) async fn slide(
     State(node): State<Arc<Node>>,
+    Extension(caller): Extension<Caller>,
     Query(params): Query<DescriptionParams>,
     Path(id): Path<String>,
     Selected(selection): Selected,
@@ -49,8 +53,11 @@ pub(super) async fn slide(
         overview::prepare(&blob);
     }
 
-    // The response contains the material's name, which can change.
-    let respond = |info| ([(header::CACHE_CONTROL, "no-cache")], axum::Json(info)).into_response();
+    let respond = |info| {
+        let info = if caller.material_without_label().is_some() { without_label::description(info) } else { info };
+        // The response contains the material's name, which can change.
+        ([(header::CACHE_CONTROL, "no-cache")], axum::Json(info)).into_response()
+    };
     reply(&node, &uri, describe(&node, &id, &selection, params).await.map(respond)).await
 }
 

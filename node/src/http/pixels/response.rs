@@ -95,6 +95,10 @@ pub(super) fn tag(blake3: &str, key: impl fmt::Display) -> Result<HeaderValue, P
         .ok_or_else(|| Problem::new(Code::BadRequest, "the URL contains a character that is not valid in a header"))
 }
 
+pub(super) fn is_native(headers: &HeaderMap) -> bool {
+    headers.get(TILE) == Some(&NATIVE)
+}
+
 /// Replaces `headers` with those of a native tile response.
 pub(super) fn set_native_headers(headers: &mut HeaderMap, media_type: &'static str, tag: HeaderValue) {
     headers.clear();
