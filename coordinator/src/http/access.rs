@@ -41,7 +41,7 @@ pub(crate) enum Requires {
 }
 
 /// Middleware that lets an allowed request through, with its [`Subject`] as an extension. Redirects to nodes get a
-/// token for the material.
+/// ticket for the material.
 pub(crate) async fn guard(
     State((app, required)): State<(Arc<App>, Requires)>,
     request: Request,
@@ -174,7 +174,8 @@ impl RequestActor {
             },
             _ => caller.name(),
         };
-        Ok(Self(Some(Actor { name: name.to_owned(), address: leader_forwarding::verified_peer(app, parts).await })))
+        let address = leader_forwarding::verified_peer(app, parts).await;
+        Ok(Self(Some(Actor { name: name.to_owned(), user: caller.user().map(str::to_owned), address })))
     }
 }
 

@@ -434,9 +434,9 @@ impl RaftGroup {
     }
 }
 
-fn log_act(Actor { name, address }: &Actor, command: &Command, outcome: &Outcome) {
+fn log_act(Actor { name, user, address }: &Actor, command: &Command, outcome: &Outcome) {
     if let Some(AuditEvent { action: act, object, detail }) = describe(command, outcome) {
-        tracing::info!(target: "audit", by = name, address, act = %act, object, detail, "done");
+        tracing::info!(target: "audit", by = name, user, address, act = %act, object, detail, "done");
     }
 }
 

@@ -141,6 +141,7 @@ mod tests {
             material: "m-1".parse().unwrap(),
             kind: AccessKind::Download,
             by: by.to_owned(),
+            user: None,
             address: String::new(),
             at: Timestamp::now(),
         };

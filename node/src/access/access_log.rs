@@ -10,6 +10,7 @@ use microtome_proto::{
     Code, Problem, Timestamp,
     internal::{ACCESSES_PER_REPORT_MAX, AccessKind, DetailedAccess, DetailedAccessReport, RecentAccesses},
 };
+use microtome_server::auth::Caller;
 use parking_lot::{Mutex, RwLock};
 use std::{
     fs, io, mem,
@@ -64,9 +65,14 @@ impl AccessLog {
         })
     }
 
-    /// Whether this reader's viewing has been recorded.
+    /// Whether this link's viewing has been recorded.
     pub(crate) fn has_viewing(&self, material: &str, by: &str) -> bool {
-        self.recent.read().contains(AccessKind::View, material, by, Timestamp::now())
+        self.recent.read().contains(AccessKind::View, material, by, None, Timestamp::now())
+    }
+
+    /// The same for a caller. Each user of an application has a viewing of their own.
+    pub(crate) fn has_viewing_of(&self, material: &str, caller: &Caller) -> bool {
+        self.recent.read().contains(AccessKind::View, material, caller.name(), caller.user(), Timestamp::now())
     }
 
     /// Returns once an access is durable, or at once if it continues a recent one. After an error it must not be served.
@@ -142,7 +148,7 @@ impl AccessLog {
         if self.recent.write().insert_detailed(detailed) {
             let access = &detailed.access;
             let act = detailed.action();
-            tracing::info!(target: "audit", by = access.by, address = access.address, act, object = %access.material, "done");
+            tracing::info!(target: "audit", by = access.by, user = access.user, address = access.address, act, object = %access.material, "done");
         }
     }
 

@@ -30,11 +30,13 @@ pub(super) async fn record(node: &Node, request: Request, next: Next) -> Respons
     let access = classify(&super::uploads::method(&request), request.uri()).zip(caller);
     // Most requests continue a viewing, so spare them the copies.
     let access = access.filter(|((material, kind, part), caller)| {
-        (*kind, *part) != (AccessKind::View, None) || !node.accesses.has_viewing(material.as_str(), caller.name())
+        (*kind, *part) != (AccessKind::View, None) || !node.accesses.has_viewing_of(material.as_str(), caller)
     });
     let access = access.map(|((material, kind, part), caller)| {
         let address = request.extensions().get().map(|ClientIp(ip)| ip.to_string()).unwrap_or_default();
-        let access = MaterialAccess { material, kind, by: caller.name().to_owned(), address, at: Timestamp::now() };
+        let by = caller.name().to_owned();
+        let user = caller.user().map(str::to_owned);
+        let access = MaterialAccess { material, kind, by, user, address, at: Timestamp::now() };
         DetailedAccess { access, part }
     });
     let uri = request.uri().clone();

@@ -67,7 +67,8 @@ pub(super) async fn record_access(
 ) -> Result<(), Problem> {
     let address = request.get().map(|ClientIp(ip)| ip.to_string()).unwrap_or_default();
     let by = shared.share.to_string();
-    let access = MaterialAccess { material: shared.material.clone(), kind, by, address, at: Timestamp::now() };
+    let access =
+        MaterialAccess { material: shared.material.clone(), kind, by, user: None, address, at: Timestamp::now() };
     Box::pin(node.accesses.record(DetailedAccess { access, part })).await
 }
 

@@ -15,7 +15,7 @@ pub struct ChainedEntry {
     pub at: Timestamp,
     /// The actor: a user id, a share id, a token's subject or `(automatic)`. Empty if tokens are not checked.
     pub by: String,
-    /// The user's name, or who made the share.
+    /// The user's name, or who made the share. For a ticket that names a user, `MAKER for USER`.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub by_name: String,
     /// The client's address, if known.

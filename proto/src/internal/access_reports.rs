@@ -41,6 +41,9 @@ pub struct MaterialAccess {
     pub kind: AccessKind,
     /// The token's subject.
     pub by: String,
+    /// For a ticket, the application's user whom its maker has named.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub user: Option<String>,
     /// The client's address.
     pub address: String,
     /// Time of the request.
@@ -119,8 +122,8 @@ pub struct RecentAccesses {
 
 impl RecentAccesses {
     /// Whether a request at this time belongs to a recorded access.
-    pub fn contains(&self, kind: AccessKind, material: &str, by: &str, at: Timestamp) -> bool {
-        self.contains_key(self.hasher.hash_one((kind, material, by)), at)
+    pub fn contains(&self, kind: AccessKind, material: &str, by: &str, user: Option<&str>, at: Timestamp) -> bool {
+        self.contains_key(self.hasher.hash_one((kind, material, by, user)), at)
     }
 
     /// Like [`Self::contains`]. Each part of a slide counts by itself.
@@ -139,7 +142,8 @@ impl RecentAccesses {
     }
 
     fn key(&self, access: &MaterialAccess, part: Option<SlidePart>) -> u64 {
-        let key = self.hasher.hash_one((access.kind, access.material.as_str(), access.by.as_str()));
+        let key =
+            self.hasher.hash_one((access.kind, access.material.as_str(), access.by.as_str(), access.user.as_deref()));
         if access.kind == AccessKind::View && part.is_none() {
             return key;
         }
@@ -178,6 +182,7 @@ mod tests {
             material: "m-1".parse().unwrap(),
             kind,
             by: by.to_owned(),
+            user: None,
             address: String::new(),
             at: Timestamp::default().plus_millis(minute * 60_000),
         };
@@ -187,6 +192,10 @@ mod tests {
         assert!(recent.insert(&access("ada", AccessKind::Download, 29)));
         let elsewhere = MaterialAccess { address: "10.0.0.9".to_owned(), ..access("ada", AccessKind::Download, 29) };
         assert!(recent.insert(&elsewhere));
+        let for_guest = MaterialAccess { user: Some("guest".to_owned()), ..access("ada", AccessKind::View, 29) };
+        assert!(recent.insert(&for_guest));
+        assert!(recent.contains(AccessKind::View, "m-1", "ada", Some("guest"), for_guest.at));
+        assert!(!recent.contains(AccessKind::View, "m-1", "ada", Some("other"), for_guest.at));
         assert!(recent.insert(&access("ben", AccessKind::View, 29)));
         assert!(recent.insert(&access("ada", AccessKind::View, 30)));
         for minute in 100..10_000 {

@@ -30,7 +30,8 @@ pub(crate) fn record(txn: &mut StateTransaction<'_>, at: Timestamp, accesses: &[
             }
             store_material(txn, at, &access.material, Some(&before), after)?;
         }
-        append(txn, accessed_at, Actor { name: access.by.clone(), address: access.address.clone() }, event)?;
+        let by = Actor { name: access.by.clone(), user: access.user.clone(), address: access.address.clone() };
+        append(txn, accessed_at, by, event)?;
     }
     Ok(Outcome::Done)
 }

@@ -5,6 +5,7 @@
 
 use super::{
     actions::{actions_like, is_action},
+    log::FOR_USER,
     name_index::{self, NameOf, fold},
     named_material::NamedMaterial,
     reads::{PLACE_SEPARATOR, REFUSE_LOGIN, SPACE_PREFIX, place},
@@ -98,11 +99,17 @@ impl NameFilter {
         self.folded == entry.by
             || self.is_id(&entry.by)
             || self.is_name(&entry.by_name)
+            || self.is_named_by_ticket(entry)
             || (entry.act == REFUSE_LOGIN && self.is_id(&entry.object))
     }
 
+    fn is_named_by_ticket(&self, entry: &ChainedEntry) -> bool {
+        entry.by_name.split_once(FOR_USER).is_some_and(|(maker, user)| self.is_name(maker) || self.is_name(user))
+    }
+
     fn learn_user(&mut self, entry: &ChainedEntry) {
-        if self.is_name(&entry.by_name) {
+        // "backend for ada" is not all that the backend has done.
+        if self.is_name(&entry.by_name) && !entry.by_name.contains(FOR_USER) {
             self.add_id(&entry.by);
         }
         if self.is_name(&entry.object_name) && entry.object.parse::<UserId>().is_ok() {

@@ -18,14 +18,17 @@ use microtome_proto::{
     Timestamp,
     audit::{AuditHead, ChainedEntry},
     limits::AUDIT_MAX,
+    protocol::TICKETS,
 };
 
+/// Stands between the maker of a ticket and the application's user in `by_name`. The hash takes no further field.
+pub(super) const FOR_USER: &str = " for ";
 /// The length of the log in version 0.6.0, which applies until all coordinators are upgraded.
 const FORMER_AUDIT_MAX: u64 = 100_000;
 
 /// The actor of what the cluster does by itself.
 pub(crate) fn automatic() -> Actor {
-    Actor { name: "(automatic)".to_owned(), address: String::new() }
+    Actor { name: "(automatic)".to_owned(), user: None, address: String::new() }
 }
 
 /// Appends an entry, with the names that its actor and its object have now or had before this command.
@@ -41,12 +44,18 @@ pub(crate) fn append(
     let protocol = meta.protocol();
     let material_last = meta.material_last;
     txn.put_meta(meta)?;
-    let Actor { name: by, address } = by;
+    let Actor { name: by, user, address } = by;
     let AuditEvent { action, object, detail } = event;
     let mut entry =
         ChainedEntry { sequence, at, by, address, act: action.into_owned(), object, detail, ..ChainedEntry::default() };
     if protocol >= since::AUDIT_CHAIN {
         Names::during(txn).add_to(&mut entry)?;
+        if let Some(user) = user
+            && protocol >= TICKETS
+        {
+            let maker = if entry.by_name.is_empty() { &entry.by } else { &entry.by_name };
+            entry.by_name = format!("{maker}{FOR_USER}{user}");
+        }
         extend_chain(txn, &mut entry, material_last)?;
     } else {
         // Older coordinators drop the oldest entry of a full log, and all must reach the same state.

@@ -141,8 +141,8 @@ impl App {
         material: MaterialId,
         part: SlidePart,
     ) -> Result<(), Problem> {
-        let Some(Actor { name: by, address }) = by else { return Ok(()) };
-        let access = MaterialAccess { material, kind: AccessKind::View, by, address, at: Timestamp::now() };
+        let Some(Actor { name: by, user, address }) = by else { return Ok(()) };
+        let access = MaterialAccess { material, kind: AccessKind::View, by, user, address, at: Timestamp::now() };
         self.record_accesses(vec![DetailedAccess { access, part: Some(part) }]).await
     }
 

@@ -88,7 +88,7 @@ impl ReadLog {
         // Until the entry waits, or the same read could be answered before it is written.
         let mut recent = self.recent.lock();
         for (id, place) in things {
-            if is_new(&mut recent, self.hasher.hash_one((&by.name, &by.address, action, id, &place)), now) {
+            if is_new(&mut recent, self.hasher.hash_one((&by.name, &by.user, &by.address, action, id, &place)), now) {
                 places.insert(place);
             }
         }
@@ -147,7 +147,7 @@ impl ReadLog {
     fn add_refusals(&self) {
         let refusals = std::mem::take(&mut *self.refusals.lock());
         for ((object, address), (at, count)) in refusals {
-            let by = Actor { name: "(unknown)".to_owned(), address };
+            let by = Actor { name: "(unknown)".to_owned(), user: None, address };
             let detail = format!("attempts {count}");
             self.push(Read { at, by, action: REFUSE_LOGIN.to_owned(), object, detail });
         }
@@ -267,7 +267,7 @@ mod tests {
     fn a_list_gets_another_entry_only_for_a_further_file_or_reader() {
         let log = ReadLog::default();
         for (name, files) in [("ada", "a b"), ("ada", "b"), ("ada", "b c"), ("ben", "b")] {
-            let by = Actor { name: name.to_owned(), address: String::new() };
+            let by = Actor { name: name.to_owned(), user: None, address: String::new() };
             log.add_new(&by, "read_attributes", files.split(' ').map(|file| (file, format!("space:{file}"))));
         }
         assert_eq!(objects(&log), ["space:a, space:b", "space:c", "space:b"]);
@@ -276,7 +276,7 @@ mod tests {
     #[tokio::test]
     async fn a_repeated_read_waits_for_the_entry_of_the_first() {
         let log = ReadLog::default();
-        let by = Actor { name: "ada".to_owned(), address: String::new() };
+        let by = Actor { name: "ada".to_owned(), user: None, address: String::new() };
         let read = || log.add_new(&by, "read_notes", [("case-1", "case-1".to_owned())]);
         read();
         read();
