@@ -176,7 +176,7 @@ pub(crate) fn retire_overwritten(
     let by = by.map_or("", |owner| &owner.name);
     if meta(txn)?.protocol() >= since::FULLER_ENTRIES {
         let name = if by.is_empty() { "(administrator)" } else { by };
-        let uploader = Actor { name: name.to_owned(), address: String::new() };
+        let uploader = Actor { name: name.to_owned(), user: None, address: String::new() };
         append(txn, at, uploader, AuditEvent::new("overwrite_material", id))?;
     }
     if !since::has_one_trash(txn)? {

@@ -39,6 +39,7 @@ fn view(world: &TestCluster, material: &MaterialId) -> Command {
         material: material.clone(),
         kind: AccessKind::View,
         by: "ada".to_owned(),
+        user: None,
         address: String::new(),
         at: world.at(),
     };

@@ -43,7 +43,7 @@ use serde_json::{Value, from_value, json};
 use std::sync::Arc;
 
 pub(super) fn by(world: &mut TestCluster, name: &str, command: Command) -> Outcome {
-    let by = Some(Actor { name: name.to_owned(), address: "10.0.0.7".to_owned() });
+    let by = Some(Actor { name: name.to_owned(), user: None, address: "10.0.0.7".to_owned() });
     let (changes, outcome) = apply(&world.view, &Proposal { at: world.at(), by, command }).unwrap();
     world.write(changes);
     outcome
@@ -99,7 +99,7 @@ fn rename(material: &MaterialId, name: &str) -> Command {
 
 fn view_label(world: &mut TestCluster, material: &MaterialId, by: &str) {
     let (material, by, address) = (material.clone(), by.to_owned(), String::new());
-    let access = MaterialAccess { material, kind: AccessKind::View, by, address, at: world.at() };
+    let access = MaterialAccess { material, kind: AccessKind::View, by, user: None, address, at: world.at() };
     world.accept(Command::RecordAccesses { accesses: vec![DetailedAccess { access, part: Some(SlidePart::Label) }] });
 }
 

@@ -56,7 +56,7 @@ pub(crate) async fn login(
         ends_at: app.refresh_expiry(&refresh),
         rehashed,
     };
-    let by = Actor { name: user.to_string(), address };
+    let by = Actor { name: user.to_string(), user: None, address };
     match app.group.propose_by(Some(by), Command::Account(command)).await?.into_result() {
         Ok(_) => app.logged_in(&user, refresh).map(axum::Json),
         // The user was just disabled, or the password was just changed.
@@ -101,7 +101,11 @@ pub(crate) async fn refresh(
         new: new.hash(),
         ends_at: app.refresh_expiry(&new),
     };
-    let by = Actor { name: session.user.to_string(), address: leader_forwarding::verified_peer(&app, &parts).await };
+    let by = Actor {
+        name: session.user.to_string(),
+        user: None,
+        address: leader_forwarding::verified_peer(&app, &parts).await,
+    };
     match app.group.propose_by(Some(by), Command::Account(command)).await?.into_result()? {
         Outcome::RefreshTokenReused { .. } => {
             let detail = "the refresh token was used before and may have been stolen, so the session has been ended";

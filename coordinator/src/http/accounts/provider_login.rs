@@ -139,7 +139,8 @@ async fn finish(
     let confirmation = Confirmation { until: Timestamp::now().plus_millis(UNCONFIRMED_MS), refresh_token };
     let refresh = RefreshToken::generate(&SessionId::from_random(rand::random())).with(Some(confirmation));
     login.session = Some((refresh.session.clone(), refresh.hash(), app.refresh_expiry(&refresh)));
-    let by = Actor { name: user.to_string(), address: leader_forwarding::verified_peer(&app, &parts).await };
+    let by =
+        Actor { name: user.to_string(), user: None, address: leader_forwarding::verified_peer(&app, &parts).await };
     app.group.propose_by(Some(by), Command::ProviderLogin(Box::new(login))).await?.into_result()?;
     app.logged_in(&user, refresh).map(Some).map(axum::Json)
 }

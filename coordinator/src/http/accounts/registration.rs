@@ -108,7 +108,7 @@ pub(crate) async fn register(
         new.email = params.email.or(new.email);
     }
     new.password = Some(app.passwords.hash(&params.password.0).await?);
-    let by = Actor { name: new.name.clone(), address };
+    let by = Actor { name: new.name.clone(), user: None, address };
     let has_token = params.token.is_some();
     let result = app.propose_for_people(Some(by), UserLifecycleCommand::Add(Box::new(new))).await;
     match result {
@@ -197,7 +197,7 @@ pub(crate) async fn reset(
         expected_password_digest: password_digest(hash),
         password,
     };
-    let by = Actor { name: user.to_string(), address };
+    let by = Actor { name: user.to_string(), user: None, address };
     match app.propose_for_people(Some(by), command).await {
         Ok(_) => {
             // Reset the rate limit for failed logins.

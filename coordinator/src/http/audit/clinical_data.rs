@@ -82,7 +82,7 @@ impl Reader {
     }
 
     pub(in crate::http) fn of_link(app: &Arc<App>, share: &ValidShare, address: String) -> Self {
-        Self::new(app, Some(Actor { name: share.id.to_string(), address }))
+        Self::new(app, Some(Actor { name: share.id.to_string(), user: None, address }))
     }
 
     fn got<'a>(&self, action: &str, things: impl IntoIterator<Item = (&'a str, String)>) {

@@ -101,7 +101,7 @@ pub(in crate::http) async fn record_use(
 ) -> Result<axum::Json<Option<String>>, Problem> {
     app.group.linearize().await?;
     app.require_usable_key(&key.id)?;
-    let by = Some(Actor { name: key.id.clone(), address });
+    let by = Some(Actor { name: key.id.clone(), user: None, address });
     match wants {
         Wants::Nothing => {}
         Wants::Secret => {

@@ -100,7 +100,7 @@ async fn dispatch(app: &App, node: Option<&NodeId>, call: S3Call) -> S3Result<Va
         return json(share.record.s3_secret_key());
     }
     app.record_use(&share).await?;
-    let by = Some(Actor { name: share.id.to_string(), address });
+    let by = Some(Actor { name: share.id.to_string(), user: None, address });
     let open = || Bucket::open(app, &share, &bucket, by.clone());
     let writable = || open().and_then(Bucket::writable);
     let ticket = |material: &MaterialId, transfer| {

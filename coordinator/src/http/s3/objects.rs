@@ -145,7 +145,7 @@ impl Bucket<'_> {
             metadata: self.app.read_state(|view| self.share.metadata(view, found))?,
         };
         if !file.metadata.is_empty() {
-            let by = Actor { name: self.share.id.to_string(), address: String::new() };
+            let by = Actor { name: self.share.id.to_string(), user: None, address: String::new() };
             self.app.reads.add_new(&by, READ_ATTRIBUTES, [(id.as_str(), place_of(id, &record.spec.terms))]);
         }
         let checksum = checksums.and_then(|checksums| checksums.header.clone());

@@ -263,7 +263,8 @@ async fn send_opinion(
 }
 
 async fn add_note(app: &App, parts: &Parts, topic: Topic, content: NoteContent) -> Result<(), Problem> {
-    let by = Actor { name: content.by.clone(), address: leader_forwarding::verified_peer(app, parts).await };
+    let by =
+        Actor { name: content.by.clone(), user: None, address: leader_forwarding::verified_peer(app, parts).await };
     app.group
         .propose_by(Some(by), Command::Worklist(WorklistCommand::AddNote { topic, content }))
         .await?
@@ -312,7 +313,11 @@ async fn change(
             edit.replaces = None;
         }
     }
-    let by = Actor { name: open.share.id.to_string(), address: leader_forwarding::verified_peer(&app, &parts).await };
+    let by = Actor {
+        name: open.share.id.to_string(),
+        user: None,
+        address: leader_forwarding::verified_peer(&app, &parts).await,
+    };
     let drawn = edits.iter().find(|edit| edit.feature.is_some()).map(|edit| edit.id.clone());
     let topic = Topic::Material(material.clone());
     let versions = annotating::propose(&app, Some(by), AnnotationEdits { material, author, edits }).await?;

@@ -14,7 +14,7 @@ use microtome_proto::erasure::{Erase, Erasure};
 impl Lab {
     fn read_table(&mut self, reader: &str, places: &str) {
         self.world.now_ms += 1;
-        let by = Actor { name: reader.to_owned(), address: String::new() };
+        let by = Actor { name: reader.to_owned(), user: None, address: String::new() };
         let action = "read_table".to_owned();
         let read = Read { at: self.world.at(), by, action, object: places.to_owned(), detail: String::new() };
         self.world.accept(Command::Audit(AuditCommand::RecordReads { reads: vec![read] }));
