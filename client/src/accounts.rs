@@ -2,7 +2,7 @@
 
 use crate::{Client, ClientError, generated_requests};
 use microtome_proto::{
-    CaseId, InvitationId, SessionId, TeamId, UserId,
+    CaseId, InvitationId, MaterialId, SessionId, TeamId, UserId,
     account::{
         AcceptInvitation, AuditEntry, Case, ChangePassword, Confidential, CreateAccessToken, CreateCase,
         CreateInvitation, CreateTeam, CreateUser, CreatedAccessToken, CreatedInvitation, ForgottenPassword, FoundUser,
@@ -12,6 +12,7 @@ use microtome_proto::{
     material::Material,
     page::{Page, PageQuery},
     provider_login::{DeviceLogin, FinishLogin, LoginOptions},
+    token::{CreateToken, IssuedTicket},
 };
 
 impl Client {
@@ -255,6 +256,14 @@ impl Client {
     /// Error codes include `not_found`.
     pub async fn end_session(&self, id: &UserId, session: &SessionId) -> Result<(), ClientError> {
         self.send_delete(&generated_requests::end_session(id, session)).await
+    }
+
+    /// `POST /v1/materials/{id}/tokens`: makes a ticket that reads one material.
+    ///
+    /// # Errors
+    /// `forbidden` if the request names a user, and the caller may make no tickets for others.
+    pub async fn create_ticket(&self, id: &MaterialId, request: &CreateToken) -> Result<IssuedTicket, ClientError> {
+        self.send_json(&generated_requests::create_material_token(id, request)?.idempotent()).await
     }
 
     /// `POST /v1/tokens/revoke`.

@@ -111,7 +111,16 @@ def test_a_token_for_uploads_only_starts_and_resumes_one(cluster, stored):
     assert eventually(lambda: cluster.client.material(uploaded).blake3) == material.blake3
 
 
-def test_an_expired_material_token_is_renewed(client, stored):
+def test_a_ticket_for_pixels_opens_the_slide_without_its_label(client, stored):
+    material = stored("rgb.svs")[1]
+    ticket = client.ticket(material, scope=["pixels"], user="ada")
+    assert (ticket.scope, ticket.user) == (("pixels",), "ada")
+    slide = microtome.Client(token=ticket.token).slide(material.id)
+    assert np.array_equal(slide.read_array((0, 0), 900), client.slide(material).read_array((0, 0), 900))
+    assert not slide.associated_images
+
+
+def test_an_expired_ticket_is_renewed(client, stored):
     material = stored("rgb.svs")[1]
     slide = client.slide(material)
     access = slide._fetcher._access

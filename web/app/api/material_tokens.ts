@@ -1,13 +1,14 @@
-// Read-only tokens for single materials, used in tile and image URLs. URLs can leak, so they must not contain the
-// user's own token. They end with the user's session, and the one for viewing gives no original file.
+// Tickets for single materials, used in tile and image URLs. URLs can leak, so they must not contain the user's own
+// token. They end with the user's session, and the one for viewing gives no original file.
 
 import type { Api } from "./api.ts";
-import type { CreateToken, MadeToken } from "./generated.ts";
+import type { CreateToken, Ticket, TicketRight } from "./generated.ts";
 import { Problem } from "./problem.ts";
 import { authorization, token } from "./credential_storage.ts";
 
 type Purpose = "view" | "download";
 
+const SCOPES: Record<Purpose, TicketRight[]> = { view: ["pixels", "label"], download: ["original"] };
 /** The maximum lifetimes that coordinators allow. */
 const LIFETIMES_S: Record<Purpose, number> = { view: 900, download: 300 };
 /** Renews after this part of the lifetime, so that viewing survives a coordinator outage of several minutes. */
@@ -56,9 +57,9 @@ export class MaterialTokens {
     const cached = this.valid(id, purpose);
     if (cached === undefined) await this.renewOnce(id, purpose);
     else if (Date.now() >= cached.renewAtMs) void this.renewOnce(id, purpose);
-    const materialToken = this.valid(id, purpose)?.token;
+    const ticket = this.valid(id, purpose)?.token;
     // Fall back to the header, which costs a CORS preflight.
-    return materialToken === undefined ? { headers: authorization() } : { token: materialToken, headers: {} };
+    return ticket === undefined ? { headers: authorization() } : { token: ticket, headers: {} };
   }
 
   private valid(id: string, purpose: Purpose): Entry | undefined {
@@ -77,17 +78,27 @@ export class MaterialTokens {
     return renewal;
   }
 
+  private async ticket(id: string, purpose: Purpose): Promise<Ticket> {
+    const ask = (body: CreateToken): Promise<Ticket> => this.api.post<Ticket>(`/v1/materials/${id}/tokens`, body);
+    try {
+      return await ask({ expires_in_s: LIFETIMES_S[purpose], scope: SCOPES[purpose] });
+    } catch (thrown) {
+      if (!(thrown instanceof Problem && thrown.code === "upgrading")) throw thrown;
+      // Servers of the previous version know no scopes.
+      return ask({ expires_in_s: LIFETIMES_S[purpose] });
+    }
+  }
+
   private async renew(id: string, purpose: Purpose): Promise<void> {
     const startedAtMs = Date.now();
     const lifetimeMs = LIFETIMES_S[purpose] * 1000;
     const untilMs = startedAtMs + lifetimeMs - MARGIN_MS;
     let entry: Omit<Entry, "madeWith">;
     try {
-      const body: CreateToken = { expires_in_s: LIFETIMES_S[purpose], purpose };
-      const response = await this.api.post<MadeToken>(`/v1/materials/${id}/tokens`, body);
+      const response = await this.ticket(id, purpose);
       entry = { token: response.token, renewAtMs: startedAtMs + lifetimeMs * RENEW_AFTER, untilMs };
     } catch (thrown) {
-      // After a 403, either the page's token is already a material token, or the node will report the error.
+      // After a 403, either the page's token is already a ticket, or the node will report the error.
       const forbidden = thrown instanceof Problem && thrown.status === 403;
       const retryAtMs = startedAtMs + RETRY_DELAY_MS;
       const cached = this.valid(id, purpose);

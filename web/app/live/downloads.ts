@@ -73,7 +73,7 @@ export class Downloads {
     return { material, source };
   }
 
-  /** The token for viewing gives no original. */
+  /** The ticket for viewing gives no original. */
   private original(material: Material): MaterialSource {
     const source = new MaterialSource(this.health, this.tokens.of(material.id, "download"));
     source.update(holdersOf(material));

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import type { Browser } from "playwright-core";
 import type { NewRun, Run } from "../../app/api/analysis_types.ts";
-import type { AnnotationPage, MadeToken, Session, Team, User } from "../../app/api/generated.ts";
+import type { AnnotationPage, Session, Team, Ticket, User } from "../../app/api/generated.ts";
 import type { Page } from "../../app/api/types.ts";
 import { AuthCluster, PASSWORD } from "./auth_cluster.ts";
 import { launchBrowser } from "./browser.ts";
@@ -114,7 +114,7 @@ test("earlier versions and deleted annotations are restored", async () => {
 });
 
 test("a guest sees the link's annotation, cannot change it, and measures without saving", async () => {
-  const { token } = await cluster.call<MadeToken>("POST", `/v1/materials/${slide}/tokens`, { expires_in_s: 900 });
+  const { token } = await cluster.call<Ticket>("POST", `/v1/materials/${slide}/tokens`, { expires_in_s: 900 });
   const guest = await open(`${slide}?token=${token}#annotation=${region}`);
   await eventually(() => assertNear(["x", "y"].map((key) => Number(guest.address(key))), [400, 500], 1));
   await guest.expectColour(ANNOTATIONS, [0, 163, 122], [100, 0]);

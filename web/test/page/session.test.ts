@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import type { Browser, Page } from "playwright-core";
 import type { Login } from "../../app/api/credential_storage.ts";
-import type { Cluster, MadeToken, Material, Session, User } from "../../app/api/generated.ts";
+import type { Cluster, Material, Session, Ticket, User } from "../../app/api/generated.ts";
 import { AuthCluster, PASSWORD } from "./auth_cluster.ts";
 import { launchBrowser } from "./browser.ts";
 import { screenshot, waitForTissue } from "./canvas_and_tile_checks.ts";
@@ -26,7 +26,7 @@ const sessions = async (): Promise<Session[]> => (await cluster.call<{ items: Se
 
 /** A link to a slide that ada's own login does not cover. */
 async function sharedLink(): Promise<string> {
-  const { token } = await cluster.call<MadeToken>("POST", `/v1/materials/${cluster.material}/tokens`, { expires_in_s: 900 });
+  const { token } = await cluster.call<Ticket>("POST", `/v1/materials/${cluster.material}/tokens`, { expires_in_s: 900 });
   return `${view(cluster.material)}?token=${token}`;
 }
 

@@ -20,7 +20,7 @@ function setUp(respond: () => Response | Promise<Response>): { tokens: MaterialT
 
 const tokenResponse = (token: string): Response => Response.json({ token, expires_at: "2030-01-01T00:00:00Z" }, { status: 201 });
 
-test("URLs contain a material token instead of the page's token", async () => {
+test("URLs contain a ticket instead of the page's token", async () => {
   const { tokens, asked: requests } = setUp(() => tokenResponse("for-m-1"));
   const realFetch = globalThis.fetch;
   const fetched: [string, RequestInit | undefined][] = [];
@@ -91,4 +91,18 @@ test("no token is requested without authentication", async () => {
   assert.deepEqual(await tokens.of("m-1").credentials(), { headers: {} });
   assert.equal(requests.length, 0);
   pageToken = "administrators";
+});
+
+test("a ticket is narrow, unless the cluster is being upgraded", async () => {
+  const scopes: unknown[] = [];
+  const send = async (_: unknown, init: RequestInit): Promise<Response> => {
+    const { scope } = JSON.parse(String(init.body));
+    scopes.push(scope);
+    const refusal = { code: "upgrading", title: "The cluster is being upgraded", status: 503, detail: "" };
+    return scope === undefined ? tokenResponse("whole") : Response.json(refusal, { status: 503 });
+  };
+  pageToken = "administrators";
+  const tokens = new MaterialTokens(new Api("http://one", send as typeof fetch));
+  assert.equal((await tokens.of("m-1").credentials()).token, "whole");
+  assert.deepEqual(scopes, [["pixels", "label"], undefined]);
 });

@@ -5,7 +5,7 @@ from ._client import Client
 from ._dataset import TileDataset
 from ._errors import ApiError, MicrotomeError, RunFailedError, UnreachableError, UnsupportedError
 from ._install import install
-from ._records import Material, Run, Share, SpaceFile
+from ._records import Material, Run, Share, SpaceFile, Ticket
 from ._selection import Selection
 from ._slide import Slide
 from ._tile_cache import set_cache_size
@@ -24,6 +24,7 @@ __all__ = [
     "Share",
     "Slide",
     "SpaceFile",
+    "Ticket",
     "TileDataset",
     "UnreachableError",
     "UnsupportedError",

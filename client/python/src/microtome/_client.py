@@ -15,7 +15,7 @@ from ._annotations import ImportReport, Origin
 from ._credentials import FixedToken, SavedLogin, default_credentials
 from ._errors import RunFailedError
 from ._files import distinct_names, safe_name
-from ._records import Material, MaterialRef, Run, Share, SpaceFile, id_of
+from ._records import Material, MaterialRef, Run, Share, SpaceFile, Ticket, id_of
 from ._retries import growing_delays
 from ._selection import CORRECTED_PIXEL_SIZE, Selection, set_attributes, whole_names
 from ._slide import Slide
@@ -300,6 +300,22 @@ class Client:
     ) -> dict[str, Any]:
         """Returns what such a link would have: the numbers `files` and `left_out`, and the list `left_out_files`."""
         return self._transport.post("/v1/link/preview", _links.fields(material, space, case, hide, pictures))
+
+    def ticket(
+        self,
+        material: MaterialRef,
+        *,
+        scope: Iterable[Literal["pixels", "label", "original", "results"]],
+        user: str | None = None,
+        expires_in: timedelta = timedelta(minutes=5),
+    ) -> Ticket:
+        """Makes a token that gives `scope` of one material, for at most 15 minutes.
+
+        `user` is whom it is for. The audit log shows that name beside yours.
+        """
+        rights = [scope] if isinstance(scope, str) else list(scope)
+        fields = {"scope": rights, "user": user, "expires_in_s": round(expires_in.total_seconds())}
+        return Ticket.from_json(self._transport.post(f"{_material_path(material)}/tokens", fields))
 
     def shares(self) -> Iterator[Share]:
         """Yields the shares that the caller may revoke, without their links."""

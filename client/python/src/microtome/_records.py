@@ -67,6 +67,29 @@ class SpaceFile:
 
 
 @dataclass(frozen=True)
+class Ticket:
+    """One right to one material. Its holder sends `token` like any other."""
+
+    token: str = field(repr=False)
+    id: str
+    scope: tuple[str, ...]
+    user: str | None
+    expires_at: datetime
+    json: dict[str, Any] = field(repr=False, compare=False)
+
+    @classmethod
+    def from_json(cls, json: dict[str, Any]) -> "Ticket":
+        return cls(
+            token=json["token"],
+            id=json["id"],
+            scope=tuple(json["scope"]),
+            user=json.get("user"),
+            expires_at=parse_time(json["expires_at"]),
+            json=json,
+        )
+
+
+@dataclass(frozen=True)
 class Run:
     """A run of a pipeline. `progress` is from 0 to 1, and `outputs` maps the pipeline's names to materials' ids."""
 

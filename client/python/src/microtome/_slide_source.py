@@ -59,13 +59,14 @@ def locate(transport: Transport, address: SlideAddress) -> Access:
         # The server redirects to a node.
         return Access(tuple(transport.servers), None)
     path = paths_of(address).metadata
-    nodes = [transport.node_url(node) for node in Material.from_json(transport.get(path)).nodes]
+    nodes: list[str] = []
     token = transport.token()
     try:
+        nodes = [transport.node_url(node) for node in Material.from_json(transport.get(path)).nodes]
         if token:
             token = transport.post(f"{path}/tokens", {"expires_in_s": _TOKEN_LIFETIME_S})["token"]
     except ApiError as error:
-        # The caller's token is a material token already, or the cluster checks no tokens.
+        # The caller's token is a ticket already, or the cluster checks no tokens. A ticket for pixels names no nodes.
         if error.code not in ("forbidden", "conflict"):
             raise
     # Without a replica, a coordinator gives the reason, or starts to restore the slide from its archive.
