@@ -92,16 +92,20 @@ fn main() -> ExitCode {
 
 type Outcome = Result<(), String>;
 
-/// Installs the web page's packages. The browser is one of them, so only the package registry is needed.
+/// Installs the packages of the web page and of the example. The browser is one of them, so only the package registry
+/// is needed.
 fn packages() -> Outcome {
     if !has("npm") {
         return Err("npm is missing: install Node.js 20.19, or 22.12 and newer, to test the page".to_owned());
     }
-    let changed_at = |file| fs::metadata(root().join(file)).and_then(|file| file.modified()).ok();
-    if changed_at(INSTALLED_PACKAGES) > changed_at("web/package-lock.json") {
-        return Ok(());
-    }
-    step("the page's packages and browser", npm().arg("ci").args(["--no-audit", "--no-fund"]))
+    run_each(NPM_PROJECTS, |project| {
+        let folder = root().join(project);
+        let changed_at = |file| fs::metadata(folder.join(file)).and_then(|file| file.modified()).ok();
+        if changed_at(INSTALLED_PACKAGES) > changed_at("package-lock.json") {
+            return Ok(());
+        }
+        step(&format!("the packages of {project}"), npm().args(["ci", "--no-audit", "--no-fund"]).current_dir(&folder))
+    })
 }
 
 /// Without npm, each check that needs the packages counts itself as skipped.
@@ -109,14 +113,18 @@ fn page_packages() -> Outcome {
     if has("npm") { packages() } else { Ok(()) }
 }
 
+/// The example for integrators.
+const APPLICATION: &str = "client/examples/application";
+const NPM_PROJECTS: [&str; 2] = ["web", APPLICATION];
+
 /// npm writes this file last.
-const INSTALLED_PACKAGES: &str = "web/node_modules/.package-lock.json";
+const INSTALLED_PACKAGES: &str = "node_modules/.package-lock.json";
 
 /// What a check lacks unless [`has_packages`].
 const PACKAGES_NEED: &str = "npm and the page's packages";
 
 fn has_packages() -> bool {
-    has("npm") && root().join(INSTALLED_PACKAGES).is_file()
+    has("npm") && NPM_PROJECTS.iter().all(|project| root().join(project).join(INSTALLED_PACKAGES).is_file())
 }
 
 fn soak() -> Outcome {

@@ -2,8 +2,8 @@
 
 use super::queue::Job;
 use crate::{
-    Outcome, PACKAGES_NEED, cargo, has_packages, npm, python_client, root, run_each, rust_tests::ALL_TARGETS,
-    script_lints, server_downloads, skips, step,
+    APPLICATION, Outcome, PACKAGES_NEED, cargo, has_packages, npm, python_client, root, run_each,
+    rust_tests::ALL_TARGETS, script_lints, server_downloads, skips, step,
 };
 use std::process::Command;
 
@@ -15,6 +15,7 @@ pub(super) fn jobs() -> Vec<Job> {
         Job::function("lint/scripts", script_lints::check),
         Job::function("lint/python-client", python_client::lint),
         Job::function("lint/page-types", page_types),
+        Job::function("lint/example-types", example_types),
         Job::function("lint/licences", licences),
         Job::function("lint/workflows", workflows),
     ]
@@ -31,6 +32,13 @@ fn page_types() -> Outcome {
         )
     };
     run_each([".", "test"], check)
+}
+
+fn example_types() -> Outcome {
+    if !has_packages() {
+        return skips::skip("the example's types", PACKAGES_NEED);
+    }
+    step("the example's types", npm().args(["run", "--silent", "check"]).current_dir(root().join(APPLICATION)))
 }
 
 fn clippy() -> Outcome {
