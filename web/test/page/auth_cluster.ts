@@ -113,6 +113,11 @@ export class AuthCluster {
     return (JSON.parse(printed) as { id: string }).id;
   }
 
+  /** The server keeps its connections, but answers nothing until it is killed. */
+  freeze(url: string): void {
+    this.servers.get(url)?.kill("SIGSTOP");
+  }
+
   async kill(url: string, signal: NodeJS.Signals = "SIGKILL"): Promise<void> {
     const server = this.servers.get(url);
     if (!server || server.exitCode !== null || server.signalCode !== null) return;
