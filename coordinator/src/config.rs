@@ -224,9 +224,15 @@ impl Config {
                 "coordinators lists more than {COORDINATORS_MAX} servers: three or five are recommended"
             ));
         }
-        for url in self.coordinators.values().chain(&self.url).chain(&self.proxy.public_url) {
+        for url in self.coordinators.values().chain(&self.url) {
             check_url(url)?;
         }
+        if let Some(url) = &self.proxy.public_url
+            && !is_public_url(url)
+        {
+            return reject(format!("'{url}' is not a valid public URL: use https://HOST or https://HOST/PATH"));
+        }
+        self.check_page_path()?;
         let mut urls: Vec<&str> = self.coordinators.values().map(|url| url.trim_end_matches('/')).collect();
         urls.sort_unstable();
         if urls.windows(2).any(|pair| pair[0] == pair[1]) {
@@ -337,6 +343,12 @@ pub(crate) fn is_base_url(text: &str) -> bool {
     })
 }
 
+/// As [`is_base_url`], for an address that clients get. It may have a path.
+pub(crate) fn is_public_url(text: &str) -> bool {
+    let path = proxy::path_of(text);
+    text.trim_end_matches('/').strip_suffix(path).is_some_and(is_base_url) && proxy::check_base_path(path).is_ok()
+}
+
 fn check_url(url: &str) -> Result<(), CoordinatorError> {
     if is_base_url(url) {
         return Ok(());
@@ -351,6 +363,20 @@ impl Config {
     /// [`CoordinatorError::Config`].
     pub fn check_clients(&self) -> Result<(), CoordinatorError> {
         NotificationSender::new(self, String::new()).defect().cloned().map(CoordinatorError::Config).map_or(Ok(()), Err)
+    }
+
+    /// The page is served only below the path of a `public_url`, so links must not lead anywhere else.
+    fn check_page_path(&self) -> Result<(), CoordinatorError> {
+        let Some(url) = &self.accounts.url else { return Ok(()) };
+        let public_urls = self.proxy.public_url.iter().chain(self.proxy.coordinators.values());
+        let paths: Vec<_> = public_urls.map(|public| proxy::path_of(public)).collect();
+        let path = proxy::path_of(url);
+        if paths.contains(&path) || (paths.is_empty() && path.is_empty()) {
+            return Ok(());
+        }
+        Err(CoordinatorError::Config(format!(
+            "url: '{url}' has another path than the coordinators' 'public_url': give both the same path"
+        )))
     }
 
     /// A server's `url` may begin with `http://` although the server has TLS. People must not be sent there.

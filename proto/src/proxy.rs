@@ -19,12 +19,61 @@ pub const TRUSTED_MAX: usize = 256;
 pub struct Settings {
     /// Proxies trusted to report the client's address, scheme and host.
     pub trusted: TrustedProxies,
-    /// This server's base URL for clients, if it differs from the internal one.
+    /// This server's base URL for clients, if it differs from the internal one. It may have a path.
     pub public_url: Option<String>,
     /// Public URLs of the coordinators, keyed by internal URL.
     pub coordinators: BTreeMap<String, String>,
-    /// Origins beside those on loopback, whose pages and host names a server without logins answers.
+    /// Origins whose pages may send credentials. Without logins, a server answers their pages and host names.
     pub allowed_origins: Vec<String>,
+}
+
+impl Settings {
+    /// Returns the path of the public URL, such as `/slides`, or nothing.
+    pub fn base_path(&self) -> &str {
+        path_of(self.public_url.as_deref().unwrap_or_default())
+    }
+}
+
+/// The words with which the servers' own paths begin. A base path has none of them, so it is clear where it ends. Paths
+/// of the page that nothing can follow, such as `/slides`, are not among them.
+#[rustfmt::skip]
+const OWN_SEGMENTS: [&str; 32] = [
+    "assets", "batches", "cases", "checks", "consult", "dicomweb", "docs", "dzi", "ga4gh", "healthz", "iiif",
+    "index.html", "internal", "login", "manage", "mark", "metrics", "open", "openapi.json", "pipelines", "readyz",
+    "regions", "relay", "runs", "schedules", "shared", "spaces", "swift", "t", "tiles", "v1", "view",
+];
+
+/// Returns the path of a base URL, without a slash at its end.
+pub fn path_of(url: &str) -> &str {
+    url.match_indices('/').nth(2).map_or("", |(at, _)| url[at..].trim_end_matches('/'))
+}
+
+/// Splits a URL into a server's base URL and one of the servers' own paths, with its query. `None` if it has no such path.
+pub fn split_base(url: &str) -> Option<(&str, &str)> {
+    let before_query = url.split(['?', '#']).next()?;
+    let host_at = before_query.find("://")? + "://".len();
+    let mut slashes = before_query[host_at..].match_indices('/').map(|(at, _)| host_at + at);
+    let is_own = |at: &usize| before_query[at + 1..].split('/').next().is_some_and(|word| OWN_SEGMENTS.contains(&word));
+    slashes.find(is_own).map(|at| url.split_at(at))
+}
+
+/// Checks the path of a public URL. It is put into headers and pages as it is.
+///
+/// # Errors
+/// Returns what is wrong with it.
+pub fn check_base_path(path: &str) -> Result<(), String> {
+    let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.~".contains(&byte);
+    for segment in path.split('/').skip(1) {
+        if segment.trim_matches('.').is_empty() || !segment.bytes().all(is_plain) {
+            return Err("between its slashes, a path may have only letters, digits and - _ . ~".to_owned());
+        }
+        if OWN_SEGMENTS.contains(&segment) {
+            return Err(format!(
+                "the servers' own paths begin with '{segment}': choose another word, such as 'slides'"
+            ));
+        }
+    }
+    Ok(())
 }
 
 /// Addresses and networks of proxies.
@@ -95,6 +144,26 @@ mod tests {
         assert!(["10.1.255.3", "192.0.2.7", "fd00::9", "::1", "::ffff:192.0.2.7"].into_iter().all(contains));
         assert!(!["10.2.0.1", "192.0.2.8", "fd00:1::9", "127.0.0.1"].into_iter().any(contains));
         assert!(!TrustedProxies::default().contains("127.0.0.1".parse().unwrap()));
+    }
+
+    #[test]
+    fn a_base_url_ends_where_the_servers_own_paths_begin() {
+        assert_eq!(split_base("http://t/t/x/view?a=/v1"), Some(("http://t", "/t/x/view?a=/v1")));
+        assert_eq!(split_base("https://app/a/slides/v1/me"), Some(("https://app/a/slides", "/v1/me")));
+        for url in ["https://app/slides", "https://app/slides/?a=/v1", "https://view", "/v1/me"] {
+            assert_eq!(split_base(url), None, "{url}");
+        }
+        assert_eq!(["https://app/a/b/", "https://app/", "https://app", ""].map(path_of), ["/a/b", "", "", ""]);
+    }
+
+    #[test]
+    fn a_base_path_is_plain_and_unlike_the_servers_own() {
+        for path in ["", "/slides", "/apps/path-o_1.2"] {
+            assert_eq!(check_base_path(path), Ok(()));
+        }
+        for path in ["/v1", "/api/v1/slides", "/cases", "//a", "/a/..", "/a b", "/a?b", "/a\"", "/%41", "/\u{e4}"] {
+            assert!(check_base_path(path).is_err(), "{path}");
+        }
     }
 
     #[test]

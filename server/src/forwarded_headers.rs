@@ -6,9 +6,12 @@
 //! `X-Forwarded-For` is read from the right, up to the first address that is not a trusted proxy. The client could have
 //! forged any entry further left.
 
-use crate::{ClientIp, Scheme};
+use crate::{ClientIp, Scheme, base_path::BasePath};
 use http::{HeaderMap, HeaderName, HeaderValue, Request, header, uri::Authority};
-use microtome_proto::proxy::{Settings, TrustedProxies};
+use microtome_proto::{
+    proxy::{Settings, TrustedProxies},
+    token::origin,
+};
 use std::net::{IpAddr, SocketAddr};
 
 const FORWARDED_FOR: HeaderName = HeaderName::from_static("x-forwarded-for");
@@ -26,6 +29,7 @@ pub struct Proxies {
     trusted: TrustedProxies,
     /// Scheme and host of `public_url`, used if the proxy omits them.
     public: Option<(Scheme, HeaderValue)>,
+    pub(crate) base_path: Option<BasePath>,
 }
 
 /// Request extension that describes the connection from a trusted proxy.
@@ -54,11 +58,11 @@ impl Proxies {
     /// Creates the resolver from the configuration.
     pub fn new(settings: &Settings) -> Self {
         let public = settings.public_url.as_deref().and_then(|url| {
-            let (scheme, host) = url.split_once("://")?;
+            let (scheme, _) = url.split_once("://")?;
             let scheme = if scheme.eq_ignore_ascii_case("https") { Scheme::Https } else { Scheme::Http };
-            Some((scheme, HeaderValue::try_from(host.trim_end_matches('/')).ok()?))
+            Some((scheme, HeaderValue::try_from(origin(url)).ok()?))
         });
-        Self { trusted: settings.trusted.clone(), public }
+        Self { trusted: settings.trusted.clone(), public, base_path: BasePath::of(settings) }
     }
 
     /// Sets the client's address, scheme and host on a request.
@@ -266,7 +270,7 @@ mod tests {
     fn the_public_url_fills_in_missing_headers() {
         let settings = Settings {
             trusted: TrustedProxies::parse([PROXY]).unwrap(),
-            public_url: Some("https://slides.example".to_owned()),
+            public_url: Some("https://slides.example/below".to_owned()),
             ..Settings::default()
         };
         let mut request = Request::new(());

@@ -1,6 +1,7 @@
 //! The HTTP server: binding, accepting connections and graceful shutdown.
 
 use crate::{
+    base_path::BasePath,
     connection_slots::ConnectionSlots,
     connection_threads::{ConnectionThreads, InRuntime},
     direct_body::{SharedStream, StreamHandle},
@@ -272,6 +273,14 @@ impl Dispatcher {
         }
     }
 
+    /// Answers without reading the request's body.
+    fn refuse(&self, mut response: Response<Body>, stream: Option<&StreamHandle>) -> future::Ready<DispatchResult> {
+        if stream.is_some() {
+            response.headers_mut().insert(header::CONNECTION, HeaderValue::from_static("close"));
+        }
+        future::ready(Ok(response.map(|body| Either::Right(InRuntime::new(self.runtime.clone(), body)))))
+    }
+
     /// Tries the fast path, then the router. `stream` is the connection, if the request has it to itself.
     fn dispatch(
         &self,
@@ -279,17 +288,24 @@ impl Dispatcher {
         stream: Option<&StreamHandle>,
     ) -> impl Future<Output = DispatchResult> + Send + use<> {
         if let Err(problem) = self.check_stranger(&request) {
-            let mut response = problem.into_response();
-            if stream.is_some() {
-                response.headers_mut().insert(header::CONNECTION, HeaderValue::from_static("close"));
-            }
-            let response = response.map(|body| Either::Right(InRuntime::new(self.runtime.clone(), body)));
-            return future::ready(Ok(response)).left_future();
+            return self.refuse(problem.into_response(), stream).left_future();
+        }
+        if let Some(base_path) = &self.proxies.base_path {
+            base_path.remove_from(&mut request);
         }
         match self.fast_path.as_ref().and_then(|fast_path| fast_path(&mut request)) {
             Some(ready) => future::ready(Ok(ready.map(|bytes| Either::Left(Full::new(bytes))))).left_future(),
             None => {
                 self.proxies.resolve(self.peer, self.scheme, &mut request);
+                let mut location_base = None;
+                if let Some(base_path) = &self.proxies.base_path {
+                    if let Some(refusal) = base_path.s3_refusal(&request) {
+                        return self.refuse(refusal, stream).left_future();
+                    }
+                    if BasePath::applies_to(request.headers()) {
+                        location_base = Some(base_path.clone());
+                    }
+                }
                 if let Some(uri) = iiif_address::usual_form(request.uri()) {
                     *request.uri_mut() = uri;
                 }
@@ -300,6 +316,9 @@ impl Dispatcher {
                 let runtime = self.runtime.clone();
                 let finished = async move {
                     let mut response = routed.await?;
+                    if let Some(base_path) = location_base {
+                        base_path.add_to_location(response.headers_mut());
+                    }
                     if lacks_logins {
                         let_page_name_its_origin(response.headers_mut());
                     }

@@ -1,7 +1,7 @@
 //! Reverse proxy settings: trusted proxies, public URLs and allowed origins.
 
 use super::{ConfigError, ConfigLayers, Setting, file::ConfigValue, setting_validation};
-use microtome_proto::proxy::{Settings, TrustedProxies};
+use microtome_proto::proxy::{Settings, TrustedProxies, check_base_path};
 use reqwest::Url;
 
 impl ConfigLayers {
@@ -51,10 +51,12 @@ fn allowed_origins(setting: &Setting<Vec<String>>) -> Result<Vec<String>, Config
 /// Validates a public URL.
 fn public(url: &Setting<String>) -> Result<String, ConfigError> {
     let address = setting_validation::url(url)?;
-    let host = address.split_once("://").map_or(address.as_str(), |(_, host)| host);
-    if host.contains(['/', '?', '#']) {
-        Err(url.invalid(format!("'{}' has a path: a public URL must be https://HOST or https://HOST:PORT", url.value)))
-    } else {
-        Ok(address)
+    let invalid = |why: &str| url.invalid(format!("'{}' is not a valid public URL: {why}", url.value));
+    if url.value.contains(['?', '#']) {
+        return Err(invalid("it must have no query and no fragment"));
     }
+    // The address has lost what looks like one of the servers' own paths.
+    let rest = url.value.split_once("://").map_or(url.value.as_str(), |(_, rest)| rest).trim().trim_end_matches('/');
+    check_base_path(rest.find('/').map_or("", |at| &rest[at..])).map_err(|why| invalid(&why))?;
+    Ok(address)
 }

@@ -26,7 +26,7 @@ fn the_key_and_the_line_are_named() {
         ("[cluster]\ncopies_max = 0\n", "cluster.toml, line 2: copies_max = 0"),
         ("[cluster]\nallowed_origins = ['*']\n", "cluster.toml, line 2: '*' is not an origin"),
         ("[cluster]\ntrusted_proxies = ['proxy']\n", "cluster.toml, line 2: 'proxy' is neither an address nor"),
-        ("[node]\npublic_url = 'https://a/b'\n", "cluster.toml, line 2: 'https://a/b' has a path"),
+        ("[node]\npublic_url = 'https://a/v1'\n", "cluster.toml, line 2: 'https://a/v1' is not a valid public URL"),
         ("[cluster]\npopulation = 0\n", "cluster.toml, line 2: population = 0 is not between 1 and 16"),
         ("[cluster\n", "cluster.toml, line 1: "),
         ("[cluster]\ndown_after_ms = 3000\n", "cluster.toml, line 2: down_after_ms (3000) must be more than"),

@@ -87,6 +87,7 @@ async fn created(client: &Client, base: &str, headers: &[(&str, &str)]) -> (Stri
     let response = response.send().await.unwrap();
     assert_eq!(response.status(), 201, "{}", response.text().await.unwrap());
     let location = response.headers()["location"].to_str().unwrap().to_owned();
+    let location = crate::support::harness::without_ticket(&location).to_owned();
     let id = location.rsplit('/').next().unwrap();
     let material = build(Method::GET, &format!("/v1/materials/{id}")).send().await.unwrap();
     (location, material.json().await.unwrap())
@@ -251,7 +252,7 @@ async fn check_proxy(start_proxy: impl FnOnce(&Path, &[(&str, String)]) -> Proxy
     let patch = patch.header("Content-Type", "application/offset+octet-stream").body(slide.clone());
     let sent = patch.send().await.unwrap();
     assert_eq!(sent.status(), 204, "{}", sent.text().await.unwrap());
-    let id = upload.rsplit('/').next().unwrap();
+    let id = crate::support::harness::upload_id(&upload);
     let tile = eventually("a tile", || async {
         let tile = saw(client.get(format!("{front}/tiles/{id}/0/0_0.jpg")).bearer_auth(user).send().await.unwrap());
         (tile.status() == 200).then_some(tile)

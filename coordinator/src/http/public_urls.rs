@@ -13,7 +13,10 @@ use microtome_proto::{
     proxy,
 };
 use microtome_server::{
-    ClientAddresses, Proxied, Scheme, auth::Caller, forwarded_headers::is_plain_host, original_client::relay_base,
+    ClientAddresses, Proxied, Scheme,
+    auth::Caller,
+    forwarded_headers::is_plain_host,
+    original_client::{EntryNode, relay_base},
 };
 use parking_lot::Mutex;
 use std::{
@@ -54,7 +57,7 @@ impl App {
             let with_label = records.filter_map(|found| match found {
                 Ok((_, record)) if record.lifecycle == Lifecycle::Member => {
                     let public = record.labels.get(proxy::PUBLIC_URL_LABEL)?.clone();
-                    crate::config::is_base_url(&public).then_some(Ok((record.url, public)))
+                    crate::config::is_public_url(&public).then_some(Ok((record.url, public)))
                 }
                 Ok(_) => None,
                 Err(error) => Some(Err(error)),
@@ -111,15 +114,19 @@ impl App {
         }
     }
 
-    /// Returns the internal and the client-facing URL of the coordinator that the client contacted.
+    /// Returns the internal and the client-facing URL of the server that the client contacted.
     pub(super) fn entry_coordinator(&self, headers: &HeaderMap, extensions: &Extensions) -> Option<(String, String)> {
+        if let Some(node) = EntryNode::of(headers) {
+            return Some((node.url.to_owned(), node.base.to_owned()));
+        }
         if super::leader_forwarding::was_forwarded(headers) {
             let (own, public) = headers.get(ENTRY_COORDINATOR)?.to_str().ok()?.split_once(' ')?;
-            return crate::config::is_base_url(public).then(|| (own.to_owned(), public.to_owned()));
+            return crate::config::is_public_url(public).then(|| (own.to_owned(), public.to_owned()));
         }
         extensions.get::<Proxied>()?;
         let host = headers.get(header::HOST)?.to_str().ok().filter(|host| is_plain_host(host))?;
-        Some((self.own_url(), format!("{}://{host}", Scheme::of(extensions).as_str())))
+        let scheme = Scheme::of(extensions).as_str();
+        Some((self.own_url(), format!("{scheme}://{host}{}", self.config.proxy.base_path())))
     }
 
     /// Returns the [`ENTRY_COORDINATOR`] value for a forwarded request.

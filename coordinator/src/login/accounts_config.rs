@@ -1,6 +1,6 @@
 //! The `[accounts]` settings: registration and unused accounts.
 
-use crate::{config::is_base_url, login::openid_connect::LoginProvider};
+use crate::{config::is_public_url, login::openid_connect::LoginProvider};
 use microtome_proto::{account::RegistrationMode, proxy::SharedAddresses};
 use std::time::Duration;
 
@@ -81,8 +81,8 @@ impl AccountSettings {
                 );
             }
         }
-        if let Some(url) = self.url.as_ref().filter(|url| !is_base_url(url)) {
-            return Err(format!("url: '{url}' is not a valid server address: use https://HOST, without a path"));
+        if let Some(url) = self.url.as_ref().filter(|url| !is_public_url(url)) {
+            return Err(format!("url: '{url}' is not a valid server address: use https://HOST or https://HOST/PATH"));
         }
         if self.idle_after.is_some_and(|after| after < Duration::from_secs(60)) {
             return Err("idle_after must be at least a minute".to_owned());

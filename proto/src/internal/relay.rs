@@ -28,6 +28,12 @@ pub fn is_node_route(path: &str) -> bool {
     }
 }
 
+/// Splits the URL of a [node's route](is_node_route) into the server's base URL and the route with its query.
+pub fn split_node_url(url: &str) -> Option<(&str, &str)> {
+    let (base, route) = crate::proxy::split_base(url)?;
+    if is_node_route(route.split('?').next()?) { Some((base, route)) } else { None }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

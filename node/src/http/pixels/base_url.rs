@@ -1,17 +1,26 @@
 //! This server's base URL as the client sees it, for responses that link to themselves.
 
+use crate::node::Node;
 use axum::http::{HeaderMap, header};
+use microtome_proto::proxy::path_of;
 use microtome_server::{Scheme, forwarded_headers::is_plain_host, original_client::relay_base};
 
+/// Returns the address at which a request's client has reached this node.
+pub(in crate::http) fn of_node(node: &Node, headers: &HeaderMap, scheme: Scheme) -> String {
+    let public_urls = node.store.locator.public_urls();
+    let path = public_urls.get(&node.store.url).map_or("", |public| path_of(public));
+    base(headers, scheme, &node.store.url, path)
+}
+
 /// Builds the base URL from the `Host` header. Falls back to `own` unless the header is a plain host with an optional
-/// port.
-pub(super) fn base(headers: &HeaderMap, scheme: Scheme, own: &str) -> String {
+/// port. `path` is that of this node's `public_url`.
+fn base(headers: &HeaderMap, scheme: Scheme, own: &str, path: &str) -> String {
     if let Some(relay) = relay_base(headers) {
         return relay.to_owned();
     }
     let host = headers.get(header::HOST).and_then(|host| host.to_str().ok()).map(str::trim);
     match host.filter(|host| is_plain_host(host)) {
-        Some(host) => format!("{}://{host}", scheme.as_str()),
+        Some(host) => format!("{}://{host}{path}", scheme.as_str()),
         None => scheme.address(own).into_owned(),
     }
 }
@@ -22,7 +31,7 @@ mod tests {
 
     fn base_for(host: &str) -> String {
         let headers = [(header::HOST, host.parse().unwrap())];
-        base(&HeaderMap::from_iter(headers), Scheme::Http, "http://own:7500")
+        base(&HeaderMap::from_iter(headers), Scheme::Http, "http://own:7500", "")
     }
 
     #[test]
@@ -39,7 +48,7 @@ mod tests {
         {
             assert_eq!(base_for(host), "http://own:7500", "{host}");
         }
-        assert_eq!(base(&HeaderMap::new(), Scheme::Http, "http://own:7500"), "http://own:7500");
-        assert_eq!(base(&HeaderMap::new(), Scheme::Https, "http://own:7500"), "https://own:7500");
+        assert_eq!(base(&HeaderMap::new(), Scheme::Http, "http://own:7500", ""), "http://own:7500");
+        assert_eq!(base(&HeaderMap::new(), Scheme::Https, "http://own:7500", ""), "https://own:7500");
     }
 }

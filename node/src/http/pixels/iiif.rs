@@ -65,7 +65,7 @@ impl IiifService {
         // The specification requires 404 for an invalid identifier.
         let id: MaterialId = id.parse().map_err(|_| not_found(format!("'{id}' is not a valid material id")))?;
         let blob = require_replica(node, id.as_str())?;
-        let uri = format!("{}/iiif/{name}/{id}", base_url::base(headers, scheme, &node.store.url));
+        let uri = format!("{}/iiif/{name}/{id}", base_url::of_node(node, headers, scheme));
         Ok(Self { version, blob, uri })
     }
 }
