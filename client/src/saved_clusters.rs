@@ -2,7 +2,8 @@
 //!
 //! The Python client reads the same files.
 
-use crate::{ClientError, local_fs, server_addresses::is_loopback, upload_journal::replace};
+use crate::{ClientError, local_fs, upload_journal::replace};
+use microtome_proto::tls::is_loopback;
 use reqwest::Url;
 use serde::{Deserialize, Serialize};
 use std::{
@@ -63,12 +64,13 @@ fn stand_ins(server: &str, named: &str) -> Vec<String> {
     let Ok(used) = Url::parse(server) else { return Vec::new() };
     let named: Vec<Url> = named.split(' ').take(COORDINATORS_MAX).flat_map(Url::parse).collect();
     let is_tunnel = is_loopback(server) && !named.iter().any(|url| url.port() == used.port());
+    let base_of = |url: &Url| url.origin().ascii_serialization() + url.path().trim_end_matches('/');
     let mut all = BTreeSet::new();
     for url in named.iter().filter(|url| url.scheme() == used.scheme()) {
         if is_tunnel || is_loopback(url.as_str()) != is_loopback(server) {
             continue;
         }
-        all.insert(url.origin().ascii_serialization());
+        all.insert(base_of(url));
         // A computer that needs one server's full name needs those of the others too.
         let mut full = url.clone();
         if let Some((short, domain)) = used.domain().unwrap_or_default().split_once('.')
@@ -77,7 +79,7 @@ fn stand_ins(server: &str, named: &str) -> Vec<String> {
             && !name.contains('.')
             && full.set_host(Some(&format!("{name}.{domain}"))).is_ok()
         {
-            all.insert(full.origin().ascii_serialization());
+            all.insert(base_of(&full));
         }
     }
     all.remove(server);

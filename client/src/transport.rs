@@ -307,9 +307,10 @@ impl Client {
                 head_timeout = file.timeout;
             }
             let origin = origin(&url);
+            let base = microtome_proto::proxy::split_base(url.as_str()).map_or(origin.as_str(), |(base, _)| base);
             let head = tokio::time::timeout(head_timeout, request.send()).await;
             if !matches!(head, Ok(Ok(_))) {
-                self.forget_way(&origin);
+                self.forget_way(base);
             }
             let response = match head {
                 Ok(Ok(response)) => response,
@@ -324,11 +325,11 @@ impl Client {
                 }
             };
             if let Some(answer) = self.answer_of_proxy(&response) {
-                self.forget_way(&origin);
+                self.forget_way(base);
                 return Err(FailedAttempt::at_proxy(&origin, response.status(), answer, !is_redirected));
             }
             if call.at.is_none() {
-                self.note_response(server, if is_redirected { &origin } else { server }, response.headers());
+                self.note_response(server, if is_redirected { base } else { server }, response.headers());
             }
             let status = response.status();
             if let Some(what) = proxy_errors::foreign_answer(status, response.headers()) {

@@ -2,13 +2,9 @@
 //!
 //! A way is tried without a token before it is used.
 
-use crate::{
-    saved_clusters::file_name,
-    server_addresses::{is_in_clear, is_loopback},
-    state_folder,
-    transport::origin,
-};
-use microtome_proto::internal::relay::{CHECK_PATH, MARK_PATH, PREFIX, is_node_route};
+use crate::{saved_clusters::file_name, server_addresses::is_in_clear, state_folder};
+use microtome_proto::internal::relay::{CHECK_PATH, MARK_PATH, PREFIX, split_node_url};
+use microtome_proto::tls::is_loopback;
 use reqwest::{StatusCode, Url};
 use std::{
     collections::HashMap,
@@ -37,7 +33,7 @@ pub(crate) struct Ways {
 struct Known {
     /// The coordinator that has answered last.
     relay: Option<String>,
-    /// By origin. Locked during a probe, for which other requests wait.
+    /// By base URL. Locked during a probe, for which other requests wait.
     nodes: HashMap<String, Arc<tokio::sync::Mutex<NodeWay>>>,
 }
 
@@ -61,18 +57,16 @@ impl Ways {
     /// Returns `url`, or the same resource at the relay if its node cannot be reached or verified.
     pub(crate) async fn to_node(&self, url: Url) -> Url {
         let Some(relay) = self.known().relay.clone() else { return url };
-        let node = origin(&url);
-        if node == relay || !is_node_route(url.path()) {
+        let Some((node, route)) = split_node_url(url.as_str()) else { return url };
+        if node == relay {
             return url;
         }
         // On a server, or at the end of a tunnel, only the way through the relay is encrypted.
-        let is_exposed = is_loopback(&relay) && is_in_clear(&node);
-        if !is_exposed && self.reaches(&node, &relay).await {
+        let is_exposed = is_loopback(&relay) && is_in_clear(node);
+        if !is_exposed && self.reaches(node, &relay).await {
             return url;
         }
-        let Ok(mut relayed) = Url::parse(&format!("{relay}{PREFIX}{}", url.path())) else { return url };
-        relayed.set_query(url.query());
-        relayed
+        Url::parse(&format!("{relay}{PREFIX}{route}")).unwrap_or(url)
     }
 
     async fn reaches(&self, node: &str, relay: &str) -> bool {

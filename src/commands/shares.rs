@@ -193,6 +193,15 @@ fn further_contents(share: &Share) -> &'static str {
     }
 }
 
+fn s3_endpoint(context: &Context) -> Option<String> {
+    let server = context.client.page_url("");
+    if microtome_proto::proxy::path_of(&server).is_empty() {
+        return Some(server);
+    }
+    note(&format!("S3 does not work below a path, as in {server}: set AWS_ENDPOINT_URL to a server's own address"));
+    None
+}
+
 async fn create_s3_key(
     context: &Context,
     S3KeyArgs { space, write, lifetime, label, hide, attributes }: S3KeyArgs,
@@ -210,7 +219,8 @@ async fn create_s3_key(
         pictures: Vec::new(),
     };
     let created = context.client.create_share(&request).await?;
-    let (CreatedShare { share, secret_key, .. }, endpoint) = (&created, context.client.page_url(""));
+    let CreatedShare { share, secret_key, .. } = &created;
+    let endpoint = s3_endpoint(context);
     note_if_shortened(share, lifetime);
     note_unverified_files(context, share).await;
     let bucket = if let ShareTarget::Space(space) = &share.target { Some(bucket_name(space)) } else { None };
@@ -220,8 +230,9 @@ async fn create_s3_key(
         return context.terminal.document(&document);
     }
     let secret_key = secret_key.as_ref().map_or("", |key| &key.0);
+    let endpoint = endpoint.map(|url| format!("AWS_ENDPOINT_URL='{url}' ")).unwrap_or_default();
     context.terminal.data(&format!(
-        "export AWS_ENDPOINT_URL='{endpoint}' AWS_REGION=us-east-1\nexport AWS_ACCESS_KEY_ID={} AWS_SECRET_ACCESS_KEY={secret_key}",
+        "export {endpoint}AWS_REGION=us-east-1\nexport AWS_ACCESS_KEY_ID={} AWS_SECRET_ACCESS_KEY={secret_key}",
         share.id
     ))?;
     note(&format!(

@@ -193,6 +193,11 @@ def test_an_address_without_a_scheme_means_tls_except_on_loopback(address, schem
     assert microtome._addresses.server_list(address) == [f"{scheme}://{address}"]
 
 
+@pytest.mark.parametrize("page", ["", "/", "/view/m-1#x=1", "/?state=open", "/slides?q=a", "/v1"])
+def test_an_address_keeps_the_path_of_its_server_and_loses_that_of_a_page(page):
+    assert microtome._addresses.server_list(f"app/slides{page}") == ["https://app/slides"]
+
+
 @pytest.mark.parametrize(("given", "scheme"), [("localhost:1", "https"), ("http://lab:1", "http")])
 def test_another_machine_is_called_in_clear_only_if_such_an_address_was_given(given, scheme):
     assert microtome.Client(given)._transport.way_to("http://node:2") == f"{scheme}://node:2"

@@ -9,8 +9,13 @@ from ._errors import MicrotomeError, without_tokens
 
 DEFAULT_SERVER = "http://127.0.0.1:7400"
 _BASE_URL = re.compile(r"https?://(?:[\w.-]+|\[[0-9A-Fa-f:.]+\])(?::(\d{1,5}))?(?:/[\w.~%-]+)*", re.ASCII)
-# An address that was copied from the browser.
-_PAGE_PATH = re.compile(r"^((?i:https?://)?[^/?#]+)(?<!:)(?:/(?:v1|view|docs|tiles)(?:/.*)?|(?:/[^?#]*)?[?#].*)$")
+# The words with which the servers' own paths begin. The path of a `public_url` has none of them.
+_OWN_PATH = re.compile(
+    r"/(?:assets|batches|cases|checks|consult|dicomweb|docs|dzi|ga4gh|healthz|iiif|index\.html|internal|login|manage"
+    r"|mark|metrics|open|openapi\.json|pipelines|readyz|regions|relay|runs|schedules|shared|spaces|swift|t|tiles|v1"
+    r"|view)(?:/|$)"
+)
+_ADDRESS = re.compile(r"((?i:https?://)?[^/?#]+)(?<!:)(/[^?#]*)?([?#].*)?")
 
 
 def base_url(text: str) -> str:
@@ -42,12 +47,23 @@ def is_in_clear(url: str) -> bool:
     return url.startswith("http:") and not is_loopback(url)
 
 
+def _without_page(text: str) -> str:
+    """Cuts an address that was copied from the browser down to that of its server."""
+    match = _ADDRESS.fullmatch(text)
+    if not match:
+        return text
+    path = match[2] or ""
+    if own := _OWN_PATH.search(path):
+        return match[1] + path[: own.start()]
+    return match[1] + path.rpartition("/")[0] if match[3] else text
+
+
 def server_list(servers: str | Iterable[str] | None) -> list[str]:
     """Accepts a list, or addresses separated by commas. The default is MICROTOME_SERVER."""
     if servers is None:
         servers = os.environ.get("MICROTOME_SERVER") or DEFAULT_SERVER
     typed = servers.split(",") if isinstance(servers, str) else servers
-    urls = list(dict.fromkeys(base_url(_PAGE_PATH.sub(r"\1", text.strip())) for text in typed))
+    urls = list(dict.fromkeys(base_url(_without_page(text.strip())) for text in typed))
     if not urls:
         raise ValueError("The list of servers is empty. Give at least one address.")
     return urls
