@@ -20,6 +20,8 @@ function compressed(): Plugin {
 }
 
 export default defineConfig({
+  // The server puts its base path in place of this.
+  base: "./",
   build: {
     target: "es2022",
     modulePreload: { polyfill: false },

@@ -130,7 +130,8 @@ pub(crate) async fn coordinator(terminal: Terminal, options: CoordinatorArgs) ->
         tracing::warn!("{missing}");
     }
     let (ready, listening) = oneshot::channel();
-    let served = microtome_coordinator::run(config, microtome_web::console(), stop_on_signal()?, ready);
+    let console = microtome_web::console(config.proxy.base_path());
+    let served = microtome_coordinator::run(config, console, stop_on_signal()?, ready);
     let (served, ()) = tokio::join!(served, announce(terminal, &name, url, listening));
     served.with_context(|| name)
 }

@@ -5,6 +5,7 @@ import { render } from "preact";
 import { followLinks } from "./account/dialog.tsx";
 import { linkPath } from "./api/credential_storage.ts";
 import { leaveLink } from "./api/session.ts";
+import { pagePath } from "./base_path.ts";
 import { GuestPage } from "./cases/consultation.tsx";
 import { reportFailover } from "./frame/failover_notices.ts";
 import { Frame } from "./frame/frame.tsx";
@@ -30,5 +31,5 @@ if (!isGuest) {
   startAtOwnSlides();
   followLinks(accountLink);
   // A link to one slide gives access to nothing else.
-  store.watch(["access", "route"], ({ access }) => access === "slide" && location.pathname !== linkPath() && leaveLink());
+  store.watch(["access", "route"], ({ access }) => access === "slide" && pagePath() !== linkPath() && leaveLink());
 }

@@ -1,6 +1,7 @@
 // Client-side routing.
 
 import { signal } from "@preact/signals";
+import { pagePath, withBase } from "./base_path.ts";
 
 /** Sections of the console other than the slides. */
 export const BOARDS = ["spaces", "runs", "batches", "pipelines", "schedules", "manage"] as const;
@@ -70,24 +71,24 @@ export function startRouter(show: (route: Route) => void): { navigate: (path: st
   let shown: string;
   const showCurrent = (): void => {
     parameters.value = new URLSearchParams(location.search);
-    show(parseRoute((shown = location.pathname)) ?? {});
+    show(parseRoute((shown = pagePath())) ?? {});
   };
   const navigate = (path: string, replace = false): void => {
-    if (path === location.pathname + location.search) return;
-    if (path.startsWith(`${location.pathname}#`)) return location.assign(path);
-    history[replace ? "replaceState" : "pushState"](null, "", path);
+    if (path === pagePath() + location.search) return;
+    if (path.startsWith(`${pagePath()}#`)) return location.assign(location.pathname + path.slice(pagePath().length));
+    history[replace ? "replaceState" : "pushState"](null, "", withBase(path));
     showCurrent();
   };
   document.addEventListener("click", (event) => {
     const plain = event.button === 0 && !event.metaKey && !event.ctrlKey && !event.shiftKey && !event.altKey;
     const link = (event.target as Element).closest<HTMLAnchorElement>("a[href^='/']");
     if (!plain || !link || link.target || event.defaultPrevented) return;
-    if (parseRoute(link.pathname) === undefined) return;
+    if (parseRoute(pagePath(link)) === undefined) return;
     event.preventDefault();
-    navigate(link.pathname + link.search + link.hash);
+    navigate(pagePath(link) + link.search + link.hash);
   });
   // A jump within the open slide changes only the fragment.
-  window.addEventListener("popstate", () => (location.pathname === shown && VIEW.test(shown) ? undefined : showCurrent()));
+  window.addEventListener("popstate", () => (pagePath() === shown && VIEW.test(shown) ? undefined : showCurrent()));
   showCurrent();
   return { navigate };
 }

@@ -17,6 +17,11 @@ interface FetchEvent extends Event {
 
 const others = new URL(location.href).searchParams.getAll("server");
 
+/** This script lies directly below the server's base path, and gets only addresses below that. */
+function pathOnServer(url: URL): string {
+  return url.pathname.slice(location.pathname.lastIndexOf("/"));
+}
+
 self.addEventListener("install", (event: InstallEvent) => {
   // Tiles and API calls need not pass through this worker.
   void event.addRoutes?.(["cors", "no-cors", "same-origin"].map((requestMode) => ({ condition: { requestMode }, source: "network" })));
@@ -26,7 +31,7 @@ self.addEventListener("install", (event: InstallEvent) => {
 self.addEventListener("fetch", (event) => {
   const { request } = event as FetchEvent;
   const url = new URL(request.url);
-  if (request.mode !== "navigate" || request.method !== "GET" || /^\/(v1|t)\//.test(url.pathname)) return;
+  if (request.mode !== "navigate" || request.method !== "GET" || /^\/(v1|t)\//.test(pathOnServer(url))) return;
   const own = fetch(request);
   const trouble = new Promise((resolve) => {
     const timer = setTimeout(resolve, PATIENCE_MS);
@@ -42,7 +47,7 @@ async function offerOtherServer(url: URL): Promise<Response> {
     if (!ok) throw new Error(`${server} is not healthy`);
     return server;
   };
-  const link = (await Promise.any(others.map(probe))) + url.pathname + url.search + url.hash;
+  const link = (await Promise.any(others.map(probe))) + pathOnServer(url) + url.search + url.hash;
   const escape = (text: string): string => text.replace(/[&<>"]/g, (character) => `&#${character.charCodeAt(0)};`);
   const page = `<!doctype html><html lang="en" style="background: Canvas"><meta name="viewport" content="width=device-width"><title>Microtome</title>
     <meta name="color-scheme" content="light dark"><meta name="referrer" content="no-referrer">

@@ -9,6 +9,7 @@ import { nodeWays } from "./api/node_ways.ts";
 import { returnFromProvider } from "./api/provider_login.ts";
 import { keepLoggedIn } from "./api/session.ts";
 import { findVisit } from "./api/visit.ts";
+import { ownServer, pagePath } from "./base_path.ts";
 import { Batches } from "./live/batches.ts";
 import { Downloads } from "./live/downloads.ts";
 import { Searches } from "./live/live_search_registry.ts";
@@ -26,11 +27,11 @@ import { imageInAddress } from "./viewer/url_fragment.ts";
 export const loginFailure = await returnFromProvider();
 export const visit = findVisit();
 /** A guest has slides, but no records of them, and no login is used to read them. */
-export const isGuest = visit !== undefined || consultationKey() !== undefined || location.pathname === "/consult";
+export const isGuest = visit !== undefined || consultationKey() !== undefined || pagePath() === "/consult";
 takeTokenFromUrl();
 export const accountLink = takeLinkFromUrl();
 export const store = new Store<State>({ ...EMPTY, ...(isGuest && { access: "slide" }) });
-export const api = new Api(location.origin);
+export const api = new Api(ownServer());
 nodeWays.coordinator = () => api.server;
 await keepLoggedIn(api);
 

@@ -78,21 +78,29 @@ const PAGES: &[&str] = &[
 ];
 
 /// Returns the router for the console and the manual. A build without npm serves a fallback page.
-pub fn console() -> Router {
-    let index = |headers: HeaderMap| async move { asset_response(find(INDEX), &headers) };
-    let router = PAGES.iter().fold(manual::routes(), |router, page| router.route(page, get(index)));
-    ASSETS.iter().filter(|asset| asset.path != INDEX).fold(router, |router, asset| {
-        let serve = move |headers: HeaderMap| async move { asset_response(Some(asset), &headers) };
+///
+/// `base_path` is the path of the server's `public_url`, or empty. The routes lack it, and the pages' links have it.
+pub fn console(base_path: &str) -> Router {
+    ASSETS.iter().fold(manual::routes(base_path), |router, asset| {
+        if asset.path == INDEX {
+            let index = index_below(base_path, asset);
+            let serve = move |headers: HeaderMap| async move { asset_response(index, &headers) };
+            return PAGES.iter().fold(router, |router, page| router.route(page, get(serve)));
+        }
+        let serve = move |headers: HeaderMap| async move { asset_response(asset, &headers) };
         router.route(&format!("/{}", asset.path), get(serve))
     })
 }
 
-fn find(path: &str) -> Option<&'static Asset> {
-    ASSETS.iter().find(|asset| asset.path == path)
+/// The build writes addresses that begin with `./`, but the page is served at paths of any depth. The result lasts as
+/// long as the server.
+fn index_below(base_path: &str, built: &Asset) -> &'static Asset {
+    let html = String::from_utf8_lossy(built.bytes).replace("=\"./", &format!("=\"{base_path}/"));
+    let tag = format!("{}{base_path}", built.tag);
+    Box::leak(Box::new(Asset { path: INDEX, tag: tag.leak(), bytes: html.leak().as_bytes(), gzip: None }))
 }
 
-fn asset_response(asset: Option<&'static Asset>, request: &HeaderMap) -> Response {
-    let Some(asset) = asset else { return StatusCode::NOT_FOUND.into_response() };
+fn asset_response(asset: &Asset, request: &HeaderMap) -> Response {
     let gzip = asset.gzip.filter(|_| accepts_gzip(request));
     // A strong ETag identifies exact bytes, so each encoding needs a different one.
     let tag = if gzip.is_some() { format!("\"{}-gz\"", asset.tag) } else { format!("\"{}\"", asset.tag) };
@@ -188,17 +196,30 @@ mod tests {
 
     #[test]
     fn the_index_page_is_always_revalidated() {
-        let response = asset_response(find(INDEX), &HeaderMap::new());
+        let response = asset_response(index_below("", built_index()), &HeaderMap::new());
         assert_eq!(response.status(), StatusCode::OK);
         assert_eq!(response.headers()[header::CONTENT_TYPE], "text/html; charset=utf-8");
         assert_eq!(response.headers()[header::CACHE_CONTROL], "no-cache");
         assert!(response.headers().contains_key(header::CONTENT_SECURITY_POLICY));
-        let _ = console();
+        let _ = console("");
+    }
+
+    fn built_index() -> &'static Asset {
+        ASSETS.iter().find(|asset| asset.path == INDEX).unwrap()
+    }
+
+    #[test]
+    fn the_index_page_names_its_files_below_the_base_path() {
+        let index = index_below("/slides", built_index());
+        let html = String::from_utf8_lossy(index.bytes);
+        assert!(html.contains("data-base=\"/slides/\"") && html.contains("src=\"/slides/assets/"), "{html}");
+        assert_eq!(html.matches("=\"/").count(), html.matches("=\"/slides/").count(), "{html}");
+        assert_ne!(index.tag, index_below("", built_index()).tag);
     }
 
     #[test]
     fn hashed_files_are_cached_as_immutable() {
-        let response = asset_response(Some(&SCRIPT), &HeaderMap::new());
+        let response = asset_response(&SCRIPT, &HeaderMap::new());
         assert_eq!(response.headers()[header::CONTENT_TYPE], "text/javascript; charset=utf-8");
         assert_eq!(response.headers()[header::CACHE_CONTROL], "public, max-age=31536000, immutable");
         assert!(!response.headers().contains_key(header::CONTENT_SECURITY_POLICY));
@@ -206,10 +227,10 @@ mod tests {
 
     #[test]
     fn each_encoding_has_a_different_etag() {
-        let plain = asset_response(Some(&SCRIPT), &request(&[(header::ACCEPT_ENCODING, "br, gzip;q=0")]));
+        let plain = asset_response(&SCRIPT, &request(&[(header::ACCEPT_ENCODING, "br, gzip;q=0")]));
         assert!(!plain.headers().contains_key(header::CONTENT_ENCODING));
         assert_eq!(plain.headers()[header::ETAG], "\"77\"");
-        let small = asset_response(Some(&SCRIPT), &request(&[(header::ACCEPT_ENCODING, "br, gzip")]));
+        let small = asset_response(&SCRIPT, &request(&[(header::ACCEPT_ENCODING, "br, gzip")]));
         assert_eq!(small.headers()[header::CONTENT_ENCODING], "gzip");
         assert_eq!(small.headers()[header::ETAG], "\"77-gz\"");
     }
@@ -217,11 +238,11 @@ mod tests {
     #[test]
     fn a_matching_etag_returns_not_modified() {
         for known in ["\"77\"", "W/\"77\"", "\"1\", \"77\"", "*"] {
-            let response = asset_response(Some(&SCRIPT), &request(&[(header::IF_NONE_MATCH, known)]));
+            let response = asset_response(&SCRIPT, &request(&[(header::IF_NONE_MATCH, known)]));
             assert_eq!(response.status(), StatusCode::NOT_MODIFIED, "{known}");
             assert_eq!(response.headers()[header::ETAG], "\"77\"");
         }
-        let response = asset_response(Some(&SCRIPT), &request(&[(header::IF_NONE_MATCH, "\"78\"")]));
+        let response = asset_response(&SCRIPT, &request(&[(header::IF_NONE_MATCH, "\"78\"")]));
         assert_eq!(response.status(), StatusCode::OK);
     }
 }

@@ -3,6 +3,7 @@
 use super::PAGE_HEADERS;
 use axum::{Router, http::header::CONTENT_TYPE, response::Html, routing::get};
 use pulldown_cmark::{Event, Options, Parser, Tag, TagEnd, html::push_html};
+use std::borrow::Cow;
 
 const ROOT: &str = "/docs/manual/";
 
@@ -14,6 +15,7 @@ macro_rules! pages {
 const PAGES: &[(&str, &str)] = pages![
     "README.md",
     "guide/README.md",
+    "guide/application.md",
     "guide/colleagues.md",
     "guide/folder.md",
     "guide/recover.md",
@@ -26,12 +28,14 @@ const PAGES: &[(&str, &str)] = pages![
     "reference/alerts.md",
     "reference/analyses.md",
     "reference/annotations.md",
+    "reference/api.md",
     "reference/archives.md",
     "reference/arrivals.md",
     "reference/attributes.md",
     "reference/audit.md",
     "reference/calibration.md",
     "reference/cases.md",
+    "reference/changes.md",
     "reference/checks.md",
     "reference/classifier.md",
     "reference/commands.md",
@@ -60,6 +64,7 @@ const PAGES: &[(&str, &str)] = pages![
     "reference/intake.md",
     "reference/limits.md",
     "reference/logins.md",
+    "reference/tickets.md",
     "reference/metrics.md",
     "reference/moving/envinorma.md",
     "reference/moving/goup.md",
@@ -126,11 +131,15 @@ const PICTURES: &[(&str, &[u8])] = pictures![
     "worklist.jpg"
 ];
 
-pub(super) fn routes() -> Router {
-    let mut router = Router::new().route(ROOT, get(async || (PAGE_HEADERS, render("", INDEX))));
+pub(super) fn routes(base_path: &str) -> Router {
+    let route = |path: &'static str, markdown: Cow<'static, str>| {
+        let navigation = navigation(base_path, path);
+        get(move || async move { (PAGE_HEADERS, render(path, &markdown, &navigation)) })
+    };
+    let mut router = Router::new().route(ROOT, route("", INDEX.into()));
     for (name, markdown) in BESIDE {
-        let page = move || async move { (PAGE_HEADERS, render("", &markdown.replace("](docs/", "](manual/"))) };
-        router = router.route(&format!("/docs/{name}"), get(page));
+        let page = route("", markdown.replace("](docs/", "](manual/").into());
+        router = router.route(&format!("/docs/{name}"), page);
     }
     let mut router = PICTURES.iter().fold(router, |router, &(name, bytes)| {
         router.route(
@@ -139,20 +148,19 @@ pub(super) fn routes() -> Router {
         )
     });
     for &(path, markdown) in PAGES {
-        let page = move || async move { (PAGE_HEADERS, render(path, markdown)) };
-        router = router.route(&format!("{ROOT}{path}"), get(page));
+        router = router.route(&format!("{ROOT}{path}"), route(path, markdown.into()));
     }
     router
 }
 
 /// Links to the two parts of the manual, and marks the one that has the page.
-fn navigation(path: &str) -> String {
-    let mut links = vec!["<a href=\"/\">Slides</a>".to_owned()];
+fn navigation(base_path: &str, path: &str) -> String {
+    let mut links = vec![format!("<a href=\"{base_path}/\">Slides</a>")];
     for (folder, name) in [("guide/", "Guide"), ("reference/", "Reference")] {
         let mark = if path.starts_with(folder) { " aria-current=\"true\"" } else { "" };
-        links.push(format!("<a href=\"{ROOT}{folder}README.md\"{mark}>{name}</a>"));
+        links.push(format!("<a href=\"{base_path}{ROOT}{folder}README.md\"{mark}>{name}</a>"));
     }
-    links.push("<a href=\"/docs\">API</a>".to_owned());
+    links.push(format!("<a href=\"{base_path}/docs\">API</a>"));
     links.join(" · ")
 }
 
@@ -160,7 +168,7 @@ fn title(markdown: &str) -> &str {
     markdown.lines().next().unwrap_or_default().trim_start_matches("# ")
 }
 
-fn render(path: &str, markdown: &str) -> Html<String> {
+fn render(path: &str, markdown: &str, navigation: &str) -> Html<String> {
     let outside = "../".repeat(path.split('/').count());
     let mut is_served = true;
     let events =
@@ -180,10 +188,9 @@ fn render(path: &str, markdown: &str) -> Html<String> {
         });
     let mut html = format!(
         "<!doctype html><html lang=\"en\"><meta name=\"viewport\" content=\"width=device-width\">\
-         <title>Microtome: {}</title><style>{}</style><nav>{}</nav>",
+         <title>Microtome: {}</title><style>{}</style><nav>{navigation}</nav>",
         title(markdown),
         include_str!("manual.css"),
-        navigation(path),
     );
     push_html(&mut html, events);
     Html(html)
@@ -232,7 +239,7 @@ mod tests {
     #[test]
     fn every_link_leads_to_a_served_page_and_heading() {
         for (path, markdown) in PAGES {
-            let Html(html) = render(path, markdown);
+            let Html(html) = render(path, markdown, "");
             let links = html.split("href=\"").skip(1).filter_map(|rest| rest.split('"').next());
             for link in links.filter(|link| {
                 !link.starts_with('/') && !link.contains(':') && !BESIDE.iter().any(|(name, _)| link.ends_with(name))
@@ -240,7 +247,8 @@ mod tests {
                 let (file, heading) = link.split_once('#').unwrap_or((link, ""));
                 let target = if file.is_empty() { (*path).to_owned() } else { resolve(path, file) };
                 let text = page(&target).unwrap_or_else(|| panic!("{path}: {link}"));
-                let has_heading = heading.is_empty() || render(&target, text).0.contains(&format!("id=\"{heading}\""));
+                let has_heading =
+                    heading.is_empty() || render(&target, text, "").0.contains(&format!("id=\"{heading}\""));
                 assert!(has_heading, "{path}: {link}");
             }
         }

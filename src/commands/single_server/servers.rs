@@ -51,9 +51,8 @@ pub(super) async fn run(settings: &Settings, plan: Plan<'_>) -> anyhow::Result<b
     let (ready, listening) = oneshot::channel();
     let coordinating = async {
         let _stops_the_node = stop.clone().drop_guard();
-        microtome_coordinator::run(coordinator, microtome_web::console(), node_has_ended.clone(), ready)
-            .await
-            .context("coordinator")
+        let console = microtome_web::console(coordinator.proxy.base_path());
+        microtome_coordinator::run(coordinator, console, node_has_ended.clone(), ready).await.context("coordinator")
     };
     let storing = async {
         let _stops_the_coordinator = node_has_ended.clone().drop_guard();

@@ -1,12 +1,13 @@
 // Says when the server in the address bar has stopped responding or the cluster has no majority, and how to go on.
 
+import { pagePath } from "../base_path.ts";
 import { api, store } from "../services.ts";
 import { type Child, FreshLink } from "../ui/controls.tsx";
 import { copyText } from "../ui/notices.tsx";
 
 /** The address of the current view on a coordinator that responds. */
 function workingLink(): string {
-  return store.state.originDown ? api.server + location.pathname + location.search + location.hash : location.href;
+  return store.state.originDown ? api.server + pagePath() + location.search + location.hash : location.href;
 }
 
 export function copyLink(): void {

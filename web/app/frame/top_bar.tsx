@@ -5,6 +5,7 @@ import { isFinal } from "../api/analysis_types.ts";
 import { linkToken, loadLogin } from "../api/credential_storage.ts";
 import type { Alerts } from "../api/generated.ts";
 import { leaveLink, logOut } from "../api/session.ts";
+import { withBase } from "../base_path.ts";
 import { Inbox } from "../cases/inbox.tsx";
 import { worklistPath } from "../cases/next_case.ts";
 import { plural } from "../format.ts";
@@ -34,7 +35,7 @@ export function TopBar({ has, help }: { has: Record<Side, boolean>; help: () => 
   return (
     <header class="top-bar">
       {toggle("list", "list", "List of slides (L)")}
-      <a class="brand" href={visit ? galleryPath(visit) : isGuest ? "/consult" : "/"} aria-label="Microtome"><img class="logo" src="/favicon.svg" alt="" width={22} height={22} /><span>Microtome</span></a>
+      <a class="brand" href={visit ? galleryPath(visit) : isGuest ? "/consult" : "/"} aria-label="Microtome"><img class="logo" src={withBase("/favicon.svg")} alt="" width={22} height={22} /><span>Microtome</span></a>
       {access === "full" && <NavLinks kind="sections" label="Sections" links={links} current={current in links ? current : "/runs"} />}
       <div class="cluster">
         {isAdministrator() && <AlertsLink />}

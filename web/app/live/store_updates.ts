@@ -5,6 +5,7 @@ import { asProblem } from "../api/problem.ts";
 import { isRestarting } from "../api/session.ts";
 import { linkPath, token } from "../api/credential_storage.ts";
 import type { Cluster, Page, StorageNode } from "../api/types.ts";
+import { ownServer, withBase } from "../base_path.ts";
 import type { Batches } from "./batches.ts";
 import { type ClusterEvent, subscribeToEvents } from "./events.ts";
 import { isAdministrator, refreshIdentity } from "./identity.ts";
@@ -56,7 +57,7 @@ export function startFeeds(api: Api, store: Store<State>, runs: Runs, batches: B
         // Replica liveness follows the nodes. It is not part of the cluster state, so it has no events.
         if (store.state.cluster && cluster.nodes_up !== store.state.cluster.nodes_up) list.now();
         store.patch({ cluster, nodes: nodes?.items ?? EMPTY.nodes, access: "full", offline: undefined });
-        store.patch({ originDown: api.server !== location.origin && !(await originResponds()) });
+        store.patch({ originDown: api.server !== ownServer() && !(await originResponds()) });
       } catch (thrown) {
         reportError(thrown);
       }
@@ -96,5 +97,5 @@ export function startFeeds(api: Api, store: Store<State>, runs: Runs, batches: B
 }
 
 function originResponds(): Promise<boolean> {
-  return fetch("/healthz", { signal: AbortSignal.timeout(PROBE_TIMEOUT_MS) }).then(({ ok }) => ok, () => false);
+  return fetch(withBase("/healthz"), { signal: AbortSignal.timeout(PROBE_TIMEOUT_MS) }).then(({ ok }) => ok, () => false);
 }
