@@ -4,12 +4,13 @@ import { useLayoutEffect, useState } from "preact/hooks";
 import { getLoginOptions } from "../api/account_requests.ts";
 import { linkToken, loadLogin } from "../api/credential_storage.ts";
 import { isRestarting, logOut } from "../api/session.ts";
+import { BASE_PATH } from "../base_path.ts";
 import { useRetried } from "../files/preview.tsx";
 import { store } from "../services.ts";
 import type { Child } from "../ui/controls.tsx";
 import { isUnderway } from "../upload/upload_queue.ts";
 
-const KEY = "microtome.last-input";
+const KEY = `microtome.last-input${BASE_PATH}`;
 const WARNING_S = 60;
 
 export function IdleLogout(): Child {

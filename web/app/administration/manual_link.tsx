@@ -1,5 +1,6 @@
 // A link to the manual that the coordinator serves.
 
+import { withBase } from "../base_path.ts";
 import type { Child } from "../ui/controls.tsx";
 
 const MANUAL = "/docs/manual/reference/";
@@ -14,5 +15,5 @@ export function ManualLink({ page, children }: { page: string; children: Child }
 }
 
 export function openManual(page: string): void {
-  window.open(MANUAL + page, "_blank", "noopener");
+  window.open(withBase(MANUAL + page), "_blank", "noopener");
 }

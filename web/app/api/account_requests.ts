@@ -1,5 +1,6 @@
 // Requests for logging in, registering and resetting a password.
 
+import { BASE_PATH } from "../base_path.ts";
 import type * as Schema from "./generated.ts";
 import { randomKey } from "./api.ts";
 import { authorization, clearLinkToken, clearLogin, loadLogin, LOGGED_OUT_KEY, type Login, saveLogin } from "./credential_storage.ts";
@@ -7,7 +8,7 @@ import { problemFrom } from "./problem.ts";
 
 const RESPONSE_TIMEOUT_MS = 8_000;
 
-let coordinator = (): string => "";
+let coordinator = (): string => BASE_PATH;
 
 /** Sends requests to the coordinator that currently responds. They do not fail over, because they are not repeatable. */
 export function useCoordinator(current: () => string): void {

@@ -1,24 +1,25 @@
 // A guest's access to one case. Its key belongs to the tab.
 
 import { signal } from "@preact/signals";
+import { BASE_PATH, pagePath, withBase } from "../base_path.ts";
 import type { AnnotationApi } from "../viewer/annotations/server_versions.ts";
 import type { Api } from "./api.ts";
 import type { AnnotationPage, Consultation } from "./generated.ts";
 import { visitedSlides } from "./visit.ts";
 
-const KEY = "microtome.consultation";
+const KEY = `microtome.consultation${BASE_PATH}`;
 
 export const consulted = signal<Consultation | undefined>(undefined);
 
 export function consultationKey(): string | undefined {
   // A new link replaces the key, and any other page is the user's own.
-  if (!(location.pathname.startsWith("/view/") || (location.pathname === "/consult" && !location.hash))) sessionStorage.removeItem(KEY);
+  if (!(pagePath().startsWith("/view/") || (pagePath() === "/consult" && !location.hash))) sessionStorage.removeItem(KEY);
   return sessionStorage.getItem(KEY) ?? undefined;
 }
 
 export async function unlockConsultation(api: Api, passcode: string | undefined): Promise<void> {
   const { key } = await api.post<{ key: string }>("/v1/consultation/unlock", { link: location.hash.slice(1), passcode });
-  history.replaceState(null, "", "/consult");
+  history.replaceState(null, "", withBase("/consult"));
   sessionStorage.setItem(KEY, key);
 }
 

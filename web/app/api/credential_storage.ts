@@ -1,10 +1,13 @@
 // Where the page's credentials are kept. A login belongs to the browser. A token passed as `?token=…` belongs to one
 // tab, and is removed from the address bar so that copied links do not leak it.
 
-const LOGIN_KEY = "microtome.login";
+import { BASE_PATH, pagePath } from "../base_path.ts";
+
+// Clusters below different paths of one host share the storage, and must not get each other's tokens.
+const LOGIN_KEY = `microtome.login${BASE_PATH}`;
 /** Set from logging out until the next login. */
 export const LOGGED_OUT_KEY = "microtome.logged-out";
-const LINK_TOKEN_KEY = "microtome.token";
+const LINK_TOKEN_KEY = `microtome.token${BASE_PATH}`;
 /** Id of the login that the link's token must not outlive. */
 const LINK_LOGIN_KEY = "microtome.token-login";
 const LINK_PATH_KEY = "microtome.token-path";
@@ -44,7 +47,7 @@ export function takeTokenFromUrl(): void {
   if (given === null) return;
   clearLinkToken();
   sessionStorage.setItem(LINK_TOKEN_KEY, given);
-  sessionStorage.setItem(LINK_PATH_KEY, address.pathname);
+  sessionStorage.setItem(LINK_PATH_KEY, pagePath(address));
   address.searchParams.delete("token");
   history.replaceState(history.state, "", address);
 }

@@ -1,5 +1,6 @@
 // The browser's way to the identity provider and back. Only the tab that began a login can finish it.
 
+import { ownServer, pagePath } from "../base_path.ts";
 import { capitalise } from "../format.ts";
 import { keepLogin, request } from "./account_requests.ts";
 import { LOGGED_OUT_KEY } from "./credential_storage.ts";
@@ -8,11 +9,11 @@ import { asProblem } from "./problem.ts";
 
 const KEY = "microtome.provider-login";
 
-export async function goToProvider({ page_url: page = location.origin }: LoginOptions): Promise<void> {
+export async function goToProvider({ page_url: page = ownServer() }: LoginOptions): Promise<void> {
   const { origin, host } = new URL(page);
-  const path = location.pathname + location.search + location.hash;
+  const path = pagePath() + location.search + location.hash;
   // The provider returns to one address, whose storage must have the verifier. From http, the server redirects here.
-  if (origin !== location.origin && `https://${host}` !== location.origin) return location.assign(origin + path);
+  if (origin !== location.origin && `https://${host}` !== location.origin) return location.assign(page.replace(/\/$/, "") + path);
   const { url, state, verifier } = await request<BrowserLogin>("/v1/login/provider/browser", {});
   sessionStorage.setItem(KEY, JSON.stringify({ state, verifier, path }));
   const target = new URL(url);
@@ -23,11 +24,11 @@ export async function goToProvider({ page_url: page = location.origin }: LoginOp
 
 /** Finishes a login if the provider has just returned. Resolves to why that failed. */
 export async function returnFromProvider(): Promise<string | undefined> {
-  if (location.pathname !== "/login") return undefined;
+  if (pagePath() !== "/login") return undefined;
   const { state, verifier, path = "/" } = JSON.parse(sessionStorage.getItem(KEY) ?? "{}") as Record<string, string>;
   const given = new URLSearchParams(location.search);
   sessionStorage.removeItem(KEY);
-  history.replaceState(null, "", location.origin + path);
+  history.replaceState(null, "", ownServer() + path);
   if (given.size === 0) return undefined;
   if (given.get("state") !== state) return "This login was not begun in this tab. Log in again.";
   if (!given.has("code")) return `The identity provider has not logged you in: ${given.get("error_description") ?? given.get("error")}`;

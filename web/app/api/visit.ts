@@ -4,6 +4,7 @@
 // The page decides when it loads whether it is one. So nothing that a login has fetched is ever beside a redacted slide.
 
 import { signal } from "@preact/signals";
+import { pagePath, withBase } from "../base_path.ts";
 import { decodeSegment } from "../router.ts";
 import { PLACE_KEYS } from "./session.ts";
 
@@ -42,15 +43,15 @@ export function linkInAddress(): string | undefined {
 }
 
 export function spaceInAddress(): string | undefined {
-  if (location.pathname.startsWith("/view/")) return new URLSearchParams(location.search).get("space") ?? undefined;
-  const segment = /^\/spaces\/([^/]+)/.exec(location.pathname)?.[1];
+  if (pagePath().startsWith("/view/")) return new URLSearchParams(location.search).get("space") ?? undefined;
+  const segment = /^\/spaces\/([^/]+)/.exec(pagePath())?.[1];
   return segment && decodeSegment(segment);
 }
 
 export function findVisit(): Visit | undefined {
   const key = linkInAddress();
-  if (location.pathname === LINK_PAGE) return { kind: "link", key: key ?? "" };
-  if (key !== undefined && location.pathname.startsWith("/view/")) return { kind: "link", key };
+  if (pagePath() === LINK_PAGE) return { kind: "link", key: key ?? "" };
+  if (key !== undefined && pagePath().startsWith("/view/")) return { kind: "link", key };
   const stored = JSON.parse(sessionStorage.getItem(KEY) ?? "null") as SpaceVisit | null;
   if (stored && stored.space === spaceInAddress()) return stored;
   sessionStorage.removeItem(KEY);
@@ -61,7 +62,7 @@ export function findVisit(): Visit | undefined {
 export function beginVisit(visit: SpaceVisit, slide?: string): void {
   sessionStorage.setItem(KEY, JSON.stringify(visit));
   if (slide !== undefined) {
-    history.replaceState(null, "", `/view/${slide}?space=${encodeURIComponent(visit.space)}${location.hash}`);
+    history.replaceState(null, "", withBase(`/view/${slide}?space=${encodeURIComponent(visit.space)}${location.hash}`));
   }
   location.reload();
 }

@@ -6,6 +6,7 @@ import type { Case, Consultation, CreatedConsultation, SentConsultation } from "
 import { linkForOthers } from "../api/link_for_others.ts";
 import { asProblem, type Problem } from "../api/problem.ts";
 import { repeatablePost } from "../api/repeated_post.ts";
+import { pagePath } from "../base_path.ts";
 import { leftOutText, linkContents } from "../files/link_contents.tsx";
 import { whyOffline } from "../files/sources.ts";
 import { localTime, plural } from "../format.ts";
@@ -50,7 +51,7 @@ export async function createConsultation({ id, name }: Case): Promise<void> {
 
 /** The whole page of a guest. */
 export function GuestPage(): Child {
-  useListener("hashchange", () => location.pathname === "/consult" && location.reload());
+  useListener("hashchange", () => pagePath() === "/consult" && location.reload());
   const load = async (passcode?: string): Promise<Problem | undefined> => {
     try {
       if (!consultationKey()) await unlockConsultation(api, passcode);

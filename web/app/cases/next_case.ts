@@ -2,6 +2,7 @@
 
 import { type CaseQuery, dayPeriod, findCases, NEEDS_A_CASE } from "../api/search.ts";
 import { isRestarting, PLACE_KEYS } from "../api/session.ts";
+import { pagePath } from "../base_path.ts";
 import { endText, markAsStray, standsAlone } from "../frame/typing.ts";
 import { api, navigate, openCase, store } from "../services.ts";
 import { notices } from "../ui/notices.tsx";
@@ -54,7 +55,7 @@ export async function finishAndOpenNext(): Promise<void> {
   // Otherwise the next space would press the button again.
   (document.activeElement as HTMLElement | null)?.blur();
   try {
-    const [{ id }, here, filters] = [found.case, location.pathname, sessionStorage.getItem(FILTERS_KEY) ?? ""];
+    const [{ id }, here, filters] = [found.case, pagePath(), sessionStorage.getItem(FILTERS_KEY) ?? ""];
     const { items } = await findCases(api, { ...worklistQuery(new URLSearchParams(filters)), closed: false });
     const at = items.findIndex((other) => other.case.id === id);
     const waiting = [...items.slice(at + 1), ...items].filter((other) => other.case.id !== id && other.slides.length > 0 && other.case.name !== NEEDS_A_CASE);

@@ -4,6 +4,7 @@ import type { Api } from "../api/api.ts";
 import type { CreatedShare, CreateShare, S3Access, ShareTarget } from "../api/generated.ts";
 import { linkForOthers } from "../api/link_for_others.ts";
 import { repeatablePost } from "../api/repeated_post.ts";
+import { BASE_PATH } from "../base_path.ts";
 import { openForm, showSecret } from "../ui/dialog.tsx";
 import { amount, checkbox, choice, DAY_S, text } from "../ui/dialog_fields.tsx";
 import { leftOutText, linkContents } from "./link_contents.tsx";
@@ -52,6 +53,11 @@ export async function createS3Key(api: Api, space: string): Promise<void> {
     send: (values) => create({ target: { space }, ...values }),
   });
   if (!created) return;
+  const keys = `AWS_ACCESS_KEY_ID=${created.id} AWS_SECRET_ACCESS_KEY=${created.secret_key}`;
+  if (BASE_PATH !== "") {
+    const remark = `S3 does not work below the path ${BASE_PATH}. Ask your administrator for a server's own address, and set AWS_ENDPOINT_URL to it.`;
+    return showSecret("S3 key pair", `export ${keys}`, remark);
+  }
   const endpoint = new URL(api.server || location.origin).origin;
-  await showSecret("S3 key pair", `export AWS_ENDPOINT_URL='${endpoint}' AWS_ACCESS_KEY_ID=${created.id} AWS_SECRET_ACCESS_KEY=${created.secret_key}`);
+  await showSecret("S3 key pair", `export AWS_ENDPOINT_URL='${endpoint}' ${keys}`);
 }

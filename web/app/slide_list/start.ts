@@ -4,6 +4,7 @@ import type { FoundCase, FoundMaterial } from "../api/generated.ts";
 import { fetchAll } from "../api/paging.ts";
 import type { SearchPage } from "../api/search.ts";
 import type { Space } from "../api/types.ts";
+import { pagePath } from "../base_path.ts";
 import { folderPath } from "../files/folder_path.ts";
 import { api, navigate, store } from "../services.ts";
 
@@ -25,7 +26,7 @@ async function placeOfOwnSlides(): Promise<string | undefined> {
 /** Only when the page is opened at its root. The link "Cases" always leads to the worklist. */
 export function startAtOwnSlides(): void {
   const { route } = store.state;
-  let isDecided = location.pathname + location.search !== "/";
+  let isDecided = pagePath() + location.search !== "/";
   const decide = async (): Promise<void> => {
     const place = await placeOfOwnSlides();
     if (place && store.state.route === route && location.search === "") navigate(place, true);

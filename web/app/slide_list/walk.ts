@@ -3,6 +3,7 @@
 // The list is in the history's entry, and not in the address, so a link to a slide tells nothing about its patient.
 
 import type { SelectionPage } from "../api/generated.ts";
+import { pagePath } from "../base_path.ts";
 import { folderPath } from "../files/folder_path.ts";
 import { api, navigate, store } from "../services.ts";
 import { type Query, withQuery } from "../studies/selection.ts";
@@ -32,7 +33,7 @@ export function currentWalk(): Walk | undefined {
 
 /** `fragment` says what to show of the slide. */
 export function openWithin(selection: Query, id: string, fragment = ""): void {
-  const walk: Walk = { selection, from: currentWalk()?.from ?? location.pathname + location.search };
+  const walk: Walk = { selection, from: currentWalk()?.from ?? pagePath() + location.search };
   navigate(`/view/${id}${fragment}`);
   history.replaceState(walk, "");
 }

@@ -6,7 +6,7 @@ import { Problem, asProblem, problemFrom } from "../api/problem.ts";
 import { nodeWays } from "../api/node_ways.ts";
 import { pathOf, placeMetadata } from "./file_origins.ts";
 import { Rate } from "./rate.ts";
-import { requestOptions } from "./tus_requests.ts";
+import { requestOptions, splitUploadUrl } from "./tus_requests.ts";
 import { withChecksums } from "./zip.ts";
 
 /** Retry delays, long enough for a node to restart. The sequence resets whenever a request makes progress. */
@@ -237,7 +237,7 @@ export class FileUpload {
   }
 
   private forgetWay(): void {
-    if (this.upload?.url) nodeWays.forget(new URL(this.upload.url).origin);
+    if (this.upload?.url) nodeWays.forget(splitUploadUrl(this.upload.url).node);
   }
 
   private onProgress(sent: number): void {

@@ -4,11 +4,18 @@ import { DefaultHttpStack, type HttpRequest, type UploadOptions } from "tus-js-c
 import { authorization } from "../api/credential_storage.ts";
 import { DIRECT, nodeWays } from "../api/node_ways.ts";
 
+/** Splits an upload's URL into the node's base URL, which may have a path, and the upload's own path. */
+export function splitUploadUrl(url: string): { node: string; path: string } {
+  const { origin, pathname } = new URL(url);
+  const at = pathname.lastIndexOf("/v1/uploads");
+  return { node: origin + pathname.slice(0, at), path: pathname.slice(at) };
+}
+
 class HttpStack extends DefaultHttpStack {
   override createRequest(method: string, url: string): HttpRequest {
-    const { origin, pathname } = new URL(url);
+    const { node, path } = splitUploadUrl(url);
     // Only the creation goes to a coordinator.
-    return super.createRequest(method, method === "POST" ? url : nodeWays.current(origin) + pathname);
+    return super.createRequest(method, method === "POST" ? url : nodeWays.current(node) + path);
   }
 }
 
@@ -24,7 +31,7 @@ export function requestOptions(uploadUrl: () => string | null | undefined): Uplo
       if (request.getMethod() === "HEAD" && (status === 401 || status >= 500))
         throw new Error(`the status is ${status}`);
       const url = response.getHeader("Location") ?? uploadUrl();
-      if (url && status < 300) await nodeWays.find(new URL(url).origin);
+      if (url && status < 300) await nodeWays.find(splitUploadUrl(url).node);
     },
   };
 }

@@ -2,6 +2,7 @@
 
 import { computed, signal } from "@preact/signals";
 import { endVisit, LINK_PAGE, linkInAddress, spaceInAddress, type Visit, visitedSlides } from "../api/visit.ts";
+import { pagePath } from "../base_path.ts";
 import { folderPath, parseFolderPath } from "../files/folder_path.ts";
 import { parameter, parameters } from "../router.ts";
 import { store } from "../services.ts";
@@ -41,7 +42,7 @@ export function followAddress(visit: Visit): void {
 
 function isGallery(visit: Visit): boolean {
   if (visit.kind !== "link") return spaceInAddress() === visit.space;
-  return location.pathname === LINK_PAGE && (linkInAddress() ?? "") === visit.key;
+  return pagePath() === LINK_PAGE && (linkInAddress() ?? "") === visit.key;
 }
 
 function folderInAddress(visit: Visit): string {
