@@ -1,9 +1,12 @@
-//! Handles quirks of hand-edited text files: byte-order marks, UTF-16 and invisible characters.
+//! Handles quirks of text that people write: byte-order marks, UTF-16, invisible characters and typing errors.
 
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
 /// The UTF-8 byte-order mark.
 pub const UTF8_MARK: &[u8] = b"\xef\xbb\xbf";
+
+/// Maximum edit distance of a suggestion.
+const DISTANCE_MAX: usize = 3;
 
 /// The bytes are not text.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
@@ -20,6 +23,14 @@ pub fn decode(bytes: Vec<u8>) -> Result<String, NotText> {
     let (text, _, has_errors) = encoding_rs::UTF_8.decode(&bytes);
     // UTF-16 without the mark can be valid UTF-8, with a zero after each letter.
     if has_errors || text.contains('\0') { Err(NotText) } else { Ok(text.into_owned()) }
+}
+
+/// Returns the most similar known name, if one is close enough.
+pub fn find_nearest<'a>(name: &str, known: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
+    let lower = name.to_lowercase();
+    let distance = |other: &str| strsim::damerau_levenshtein(&lower, &other.to_lowercase());
+    let nearest = known.into_iter().map(|other| (distance(other), other)).min()?;
+    (nearest.0 <= DISTANCE_MAX.min(name.len() / 3)).then_some(nearest.1)
 }
 
 /// Returns the offset and name of the first character that is invisible or only looks like a space.

@@ -1,6 +1,7 @@
 //! Suggests corrections for unknown keys and environment variables.
 
 use super::variable_names::VARIABLES;
+use microtome_proto::text::find_nearest;
 use std::env;
 
 /// Variables that the command line itself reads.
@@ -8,16 +9,6 @@ const CLI_VARIABLES: [&str; 7] = ["SERVER", "TOKEN", "CA", "CONFIG", "LOG", "TO_
 /// Variables that servers set for their child programs, which may in turn run this binary.
 const PROGRAM_VARIABLES: [&str; 12] =
     ["FILE", "ID", "NAME", "SIZE", "MEDIA_TYPE", "BLAKE3", "SPACE", "CASE", "RUN", "API", "ROOT", "NOTIFY"];
-/// Maximum edit distance of a suggestion.
-const DISTANCE_MAX: usize = 3;
-
-/// Returns the most similar known name, if one is close enough.
-pub(crate) fn find_nearest<'a>(name: &str, known: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
-    let lower = name.to_lowercase();
-    let distance = |other: &str| strsim::damerau_levenshtein(&lower, &other.to_lowercase());
-    let nearest = known.into_iter().map(|other| (distance(other), other)).min()?;
-    (nearest.0 <= DISTANCE_MAX.min(name.len() / 3)).then_some(nearest.1)
-}
 
 /// An unrecognised `MICROTOME_` variable.
 #[derive(Debug, Clone, PartialEq, Eq)]

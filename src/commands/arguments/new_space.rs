@@ -1,8 +1,8 @@
 //! Tells a person that a command creates a space, because a misspelt name would do so too.
 
-use crate::{commands::Context, terminal::note, user_input::typo_suggestions::find_nearest};
+use crate::{commands::Context, terminal::note};
 use microtome_client::fetch_all_pages;
-use microtome_proto::{Code, space::PUBLIC};
+use microtome_proto::{Code, space::PUBLIC, text::find_nearest};
 
 /// Says so if naming this space will create it, and asks if another has nearly that name.
 pub(crate) async fn announce(context: &Context, name: Option<&str>) -> anyhow::Result<()> {
