@@ -9,7 +9,7 @@ use crate::{
         leader_forwarding::Forwarding,
         openapi::{
             common::{coordinator, dry_run, material},
-            route_declaration::{ApiTag, Operation},
+            route_declaration::{ApiTag, Operation, Parameter},
         },
     },
 };
@@ -33,6 +33,7 @@ pub(crate) fn api_tag() -> ApiTag {
                 .returns(200, "The alerts, each with its remedy, and the evidence from asking all servers."),
             Operation::post("/v1/alerts/test", "testServices", "Sends test messages, and tries the identity providers")
                 .handler(Requires::Cluster(Action::Administer), Gives::Nothing, handlers::self_test)
+                .with(Parameter::fields_of::<handlers::TestQuery>())
                 .returns(200, "One item for each recipient of alerts, mail server and provider."),
             Operation::get("/v1/cluster/trends", "showTrends", "Shows a day's work and the trend of the room")
                 .handler(Requires::Cluster(Action::Administer), Gives::Nothing, handlers::trends)

@@ -60,6 +60,11 @@ fn with_ranges(operation: Operation) -> Operation {
         .errors(&[Code::RangeNotSatisfiable])
 }
 
+pub(crate) fn download() -> Parameter {
+    let text = "Whether browsers should save a file that they could display.";
+    Parameter::query("download", text, SchemaRef::Inline(json!({ "type": "boolean", "default": false })))
+}
+
 fn file() -> Operation {
     let operation =
         Operation::get("/v1/materials/{id}/file", "getFile", "Downloads the original file or a range of it")
@@ -68,14 +73,7 @@ fn file() -> Operation {
                 "Browsers display PDF files, images and plain text in a sandbox. They save all other files, \
                  and any file requested with `download=true`.",
             )
-            .with([
-                material(),
-                Parameter::query(
-                    "download",
-                    "Whether browsers should save the file instead of displaying it.",
-                    SchemaRef::Inline(json!({ "type": "boolean", "default": false })),
-                ),
-            ])
+            .with([material(), download()])
             .returns_bytes(206, "The requested range.", &["*/*"])
             .required_headers([("Content-Range", "The range and the total size.", text())])
             .returns_bytes(200, "The entire file.", &["*/*"])
@@ -90,7 +88,7 @@ fn file() -> Operation {
 fn head() -> Operation {
     let operation = Operation::head("/v1/materials/{id}/file", "headFile", "Returns the original's length and ETag")
         .handler(Requires::Material(Action::Read), Gives::Recorded, redirects::material)
-        .with([material()])
+        .with([material(), download()])
         .returns_empty(200, "The same headers as for GET.")
         .required_headers([("Content-Length", "File size in bytes.", count())]);
     with_ranges(operation)
@@ -112,6 +110,7 @@ fn slide_file() -> Operation {
             .handler(Requires::Material(Action::Read), Gives::Recorded, redirects::material_part)
             .router_path("/v1/materials/{id}/files/{*path}")
             .with([material(), Parameter::path("path", "As listed. Its slashes need no escaping.", path, "a.mrxs")])
+            .with([download()])
             .returns_bytes(206, "The requested range.", &["application/octet-stream"])
             .returns_bytes(200, "The entire file.", &["application/octet-stream"]);
     with_ranges(operation).errors(SLIDE_ERRORS)
@@ -121,7 +120,7 @@ fn slide_zip() -> Operation {
     let operation = Operation::get("/v1/materials/{id}/files.zip", "getSlideZip", "Downloads a slide's files as a ZIP")
         .handler(Requires::Material(Action::Read), Gives::Recorded, redirects::material)
         .text("For slides that were uploaded as a tar file, as the web page does.")
-        .with([material()])
+        .with([material(), download()])
         .returns_bytes(206, "The requested range.", &["application/zip"])
         .returns_bytes(200, "The entire ZIP.", &["application/zip"]);
     with_ranges(operation).errors(SLIDE_ERRORS)
@@ -144,7 +143,7 @@ fn dicom_instance() -> Operation {
     let uid = SchemaRef::Inline(json!({ "type": "string", "pattern": "^[0-9][0-9.]*$" }));
     Operation::get("/v1/materials/{id}/dicom/{uid}", "getDicomInstance", "Downloads an instance as a DICOM file")
         .handler(Requires::Material(Action::Read), Gives::Recorded, redirects::material_part)
-        .with([material(), Parameter::path("uid", "As listed.", uid, "2.25.1")])
+        .with([material(), Parameter::path("uid", "As listed.", uid, "2.25.1"), download()])
         .returns_bytes(200, "The original file, or one with JPEG frames.", &["application/dicom"])
         .on_nodes()
         .errors(SLIDE_ERRORS)

@@ -8,12 +8,12 @@ use crate::{
         audit::clinical_data::Gives,
         openapi::{
             common::material,
-            route_declaration::{ApiTag, Operation},
+            route_declaration::{ApiTag, Operation, Parameter},
         },
         teams::routes::{case, team},
     },
 };
-use microtome_proto::Code;
+use microtome_proto::{Code, intake::LookupQuery};
 use serde_json::json;
 
 const WRITE_ERRORS: &[Code] = &[Code::NotFound, Code::Conflict, Code::Gone, Code::Upgrading];
@@ -94,6 +94,7 @@ pub(crate) fn api_tag() -> ApiTag {
             super::webhook_secrets::route(),
             Operation::get("/v1/lookup", "lookUpCase", "Finds a case by accession number or barcode")
                 .handler(Requires::Cluster(Action::See), Gives::Names, handlers::look_up)
+                .with(Parameter::fields_of::<LookupQuery>())
                 .returns(200, "The matches in the caller's teams. None if it has not arrived."),
         ],
     }

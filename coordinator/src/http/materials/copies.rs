@@ -10,7 +10,10 @@ use crate::{
         Shared,
         access::{RequestActor, Requires},
         audit::clinical_data::{Gives, Reader},
-        openapi::{common::material, route_declaration::Operation},
+        openapi::{
+            common::material,
+            route_declaration::{Operation, Parameter},
+        },
         response_url_rewriting::json_for,
         validate,
     },
@@ -38,6 +41,7 @@ struct CopiesQuery {
 pub(super) fn find_route() -> Operation {
     Operation::get("/v1/copies", "findCopies", "Finds the copies of another site's file")
         .handler(Requires::Cluster(Action::See), Gives::Recorded, find)
+        .with(Parameter::fields_of::<CopiesQuery>())
         .returns(200, "Those that the caller may read, wherever they are. None without an identity.")
 }
 

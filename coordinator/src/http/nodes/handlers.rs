@@ -35,16 +35,12 @@ pub(crate) async fn show(
 }
 
 pub(crate) async fn operate(
+    operation: Operation,
     State(app): Shared,
-    Path((id, action)): Path<(NodeId, String)>,
+    Path(id): Path<NodeId>,
     Query(options): Query<OperationOptions>,
     RequestActor(by): RequestActor,
 ) -> Result<axum::Json<NodeOperationResult>, Problem> {
-    let known = Operation::ALL.into_iter().find(|operation| operation.as_str() == action);
-    let operation = known.ok_or_else(|| {
-        let known = Operation::ALL.map(Operation::as_str).join(", ");
-        Problem::new(Code::NotFound, format!("unknown node operation: use one of {known}"))
-    })?;
     if operation == Operation::Remove && !options.force {
         // Only these reports tell of DICOM series that wait on the node.
         app.alerts.collect_health().await?;

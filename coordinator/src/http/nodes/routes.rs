@@ -13,7 +13,7 @@ use crate::{
         },
     },
 };
-use microtome_proto::{Code, limits::MATERIAL_SIZE_MAX};
+use microtome_proto::{Code, limits::MATERIAL_SIZE_MAX, node_operation::Operation as NodeOperation};
 use serde_json::json;
 
 pub(crate) fn api_tag() -> ApiTag {
@@ -38,13 +38,19 @@ pub(crate) fn api_tag() -> ApiTag {
                 .with([node()])
                 .returns(200, "The node.")
                 .errors(&[Code::NotFound]),
-            node_operation("/v1/nodes/{id}/cordon", "cordonNode", "Stops placing new work on a node"),
             node_operation(
+                NodeOperation::Cordon,
+                "/v1/nodes/{id}/cordon",
+                "cordonNode",
+                "Stops placing new work on a node",
+            ),
+            node_operation(
+                NodeOperation::Uncordon,
                 "/v1/nodes/{id}/uncordon",
                 "uncordonNode",
                 "Resumes placing work on a node and cancels any drain",
             ),
-            node_operation("/v1/nodes/{id}/drain", "drainNode", "Moves all data off a node"),
+            node_operation(NodeOperation::Drain, "/v1/nodes/{id}/drain", "drainNode", "Moves all data off a node"),
             Operation::post("/v1/nodes/{id}/maintenance", "beginMaintenance", "Starts a node's maintenance")
                 .handler(Requires::Cluster(Action::Administer), Gives::Nothing, maintenance::start)
                 .text(
@@ -62,9 +68,14 @@ pub(crate) fn api_tag() -> ApiTag {
                 .with([node(), dry_run()])
                 .returns(200, "The result, or a preview for a dry run.")
                 .errors(&[Code::NotFound, Code::Gone]),
-            node_operation("/v1/nodes/{id}/remove", "removeNode", "Permanently removes a node from the cluster")
-                .text("Rejected if data would be lost, unless `force` is set.")
-                .with([Parameter::query("force", "Removes the node even if data is lost.", force())]),
+            node_operation(
+                NodeOperation::Remove,
+                "/v1/nodes/{id}/remove",
+                "removeNode",
+                "Permanently removes a node from the cluster",
+            )
+            .text("Rejected if data would be lost, unless `force` is set.")
+            .with([Parameter::query("force", "Removes the node even if data is lost.", force())]),
             super::admission_keys::list_route(),
             super::admission_keys::create_route(),
             super::admission_keys::end_route(),
@@ -72,10 +83,10 @@ pub(crate) fn api_tag() -> ApiTag {
     }
 }
 
-fn node_operation(path: &'static str, id: &'static str, summary: &'static str) -> Operation {
+fn node_operation(kind: NodeOperation, path: &'static str, id: &'static str, summary: &'static str) -> Operation {
+    let handler = move |app, node, options, by| handlers::operate(kind, app, node, options, by);
     Operation::post(path, id, summary)
-        .handler(Requires::Cluster(Action::Administer), Gives::Nothing, handlers::operate)
-        .router_path("/v1/nodes/{id}/{act}")
+        .handler(Requires::Cluster(Action::Administer), Gives::Nothing, handler)
         .with([node(), dry_run()])
         .returns(200, "The result, or a preview for a dry run.")
         .errors(&[Code::NotFound, Code::Conflict, Code::Gone])

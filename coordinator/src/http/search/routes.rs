@@ -13,7 +13,7 @@ use microtome_proto::{
     Code,
     search::{CaseSearch, MaterialSearch},
     selection::Selection,
-    worklist::WorklistQuery,
+    worklist::{VerdictQuery, WorklistQuery},
 };
 
 pub(crate) fn api_tag() -> ApiTag {
@@ -24,6 +24,7 @@ pub(crate) fn api_tag() -> ApiTag {
             Operation::get("/v1/search/materials", "searchMaterials", "Searches materials")
                 .handler(Requires::Cluster(Action::See), Gives::Recorded, handlers::materials)
                 .with(Parameter::fields_of::<MaterialSearch>())
+                .with(Parameter::fields_of::<VerdictQuery>())
                 .with(Parameter::fields_of::<Selection>())
                 .errors(&[Code::NotFound])
                 .returns(200, "A page."),

@@ -6,6 +6,7 @@ use crate::{
     http::{
         access::Requires,
         audit::clinical_data::Gives,
+        downloads::file_routes::download,
         leader_forwarding::Forwarding,
         openapi::{
             common::{conditions, idempotency_key, next, page, population, text},
@@ -140,7 +141,7 @@ fn read_file() -> Operation {
         .handler(Requires::Space(Action::Read), Gives::Recorded, files::read)
         .router_path("/v1/spaces/{space}/files/{*key}")
         .text("A node serves it as the material's file, with range support and an `ETag`.")
-        .with([space(), key()])
+        .with([space(), key(), download()])
         .returns_empty(307, "Redirect to a node. The query is preserved.")
         .required_headers([location])
         .errors(&[Code::NotFound, Code::Gone])
@@ -154,6 +155,11 @@ fn etag() -> (&'static str, &'static str, Value) {
     ("ETag", "Identifies this exact content.", text())
 }
 
+fn placement() -> [Parameter; 3] {
+    let meaning = "Where the first replica goes, as in the creation of a material.";
+    ["node", "zone", "label"].map(|name| Parameter::query(name, meaning, SchemaRef::Inline(text())))
+}
+
 fn write_file() -> Operation {
     let text = "Once the request succeeds, readers of the key get the new file. `Content-Type` is stored. An \
                 interrupted request leaves the previous file in place.";
@@ -165,6 +171,7 @@ fn write_file() -> Operation {
         .text(text)
         .with([space(), key(), population()])
         .with(time_to_live())
+        .with(placement())
         .with(conditions())
         .takes_bytes("application/octet-stream", false)
         .returns_empty(201, "The file was created.")

@@ -14,7 +14,7 @@ use crate::{
         teams::routes::case,
     },
 };
-use microtome_proto::Code;
+use microtome_proto::{Code, worklist::ColleaguesQuery};
 use serde_json::json;
 
 const WRITE_ERRORS: &[Code] = &[Code::NotFound, Code::Conflict, Code::Gone, Code::Upgrading];
@@ -88,6 +88,7 @@ pub(crate) fn api_tag() -> ApiTag {
             super::browser_key::route(),
             Operation::get("/v1/me/colleagues", "listColleagues", "Lists the people in the caller's teams")
                 .handler(Requires::Cluster(Action::See), Gives::Nothing, handlers::colleagues)
+                .with(Parameter::fields_of::<ColleaguesQuery>())
                 .returns(200, "The people."),
         ],
     }
