@@ -41,16 +41,24 @@ impl App {
                 let address = &folder[..end];
                 let key = path.get(end..).unwrap_or_default();
                 if let Some(space) = view.get_record::<FormerAddresses>(&address.to_owned())? {
-                    let query = uri.query().map(|query| format!("?{query}")).unwrap_or_default();
                     if key.is_empty() {
+                        let query = uri.query().map(|query| format!("?{query}")).unwrap_or_default();
                         return Ok(Some(format!("/swift/v1/{}{query}", percent_encoded(&space))));
                     }
+                    let query = query_for_file(uri);
                     return Ok(Some(format!("/v1/spaces/{}/files/{key}{query}", percent_encoded(&space))));
                 }
             }
             Ok(None)
         })
     }
+}
+
+/// Old links have parameters of the previous system, such as its signature, which a file's address would refuse.
+fn query_for_file(uri: &Uri) -> String {
+    let is_known = |pair: &&str| matches!(pair.split('=').next(), Some("token" | "download"));
+    let pairs: Vec<_> = uri.query().unwrap_or_default().split('&').filter(is_known).collect();
+    if pairs.is_empty() { String::new() } else { format!("?{}", pairs.join("&")) }
 }
 
 /// Validates path prefixes and ensures that each ends with a slash.
@@ -85,6 +93,13 @@ pub(crate) fn page_of(space: &str, prefix: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn an_old_link_loses_the_parameters_of_the_previous_system() {
+        let kept = |uri| query_for_file(&Uri::from_static(uri));
+        assert_eq!(kept("/P/a.pdf?temp_url_sig=da39&download&v=3&token=a.b"), "?download&token=a.b");
+        assert_eq!(kept("/P/a.pdf?v=3"), "");
+    }
 
     #[test]
     fn prefixes_are_validated_and_get_a_trailing_slash() {

@@ -11,9 +11,12 @@ import { useLoad } from "../../ui/hooks.ts";
 import { caseName, namesHidden } from "../../ui/privacy.ts";
 
 const EVERY_MS = 3_000;
+/** Information systems add parameters of their own to a link, which the lookup would refuse. */
+const SEARCHED_BY = ["accession", "slide", "barcode"];
 
 export function LookupPage(): Child {
-  const query = new URLSearchParams([...parameters.value].map(([name, value]) => [name.toLowerCase(), value]));
+  const given = [...parameters.value].map(([name, value]): [string, string] => [name.toLowerCase(), value]);
+  const query = new URLSearchParams(given.filter(([name]) => SEARCHED_BY.includes(name)));
   const loaded = useLoad(() => api.get<LookupMatch[]>(`/v1/lookup?${query}`), [String(query)], EVERY_MS);
   const [matches, slide] = [loaded.value, query.get("slide") || query.get("barcode")];
   const [only] = matches?.length === 1 ? matches : [];
