@@ -63,6 +63,7 @@ pub struct CreatedConsultation {
 
 /// `POST /v1/consultation/unlock`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
 pub struct UnlockConsultation {
     /// The link's URL fragment.
     pub link: Confidential,
@@ -73,6 +74,7 @@ pub struct UnlockConsultation {
 
 /// A guest's credential.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
 pub struct ConsultationKey {
     /// Also the token of the paths under `/t/`.
     pub key: Confidential,
@@ -129,6 +131,7 @@ pub struct ConsultedSlide {
 
 /// `POST /v1/consultation/annotations` and `/v1/consultation/changes`.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
 pub struct GuestAnnotations {
     /// The consultation's key.
     pub key: Confidential,

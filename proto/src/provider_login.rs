@@ -49,6 +49,7 @@ pub struct DeviceLogin {
 
 /// `POST /v1/login/provider`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
 pub struct FinishLogin {
     /// The provider's authorization code, or the device code.
     pub code: Confidential,

@@ -195,11 +195,19 @@ pub(crate) async fn show_bandwidth(State(app): Shared) -> Result<axum::Json<Band
     app.read_state(|view| bandwidth(view)).map(axum::Json)
 }
 
+/// All limits. One that is left out is lifted.
+#[derive(Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct SetBandwidth {
+    #[serde(flatten)]
+    limits: Bandwidth,
+}
+
 /// `PUT /v1/cluster/bandwidth`.
 pub(crate) async fn set_bandwidth(
     State(app): Shared,
     RequestActor(by): RequestActor,
-    Json(limits): Json<Bandwidth>,
+    Json(SetBandwidth { limits }): Json<SetBandwidth>,
 ) -> Result<axum::Json<Bandwidth>, Problem> {
     for (name, limit) in limits.by_name() {
         if let Some(limit @ ..Bandwidth::MIN) = limit {
