@@ -1,5 +1,6 @@
 //! Extractors that reject with problem+json instead of axum's plain text.
 
+use crate::declared_parts::DeclaredParts;
 use axum::{
     body::{Body, Bytes, HttpBody as _},
     extract::{FromRequest, FromRequestParts, OptionalFromRequest, Path as AxumPath, Query as AxumQuery, Request},
@@ -11,7 +12,7 @@ use microtome_proto::{
     limits::{CONTROL_BODY_LEN_MAX, CONTROL_BODY_WITHIN_S},
 };
 use serde::de::DeserializeOwned;
-use std::time::Duration;
+use std::{sync::Arc, time::Duration};
 
 /// Reads the body of a control request into memory.
 ///
@@ -51,8 +52,9 @@ impl<T: DeserializeOwned, S: Send + Sync> FromRequest<S> for Json<T> {
     type Rejection = Problem;
 
     async fn from_request(request: Request, _: &S) -> Result<Self, Problem> {
-        must_be_json(request.headers())?;
-        read(&read_body(request.into_body()).await?)
+        let (parts, body) = request.into_parts();
+        must_be_json(&parts.headers)?;
+        read(&parts, &read_body(body).await?)
     }
 }
 
@@ -66,17 +68,20 @@ impl<T: DeserializeOwned, S: Send + Sync> OptionalFromRequest<S> for Json<T> {
             return Ok(None);
         }
         must_be_json(&parts.headers)?;
-        read(&bytes).map(Some)
+        read(&parts, &bytes).map(Some)
     }
 }
 
-fn read<T: DeserializeOwned>(bytes: &[u8]) -> Result<Json<T>, Problem> {
+fn read<T: DeserializeOwned>(parts: &Parts, bytes: &[u8]) -> Result<Json<T>, Problem> {
     // Serde would accept an array as the struct's fields in order.
     if bytes.trim_ascii_start().starts_with(b"[") {
         return Err(Problem::new(Code::BadRequest, "the JSON body must be an object, not a list"));
     }
-    let value = serde_json::from_slice(bytes);
-    value.map(Json).map_err(|error| Problem::new(Code::BadRequest, format!("invalid JSON body: {error}")))
+    serde_json::from_slice(bytes).map(Json).map_err(|error| {
+        let declared = parts.extensions.get::<Arc<DeclaredParts>>();
+        let explained = declared.and_then(|declared| declared.unknown_field(&error.to_string()));
+        explained.unwrap_or_else(|| Problem::new(Code::BadRequest, format!("invalid JSON body: {error}")))
+    })
 }
 
 /// Accepts a JSON content type, or none.

@@ -26,7 +26,7 @@ use axum::{
 };
 use microtome_proto::internal::{SHARE_ROUTE, relay::CHECK_PATH};
 use microtome_server::{
-    Metrics,
+    Metrics, declared_parts,
     middleware::{from_fn, from_fn_with_state},
     routes::{Routes, assemble},
     traces::Tracer,
@@ -43,6 +43,7 @@ pub(crate) fn router(app: &Arc<App>, metrics: &Metrics, tracer: &Tracer, console
     open = open.route(CHECK_PATH, get(relay::check_mark));
     let mut routed = BTreeSet::new();
     for operation in tags::all().into_iter().flat_map(|tag| tag.operations) {
+        let declared = Arc::new(operation.declared_parts());
         let Operation { handler: Some((required, handler)), method, router_path, forwarding, gives, .. } = operation
         else {
             continue;
@@ -51,7 +52,11 @@ pub(crate) fn router(app: &Arc<App>, metrics: &Metrics, tracer: &Tracer, console
         if !routed.insert((router_path, if method == "head" { "get" } else { method })) {
             continue;
         }
-        let route = with_forwarding(app, with_guard(app, handler, required, gives), forwarding);
+        let mut route = with_forwarding(app, with_guard(app, handler, required, gives), forwarding);
+        // Outside `/v1` are the addresses of other protocols, to which viewers append what they like.
+        if router_path.starts_with("/v1") {
+            route = route.route_layer(from_fn_with_state(declared, declared_parts::refuse_others));
+        }
         match required {
             Requires::Nothing => open = open.route(router_path, route),
             _ => users = users.route(router_path, route),
@@ -68,7 +73,7 @@ pub(crate) fn router(app: &Arc<App>, metrics: &Metrics, tracer: &Tracer, console
     );
     let [users, open] = [users, open].map(|routes| routes.layer(from_fn(no_store)).with_state(Arc::clone(app)));
     let console = console.layer(from_fn_with_state(app.tls.clone(), microtome_server::tls::redirect_page));
-    let open = open.merge(console).merge(openapi::routes(app.auth.is_on()));
+    let open = open.merge(console).merge(openapi::routes(app.auth.is_on(), app.config.proxy.base_path()));
     metrics::register(metrics, app);
     let (ready_app, fallback_app) = (Arc::clone(app), Arc::clone(app));
     let ready = Arc::new(move || ready_app.ready());
@@ -174,6 +179,17 @@ mod tests {
             let declared = (operation.handler.map(|(required, _)| required), operation.forwarding);
             let route = (operation.router_path, operation.method.replace("head", "get"));
             assert_eq!(*routes.entry(route).or_insert(declared), declared, "{}", operation.id);
+        }
+    }
+
+    #[test]
+    fn operations_that_share_a_route_under_v1_take_the_same_parameters() {
+        let mut routes = BTreeMap::new();
+        let operations = tags::all().into_iter().flat_map(|tag| tag.operations);
+        for operation in operations.filter(|operation| operation.path.starts_with("/v1")) {
+            let route = (operation.router_path, operation.method.replace("head", "get"));
+            let parameters = operation.declared_parts().parameters;
+            assert_eq!(*routes.entry(route).or_insert(parameters.clone()), parameters, "{}", operation.id);
         }
     }
 

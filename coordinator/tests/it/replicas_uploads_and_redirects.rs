@@ -128,11 +128,12 @@ async fn tus_clients_create_uploads() {
     let id = location.strip_prefix(&format!("{}/v1/uploads/", node.url)).unwrap().to_owned();
     let material: Material = server.get(&format!("/v1/materials/{id}")).await;
     assert_eq!((material.name.as_str(), material.state), ("Präparat.svs", MaterialState::Receiving));
-    // The coordinator redirects to the upload's node, preserving the method.
-    let sent = http().patch(format!("{url}/{id}?x=1")).send().await.unwrap();
+    // The coordinator redirects our own clients to the upload's node, preserving the method.
+    let sent =
+        http().patch(format!("{url}/{id}?token=x")).header("microtome-addresses", "direct").send().await.unwrap();
     assert_eq!(
         (sent.status().as_u16(), sent.headers()["location"].to_str().unwrap()),
-        (307, &*format!("{location}?x=1"))
+        (307, &*format!("{location}?token=x"))
     );
     server.stop().await;
 }
@@ -154,7 +155,6 @@ async fn data_requests_are_redirected_to_a_replica() {
         format!("/v1/materials/{id}/slide"),
         format!("/v1/materials/{id}/icc"),
         format!("/v1/materials/{id}/associated/label"),
-        format!("/v1/uploads/{id}"),
     ] {
         let response = http().get(format!("{}{path}", server.url)).send().await.unwrap();
         assert_eq!(response.status(), StatusCode::TEMPORARY_REDIRECT, "{path}");

@@ -10,7 +10,8 @@ use axum::{
     routing::{self, MethodRouter},
 };
 use microtome_proto::Code;
-use schemars::{JsonSchema, generate::SchemaSettings};
+use microtome_server::declared_parts::{DeclaredBody, DeclaredParts};
+use schemars::{JsonSchema, SchemaGenerator, generate::SchemaSettings};
 use serde_json::Value;
 use std::sync::Arc;
 
@@ -74,8 +75,7 @@ impl Parameter {
 
     /// Describes each field of `T` as an optional query parameter.
     pub(crate) fn fields_of<T: JsonSchema>() -> Vec<Self> {
-        let settings = SchemaSettings::draft2020_12().with(|settings| settings.inline_subschemas = true);
-        let schema = settings.into_generator().into_root_schema_for::<T>().to_value();
+        let schema = inlining_generator().into_root_schema_for::<T>().to_value();
         let parameter = |(name, field): (&String, &Value)| {
             // An `Option` adds null as its second alternative, which a query cannot express.
             let mut schema = field.pointer("/anyOf/0").unwrap_or(field).clone();
@@ -375,4 +375,37 @@ impl Operation {
         self.codes.extend(codes);
         self
     }
+
+    /// What a request may have. Anything else is refused.
+    pub(crate) fn declared_parts(&self) -> DeclaredParts {
+        let in_query = || self.parameters.iter().filter(|parameter| parameter.location == ParameterLocation::Query);
+        let is_list = |parameter: &&Parameter| matches!(&parameter.schema, SchemaRef::Inline(schema) if schema["type"] == "array");
+        let name = |parameter: &Parameter| parameter.name.clone();
+        let body = match &self.body {
+            None => DeclaredBody::None,
+            Some(BodySpec { media_type: "application/json", schema, .. }) => {
+                let schema = schema.clone();
+                DeclaredBody::Json(Box::new(move || field_names(&schema)))
+            }
+            Some(body) if self.forwarding == Forwarding::TusCreation => DeclaredBody::BytesOfType(body.media_type),
+            Some(_) => DeclaredBody::Bytes,
+        };
+        DeclaredParts {
+            parameters: in_query().map(name).collect(),
+            repeatable: in_query().filter(is_list).map(name).collect(),
+            body,
+        }
+    }
+}
+
+fn field_names(schema: &SchemaRef) -> Vec<String> {
+    let schema = match schema {
+        SchemaRef::Derived(derive) => derive(&mut inlining_generator()).to_value(),
+        SchemaRef::Inline(schema) => schema.clone(),
+    };
+    schema["properties"].as_object().into_iter().flat_map(|fields| fields.keys().cloned()).collect()
+}
+
+fn inlining_generator() -> SchemaGenerator {
+    SchemaSettings::draft2020_12().with(|settings| settings.inline_subschemas = true).into_generator()
 }

@@ -1,6 +1,6 @@
 //! Viewer routes: tiles, Deep Zoom, IIIF, regions, associated images and slide metadata.
 
-mod base_url;
+pub(super) mod base_url;
 mod deep_zoom;
 mod dicom;
 mod fast_path;
@@ -11,9 +11,12 @@ mod regions;
 mod response;
 mod shapes;
 mod tiles;
+mod without_label;
 
 pub(crate) use fast_path::fast_path;
+pub(crate) use without_label::hide_label;
 
+use super::declared_parts::taking;
 use crate::{
     node::Node,
     pixels::{OpenedSlide, request_params::Icc},
@@ -32,6 +35,8 @@ use serde::Deserialize;
 use std::sync::Arc;
 
 pub(crate) fn routes() -> Router<Arc<Node>> {
+    let of_slide = ["image", "z", "t", "channels", "holes", "calibration"];
+    let of_window = ["downsample", "height", "width", "x", "y"];
     Router::new()
         .route("/tiles/{id}/tiles.json", get(info::slide))
         .route(tiles::ROUTE, get(tiles::tile))
@@ -41,14 +46,14 @@ pub(crate) fn routes() -> Router<Arc<Node>> {
         .route("/iiif/{version}/{id}/info.json", get(iiif::info))
         .route("/iiif/{version}/{id}/{region}/{size}/{rotation}/{picture}", get(iiif::image))
         .route("/regions/{id}", get(regions::region))
-        .route("/v1/materials/{id}/slide", get(info::slide))
-        .route("/v1/materials/{id}/dicom", get(dicom::downloads::list))
-        .route("/v1/materials/{id}/dicom/{uid}", get(dicom::downloads::instance))
-        .route("/v1/materials/{id}/icc", get(info::icc_profile))
-        .route("/v1/materials/{id}/associated/{name}", get(info::associated))
-        .route("/v1/materials/{id}/shapes", get(shapes::counts))
-        .route("/v1/materials/{id}/shapes/window", get(shapes::window))
-        .route("/v1/materials/{id}/shapes/at", get(shapes::at))
+        .route("/v1/materials/{id}/slide", taking(&of_slide, get(info::slide)))
+        .route("/v1/materials/{id}/dicom", taking(&[], get(dicom::downloads::list)))
+        .route("/v1/materials/{id}/dicom/{uid}", taking(&["download"], get(dicom::downloads::instance)))
+        .route("/v1/materials/{id}/icc", taking(&["image", "z", "t", "channels"], get(info::icc_profile)))
+        .route("/v1/materials/{id}/associated/{name}", taking(&["icc"], get(info::associated)))
+        .route("/v1/materials/{id}/shapes", taking(&[], get(shapes::counts)))
+        .route("/v1/materials/{id}/shapes/window", taking(&of_window, get(shapes::window)))
+        .route("/v1/materials/{id}/shapes/at", taking(&["tolerance", "x", "y"], get(shapes::at)))
 }
 
 /// Query parameters of an image request.
