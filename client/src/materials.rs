@@ -12,12 +12,12 @@ use reqwest::header::HeaderValue;
 use std::ops::Range;
 
 impl Client {
-    /// `POST /v1/materials`: reserves space and returns the upload URL, unless the content is already stored.
+    /// `POST /v1/materials`: reserves space and returns the upload URL, unless it answers with a stored file.
     ///
     /// # Errors
     /// Error codes include `no_space`.
     pub async fn create_material(&self, request: &CreateMaterial) -> Result<Material, ClientError> {
-        self.send_json(&generated_requests::create_material(request)?.idempotent()).await
+        self.send_creation(request, Call::idempotent).await
     }
 
     /// Like [`Self::create_material`], with an explicit idempotency key. All calls with the same `key` return the same
@@ -26,7 +26,22 @@ impl Client {
     /// # Errors
     /// Error codes include `no_space`.
     pub async fn create_material_once(&self, request: &CreateMaterial, key: &str) -> Result<Material, ClientError> {
-        self.send_json(&generated_requests::create_material(request)?.idempotency_key(key)).await
+        self.send_creation(request, |call| call.idempotency_key(key)).await
+    }
+
+    async fn send_creation(
+        &self,
+        request: &CreateMaterial,
+        with_key: impl Fn(Call) -> Call,
+    ) -> Result<Material, ClientError> {
+        match self.send_json(&with_key(generated_requests::create_material(request)?)).await {
+            // Version 0.9.0 does not know the option, and skips a stored file without being asked.
+            Err(ClientError::Problem(problem)) if problem.detail.contains("unknown field `skip_if_stored`") => {
+                let request = CreateMaterial { skip_if_stored: false, ..request.clone() };
+                self.send_json(&with_key(generated_requests::create_material(&request)?)).await
+            }
+            answer => answer,
+        }
     }
 
     /// `GET /v1/materials/{id}`.

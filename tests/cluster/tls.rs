@@ -121,9 +121,9 @@ async fn redirects_and_urls_keep_the_request_scheme() {
             assert_eq!(created.status(), 201);
             let upload = created.headers()[header::LOCATION].to_str().unwrap().to_owned();
             assert!(upload.starts_with(&format!("{node}/v1/uploads/")), "{upload}");
-            let id = upload.rsplit('/').next().unwrap().to_owned();
+            let id = crate::support::harness::upload_id(&upload).to_string();
             let material: Value = get(format!("{base}/v1/materials/{id}")).await.json().await.unwrap();
-            assert_eq!(material["upload_url"], upload);
+            assert_eq!(material["upload_url"], crate::support::harness::without_ticket(&upload));
             let sent = client.patch(&upload).bearer_auth(&token).header("Tus-Resumable", "1.0.0");
             let sent = sent.header("Upload-Offset", 0).header("Content-Type", "application/offset+octet-stream");
             assert_eq!(sent.body(slide.clone()).send().await.unwrap().status(), 204);
@@ -137,7 +137,7 @@ async fn redirects_and_urls_keep_the_request_scheme() {
             );
             assert_eq!(get(format!("{node}{tile}")).await.status(), 200);
             // Redirects from a node, and responses that contain their own URL.
-            let back = get(format!("{node}/v1/cluster")).await;
+            let back = get(format!("{node}/docs")).await;
             let scheme = base.split_once("//").unwrap().0;
             assert!(back.headers()[header::LOCATION].to_str().unwrap().starts_with(scheme));
             let iiif: Value = get(format!("{node}/iiif/3/{id}/info.json")).await.json().await.unwrap();
@@ -159,7 +159,8 @@ async fn redirects_and_urls_keep_the_request_scheme() {
                 |created: &str| serde_json::from_str::<Value>(created).unwrap()["id"].as_str().unwrap().to_owned();
             // A deduplicated file, and the materials of a case.
             let whole: Value = get(format!("{base}/v1/materials/{id}")).await.json().await.unwrap();
-            let same = json!({ "name": "again", "size": slide.len(), "blake3": whole["blake3"], "population": 1 });
+            let mut same = json!({ "name": "again", "size": slide.len(), "blake3": whole["blake3"], "population": 1 });
+            same["skip_if_stored"] = json!(true);
             assert_scheme(&post("/v1/materials", same).await);
             let name = format!("{scheme}{}", coordinator.name);
             let user = id_of(&post("/v1/users", json!({ "name": name, "password": "correct horse" })).await);

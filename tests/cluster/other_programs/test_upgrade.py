@@ -106,7 +106,7 @@ class Load:
 
 
 class Credentials:
-    """One of each kind, all made by the released program."""
+    """One of each kind that the released program makes, and a ticket that it does not know."""
 
     def __init__(self, cluster):
         self.cluster = cluster
@@ -115,6 +115,8 @@ class Credentials:
         login = cluster.request("/v1/login", "POST", json={"name": "ada", "password": "a long password"})
         narrow = cluster.request(f"/v1/materials/{self.material}/tokens", "POST", json={"expires_in_s": 900})
         self.tokens = [cluster.token, login.json()["access_token"], narrow.json()["token"]]
+        for_pixels = ["cluster", "token", "--material", self.material, "--scope", "pixels"]
+        self.pixels_ticket = cluster.output(os.environ["MICROTOME"], *for_pixels).decode().strip()
         self.link = cluster.json("shares", "add", "lab", "--hide=nothing")["path"]
         self.pair = cluster.json("shares", "add-key", "lab", "--write")
 
@@ -124,6 +126,9 @@ class Credentials:
             for token in self.tokens:
                 headers = {"Authorization": f"Bearer {token}"}
                 assert requests.get(f"{url}/v1/materials/{self.material}/file", headers=headers).text == "before"
+            # The released program must not take it for a token for the whole file.
+            refused = requests.get(f"{url}/v1/materials/{self.material}/file", params={"token": self.pixels_ticket})
+            assert refused.status_code == 403
             assert requests.get(f"{url}{self.link}a.bin").text == "before"
             s3 = boto3.client("s3", "any", endpoint_url=url, **keys)
             s3.put_object(Bucket="lab", Key="b.bin", Body=os.urandom(10))
@@ -186,3 +191,11 @@ def test_a_rolling_upgrade_loses_no_request(tmp_path):
         eventually(lambda: "disabled" not in cluster.run("cluster", "show"))
         assert_shown_while_its_node_is_killed(cluster, slide)
         assert cluster.output(cluster.program, "get", slide, "-o", "-") == slide_file.read_bytes()
+
+
+def test_todays_commands_skip_what_a_cluster_of_the_last_release_has(tmp_path):
+    """It does not know `skip_if_stored`."""
+    with ThreeServers(tmp_path, os.environ["MICROTOME_BEFORE"]) as cluster:
+        cluster.program = os.environ["MICROTOME"]
+        first = cluster.store("a.bin", b"once")
+        assert cluster.store("a.bin", b"once", "--once") == first

@@ -67,15 +67,12 @@ impl FileUpload<'_> {
                 other => return other.map(sent),
             }
         }
-        let new = CreateMaterial {
-            size: self.source.size(),
-            blake3: if self.once && self.new.blake3.is_none() {
-                Some(self.hash().await?)
-            } else {
-                self.new.blake3.clone()
-            },
-            ..self.new.clone()
+        let blake3 = match &self.new.blake3 {
+            None if self.once => Some(self.hash().await?),
+            known => known.clone(),
         };
+        let new =
+            CreateMaterial { size: self.source.size(), skip_if_stored: blake3.is_some(), blake3, ..self.new.clone() };
         let material = self.context.client.create_material(&new).await.map_err(explain_used_key)?;
         if material.accepted_with_one_copy {
             self.warn_of_one_copy();

@@ -96,6 +96,7 @@ impl Replication<'_> {
     async fn create(&self, plan: &Plan, file: &Material, refills: Option<&MaterialId>) -> anyhow::Result<Material> {
         let target_space = if let SiteScope::Space(name) = self.options.to.clone() { Some(name) } else { None };
         let mut request = file.to_upload();
+        request.skip_if_stored = request.blake3.is_some();
         request.population = self.options.population;
         request.metadata = self.marker.metadata_for(file);
         request.space.clone_from(&target_space);
@@ -114,6 +115,7 @@ impl Replication<'_> {
         if !is_new {
             // The target has deduplicated it: another file has the same bytes. `verify` still compares the hashes.
             request.blake3 = None;
+            request.skip_if_stored = false;
             upload = self.target.client.create_material(&request).await?;
         }
         let space = upload.terms.space.as_deref().unwrap_or_default();

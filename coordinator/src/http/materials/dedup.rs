@@ -23,6 +23,7 @@ use microtome_proto::{
     limits::SLIDE_PARTS_MAX,
     material::{Condition, CreateMaterial, StorageOptions},
     media_type::is_slide_archive,
+    protocol::CHECKSUM_ONLY_VERIFIES,
     site::REPLICATED_FROM,
 };
 
@@ -68,8 +69,8 @@ impl App {
         Ok(())
     }
 
-    /// Finds a readable file with the announced hash, and raises its population to the requested one. If the file has lost its
-    /// bytes, the upload is to continue it.
+    /// Finds a readable file with the announced hash, if the request names its path or says `skip_if_stored`, and raises its
+    /// population to the requested one. If the file has lost its bytes, the upload is to continue it.
     pub(crate) async fn find_existing(
         &self,
         subject: &Subject,
@@ -77,6 +78,9 @@ impl App {
         is_conditional: bool,
         details: &mut UploadDetails,
     ) -> Result<Option<MaterialId>, Problem> {
+        if params.skip_if_stored && params.blake3.is_none() {
+            return Err(validate::bad_request("skip_if_stored needs blake3, by which a stored file is recognised"));
+        }
         let Some(blake3) = params.blake3.as_deref().map(validate::blake3).transpose()? else { return Ok(None) };
         // A precondition on the key can only be evaluated through the log.
         if params.origin.is_some() || is_conditional {
@@ -84,6 +88,10 @@ impl App {
         }
         self.group.linearize().await?;
         let Some((id, record)) = self.find_equal(subject, params, &blake3, details)? else { return Ok(None) };
+        let skips_any = params.skip_if_stored || self.group.protocol() < CHECKSUM_ONLY_VERIFIES;
+        if !skips_any && !names_path_of(details, &record) {
+            return Ok(None);
+        }
         if !self.read_local(|snapshot| snapshot.is_present(&id, &record))? {
             if record.is_current_upload() {
                 details.lineage.continues = Some(id);
@@ -164,6 +172,12 @@ impl App {
         }
         Ok(None)
     }
+}
+
+/// Whether the request has the key that the file has or arrived under, or its path at the sender.
+fn names_path_of(UploadDetails { terms, lineage, .. }: &UploadDetails, stored: &MaterialRecord) -> bool {
+    let names_key = terms.key.is_some() && (terms.key == stored.spec.terms.key || terms.key == stored.arrival().key);
+    names_key || (lineage.path.is_some() && lineage.path == stored.spec.lineage.path)
 }
 
 /// Equal bytes under another name are another file, and nothing that is sent reaches one that has left its place.
