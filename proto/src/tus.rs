@@ -5,9 +5,10 @@
 
 mod concat;
 
-pub use concat::{Concat, InvalidConcat, PARTIAL, is_final};
+pub use concat::{Concat, InvalidConcat, PARTIAL, is_final, without_queries};
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
+use encoding_rs::WINDOWS_1252;
 use http::{HeaderMap, header};
 use std::{collections::BTreeMap, str::FromStr};
 
@@ -139,12 +140,14 @@ pub enum InvalidMetadata {
     /// A key is empty, not ASCII or given twice.
     #[error("Upload-Metadata has an empty, duplicate or non-ASCII key")]
     Key,
-    /// A value is not base64 of UTF-8.
-    #[error("the value of '{0}' in Upload-Metadata is not base64 of UTF-8 text")]
+    /// A value is not base64.
+    #[error("the value of '{0}' in Upload-Metadata is not base64")]
     Value(String),
 }
 
 /// Parses `Upload-Metadata`: comma-separated pairs of a key and an optional base64 value.
+///
+/// A value may be any bytes. What is not UTF-8 is read as Windows-1252, which has a character for each byte.
 ///
 /// # Errors
 /// Returns [`InvalidMetadata`] if it is malformed.
@@ -159,7 +162,8 @@ pub fn parse_metadata(header: &str) -> Result<BTreeMap<String, String>, InvalidM
             return Err(InvalidMetadata::Key);
         }
         let bytes = STANDARD.decode(value.trim()).map_err(|_| InvalidMetadata::Value(key.to_owned()))?;
-        let text = String::from_utf8(bytes).map_err(|_| InvalidMetadata::Value(key.to_owned()))?;
+        let text = String::from_utf8(bytes)
+            .unwrap_or_else(|other| WINDOWS_1252.decode_without_bom_handling(other.as_bytes()).0.into_owned());
         if pairs.insert(key.to_owned(), text).is_some() {
             return Err(InvalidMetadata::Key);
         }
@@ -186,6 +190,15 @@ mod tests {
     }
 
     #[test]
+    fn a_value_may_be_any_bytes_and_loses_none() {
+        let digest = Vec::from_iter(0..=u8::MAX);
+        let header = format!("filename {},digest {}", STANDARD.encode(b"Pr\xe4parat.svs"), STANDARD.encode(&digest));
+        let pairs = parse_metadata(&header).unwrap();
+        assert_eq!(pairs["filename"], "Präparat.svs");
+        assert_eq!(WINDOWS_1252.encode(&pairs["digest"]).0, digest);
+    }
+
+    #[test]
     fn checksums_from_outside_are_checked() {
         let checksum: Checksum = "sha1 Kq5sNclPz7QV2+lfQIuc6R7oRu0=".parse().unwrap();
         assert_eq!((checksum.algorithm, checksum.digest.len()), (Algorithm::Sha1, 20));
@@ -203,7 +216,6 @@ mod tests {
     fn metadata_from_outside_is_checked() {
         assert_eq!(parse_metadata("filename !!!"), Err(InvalidMetadata::Value("filename".into())));
         assert_eq!(parse_metadata("a YQ==,a YQ=="), Err(InvalidMetadata::Key));
-        assert_eq!(parse_metadata("filename /w=="), Err(InvalidMetadata::Value("filename".into())));
         assert_eq!(parse_metadata(&"a".repeat(9000)), Err(InvalidMetadata::TooLong));
     }
 }

@@ -18,6 +18,12 @@ pub fn is_final(text: &str) -> bool {
     text.trim_start().starts_with(FINAL)
 }
 
+/// Returns a header value without the queries of its addresses, so that their tickets are neither stored nor repeated.
+pub fn without_queries(text: &str) -> String {
+    let addresses = text.split([' ', '\t']).map(|address| address.split_once('?').map_or(address, |(path, _)| path));
+    addresses.collect::<Vec<_>>().join(" ")
+}
+
 /// A parsed `Upload-Concat` header.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Concat {
@@ -81,12 +87,20 @@ impl FromStr for Concat {
 fn part(address: &str) -> Result<MaterialId, InvalidConcat> {
     let path = address.split(['?', '#']).next().unwrap_or_default();
     let id = path.rsplit_once('/').filter(|(before, _)| before.ends_with(PATH)).and_then(|(_, id)| id.parse().ok());
-    id.ok_or_else(|| InvalidConcat::Address(address.chars().filter(|char| !char.is_control()).take(100).collect()))
+    id.ok_or_else(|| InvalidConcat::Address(path.chars().filter(|char| !char.is_control()).take(100).collect()))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_tickets_of_parts_are_neither_kept_nor_quoted() {
+        let text = "final;http://a/v1/uploads/m-a?token=x.y.z  /v1/uploads/m-b\t/v1/uploads/m-c?token=x";
+        assert_eq!(without_queries(text), "final;http://a/v1/uploads/m-a  /v1/uploads/m-b /v1/uploads/m-c");
+        let refusal = "final;/other/m-a?token=x.y.z".parse::<Concat>();
+        assert_eq!(refusal, Err(InvalidConcat::Address("/other/m-a".to_owned())));
+    }
 
     #[test]
     fn parts_are_named_by_absolute_and_relative_addresses() {
