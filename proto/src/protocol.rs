@@ -18,8 +18,16 @@ pub const FINAL_SHUTOUT: u32 = 11;
 pub const NUMBERS_OF_READ_CASES: u32 = 11;
 /// Links and key pairs are removed soon after their end.
 pub const ENDED_LINKS_GO: u32 = 11;
+/// A ticket has a scope, and can name an application's user.
+pub const TICKETS: u32 = 11;
 /// A link can show annotations and include plain pictures.
 pub const FULLER_LINKS: u32 = 11;
+/// A space can have a webhook, and every leader resumes a stream of events.
+pub const HEARD_CHANGES: u32 = 11;
+/// A checksum answers with a stored file only if the request names its path, or says `skip_if_stored`.
+pub const CHECKSUM_ONLY_VERIFIES: u32 = 11;
+/// An upload's record keeps what its sender has demanded of its node.
+pub const KEPT_DEMANDS: u32 = 11;
 
 /// What version 0.9.0 calls its protocol in raft's messages and in the answer to a registration. So do older versions:
 /// only a coordinator's status, a node's report and `GET /v1/cluster` tell them apart.

@@ -320,6 +320,7 @@ mod tests {
                         size,
                         size_deferred: false,
                         is_single_request: false,
+                        demands: Vec::new(),
                         awaits_second_copy: false,
                         second_node: None,
                         origin: None,

@@ -94,6 +94,7 @@ impl StateBuilder {
             size,
             size_deferred: false,
             is_single_request: false,
+            demands: Vec::new(),
             awaits_second_copy: false,
             accepted_with_one_copy: false,
             refused_for: None,

@@ -7,7 +7,7 @@ use crate::{
     retention::commands::RetentionCommand, s3::commands::S3Command, shares::commands::ShareCommand,
     spaces::commands::SpaceCommand,
 };
-use microtome_proto::protocol::{FULLER_LINKS, OLDEST_SUPPORTED, ONE_TRASH, TWO_COPIES};
+use microtome_proto::protocol::{FULLER_LINKS, HEARD_CHANGES, KEPT_DEMANDS, OLDEST_SUPPORTED, ONE_TRASH, TWO_COPIES};
 
 impl Command {
     /// Returns the protocol version that all coordinators must support before this command is proposed. Otherwise their
@@ -30,7 +30,9 @@ impl Command {
             Self::ConcatenateParts(whole) if whole.awaits_second_copy => TWO_COPIES,
             Self::Space(SpaceCommand::Configure { patch, .. }) if patch.acknowledges_first_copy.is_some() => TWO_COPIES,
             Self::CreateMaterial(upload) if upload.is_single_request => ONE_TRASH,
+            Self::CreateMaterial(upload) if !upload.demands.is_empty() => KEPT_DEMANDS,
             Self::RecordDisk { .. } => ONE_TRASH,
+            Self::Space(SpaceCommand::Webhook { .. }) => HEARD_CHANGES,
             Self::Share(ShareCommand::Create { record, .. }) if record.annotations || !record.pictures.is_empty() => {
                 FULLER_LINKS
             }

@@ -22,7 +22,7 @@ use crate::core::{
     nodes::records::Nodes,
     outcome::Outcome,
     placement::{
-        node_preference::NodePreference,
+        node_preference::{NodePreference, NodeSelector},
         upload_target::{NoCandidate, best_candidates},
     },
     replicas::records::ReplicaRecord,
@@ -35,7 +35,7 @@ use microtome_proto::{
     internal::{DEFERRED_ROOM, S3Checksums},
     material::Origin,
     node::{Candidate, Lifecycle},
-    protocol::ONE_TRASH,
+    protocol::{KEPT_DEMANDS, ONE_TRASH},
     wording,
 };
 use tokio::time::Instant;
@@ -82,7 +82,7 @@ impl<'a> UploadRequirements<'a> {
 }
 
 impl NewMaterial {
-    fn command(&self, node: NodeId, wanted: Wanted, second_node: Option<NodeId>) -> Command {
+    fn command(&self, node: NodeId, wanted: Wanted, second_node: Option<NodeId>, demands: &[NodeSelector]) -> Command {
         Command::CreateMaterial(NewUpload {
             id: Some(new_material_id()),
             request: self.request.clone(),
@@ -91,6 +91,7 @@ impl NewMaterial {
             size: self.size,
             size_deferred: self.size_deferred,
             is_single_request: self.is_single_request,
+            demands: demands.to_vec(),
             origin: self.origin.clone(),
             partial: self.part_from.is_some(),
             node,
@@ -134,7 +135,9 @@ impl Control {
         // Nobody else has a run's output, so one copy of it is better than a refusal.
         let needs_room_for_two = wanted != Wanted::OneCopy && new.origin.is_none();
         let demand = Demand { has_second_copy: needs_room_for_two, ..needs.demand() };
-        let is_needed = |node: &NodeId| self.would_create(new.by.as_ref(), new.command(node.clone(), wanted, None));
+        let demands = if self.group.protocol() >= KEPT_DEMANDS { new.preference.demands() } else { &[] };
+        let is_needed =
+            |node: &NodeId| self.would_create(new.by.as_ref(), new.command(node.clone(), wanted, None, demands));
         let (choice, place) = self.with_room(demand, deadline, || self.candidates(needs), is_needed).await?;
         let (first, others) = match choice {
             Ok(mut best) => (best.remove(0).node, best),
@@ -148,7 +151,8 @@ impl Control {
         if wanted == Wanted::TwoCopies && !new.size_deferred {
             second = self.second_node_of_new(&first, size)?;
         }
-        let outcome = self.group.propose_by(new.by.clone(), new.command(first, wanted, second)).await?.into_result()?;
+        let command = new.command(first, wanted, second, demands);
+        let outcome = self.group.propose_by(new.by.clone(), command).await?.into_result()?;
         drop(place);
         let Outcome::Material { material, existed, .. } = outcome else { return Err(unexpected()) };
         if existed {

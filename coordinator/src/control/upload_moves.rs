@@ -25,6 +25,7 @@ pub(crate) enum UploadPlace {
 
 impl Control {
     /// Moves uploads that have no data yet off a draining node. Their clients are redirected to the new nodes.
+    /// One stays if no other node meets its sender's demands.
     pub(crate) async fn move_empty_uploads(&self, node: &NodeId) {
         let arriving = self.group.read(|view| {
             let prefix = key_encoding::node(node);
@@ -45,9 +46,12 @@ impl Control {
         let Some(here) = here.filter(|_| !record.is_partial() && record.pending_parts().is_none()) else {
             return Ok(());
         };
-        let needs =
-            UploadRequirements { size: record.size.max(1), part_from: None, preference: &NodePreference::default() };
-        let others = self.candidates(needs)??;
+        let preference = NodePreference::default().demanding(&record.demands);
+        let needs = UploadRequirements { size: record.size.max(1), part_from: None, preference: &preference };
+        let others = match self.candidates(needs)? {
+            Err(problem) if problem.code == Code::Conflict => return Ok(()),
+            found => found?,
+        };
         match self.send_reserve(material, &here, None, true).await {
             Err(ReserveError::Rejected(rejection)) if rejection.code == Code::NoSpace => {}
             // The node already has data, or did not respond.
@@ -64,7 +68,7 @@ impl Control {
         &self,
         material: &MaterialId,
         received: u64,
-        preference: &NodePreference,
+        preference: NodePreference,
     ) -> Result<UploadPlace, Problem> {
         let Some(here) = self.assigned(material)? else { return Ok(UploadPlace::Unchanged) };
         let failed = self.group.peers().node_calls.failure_now(&here.url).await;
@@ -80,7 +84,8 @@ impl Control {
         if is_elsewhere || absence < absent_receiver::patience(received) {
             return Ok(UploadPlace::Awaited);
         }
-        let needs = UploadRequirements { size: file.size.max(1), part_from: None, preference };
+        let preference = preference.demanding(&file.demands);
+        let needs = UploadRequirements { size: file.size.max(1), part_from: None, preference: &preference };
         let choice = self.candidates_with_room(needs, deadline()).await?.0;
         let mut others = match choice {
             // Only the absent node meets the sender's demands.

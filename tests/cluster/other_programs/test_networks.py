@@ -291,7 +291,7 @@ def test_only_its_sender_moves_an_upload_and_its_demands_count(lab):
     own, other = (lab.run("cluster", "token", "--space", space) for space in ("lab", "other"))
     material = eventually(
         lambda: (
-            lab.request("/v1/materials", "POST", own, json={"name": "a", "size": 9, "node": "node-0!"}).json().get("id")
+            lab.request("/v1/materials", "POST", own, json={"name": "a", "size": 9, "node": "node-0"}).json().get("id")
         )
     )
 

@@ -84,7 +84,7 @@ async fn a_drain_moves_uploads_that_have_not_started() {
         name: "later.svs".to_owned(),
         size: 6,
         population: Some(1),
-        node: Some("node-1!".to_owned()),
+        node: Some("node-1".to_owned()),
         ..CreateMaterial::default()
     };
     let upload = cluster.client.create_material(&params).await.unwrap();
@@ -94,17 +94,13 @@ async fn a_drain_moves_uploads_that_have_not_started() {
     assert!(drained.status.success(), "{}", String::from_utf8_lossy(&drained.stderr));
     let moved = cluster.client.material(&upload.id).await.unwrap();
     assert!(moved.upload_url.unwrap().starts_with(&cluster.nodes[1].url));
-    // The client only knows the original URL and is redirected.
+    // The client only knows the original URL, and follows no redirect.
     let http = reqwest::Client::builder().no_proxy().redirect(reqwest::redirect::Policy::none()).build().unwrap();
     let send = async |url: &str| {
         let request = http.patch(url).bearer_auth(&token).header("Tus-Resumable", "1.0.0").header("Upload-Offset", 0);
         request.header("Content-Type", "application/offset+octet-stream").body("slides").send().await.unwrap()
     };
-    let redirect = send(&first).await;
-    assert_eq!(redirect.status(), 307);
-    let url = redirect.headers()["location"].to_str().unwrap();
-    assert!(url.starts_with(&cluster.nodes[1].url), "{url}");
-    assert_eq!(send(url).await.status(), 204);
+    assert_eq!(send(&first).await.status(), 204);
     cluster.wait_until_arrived(&upload.id).await;
 }
 

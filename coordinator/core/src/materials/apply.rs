@@ -60,6 +60,7 @@ pub(crate) fn create(txn: &mut StateTransaction<'_>, at: Timestamp, params: &New
         size: if params.size_deferred { 0 } else { params.size },
         size_deferred: params.size_deferred,
         is_single_request: params.is_single_request,
+        demands: params.demands.clone(),
         awaits_second_copy: params.awaits_second_copy,
         expected_blake3: params.expected_blake3.clone(),
         origin: params.origin.clone(),

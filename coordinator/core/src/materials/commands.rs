@@ -1,6 +1,6 @@
 //! The fields of the commands that create a material.
 
-use crate::materials::spec::MaterialSpec;
+use crate::{materials::spec::MaterialSpec, placement::node_preference::NodeSelector};
 use microtome_proto::{MaterialId, NodeId, internal::S3Checksums, material::Origin};
 use serde::{Deserialize, Serialize};
 use std::ops::Not;
@@ -25,6 +25,9 @@ pub struct NewUpload {
     /// See [`UploadContext::is_single_request`](microtome_proto::internal::UploadContext::is_single_request).
     #[serde(default, skip_serializing_if = "Not::not")]
     pub is_single_request: bool,
+    /// What its sender demands of the node that receives it.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub demands: Vec<NodeSelector>,
     /// The run attempt that creates the material.
     pub origin: Option<Origin>,
     /// Whether this is a partial upload, to be concatenated later.

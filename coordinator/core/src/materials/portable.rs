@@ -120,6 +120,7 @@ impl MaterialRecord {
             // The rest is about an upload, or about one cluster's disks.
             size_deferred: false,
             is_single_request: false,
+            demands: Vec::new(),
             awaits_second_copy: false,
             accepted_with_one_copy: false,
             refused_for: None,

@@ -3,6 +3,7 @@
 use super::{spec::MaterialSpec, state::FileState};
 use crate::{
     intake::records::IntakeRecord,
+    placement::node_preference::NodeSelector,
     replicas::records::ReplicaRecord,
     sources::records::SourceFile,
     state::{
@@ -84,6 +85,9 @@ pub struct MaterialRecord {
     /// See [`UploadContext::is_single_request`](microtome_proto::internal::UploadContext::is_single_request).
     #[serde(default, skip_serializing_if = "Not::not")]
     pub is_single_request: bool,
+    /// What its sender has demanded of the node that receives it. The upload moves only to such a node.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub demands: Vec<NodeSelector>,
     /// Whether it is an upload that becomes live only with its [second copy](crate::second_copies).
     #[serde(default, skip_serializing_if = "Not::not")]
     pub awaits_second_copy: bool,
@@ -186,6 +190,7 @@ impl MaterialRecord {
             size: 0,
             size_deferred: false,
             is_single_request: false,
+            demands: Vec::new(),
             awaits_second_copy: false,
             accepted_with_one_copy: false,
             refused_for: None,

@@ -66,6 +66,7 @@ impl SeedState {
             size: 1000,
             size_deferred: false,
             is_single_request: false,
+            demands: Vec::new(),
             awaits_second_copy: false,
             second_node: None,
             origin: None,
