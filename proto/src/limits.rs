@@ -92,6 +92,8 @@ pub const SCHEDULES_MAX: usize = 1_000;
 pub const PIPELINES_MAX: usize = 256;
 /// Maximum number of queued notifications.
 pub const MESSAGES_MAX: usize = 10_000;
+/// Maximum number of messages that wait for the webhook of one space.
+pub const SPACE_MESSAGES_MAX: u64 = 200_000;
 /// Maximum bytes from the end of each program log that are kept in the cluster state.
 pub const LOG_TAIL_LEN_MAX: usize = 2 << 10;
 /// Maximum number of runs waiting for a node.

@@ -4,8 +4,8 @@ use crate::{
     MaterialId, TeamId, Timestamp, UserId,
     ids::ID_LEN_MAX,
     limits::{
-        FILE_KEY_LEN_MAX, FORMER_ADDRESS_LEN_MAX, FORMER_ADDRESS_PATTERN, FORMER_ADDRESSES_MAX, LIFE_S_MAX, NOTIFY_MAX,
-        SPACE_MEMBERS_MAX,
+        FILE_KEY_LEN_MAX, FORMER_ADDRESS_LEN_MAX, FORMER_ADDRESS_PATTERN, FORMER_ADDRESSES_MAX, LIFE_S_MAX,
+        NOTIFY_LEN_MAX, NOTIFY_MAX, SPACE_MEMBERS_MAX,
     },
     material::{Condition, deserialize_present},
     pipeline::PipelineLimits,
@@ -128,6 +128,9 @@ pub struct Space {
     /// Whether its deleted and overwritten files bypass the trash.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub skips_trash: bool,
+    /// The scheme, host and port of its webhook, for administrators. The rest of the URL may be secret.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub webhook_origin: Option<String>,
     /// The names of its members, for those who are shown the members. A deleted user or team has none.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub member_names: BTreeMap<Member, String>,
@@ -219,6 +222,11 @@ pub struct PatchSpace {
     /// Whether its deleted and overwritten files bypass the trash. Even `PUT` keeps this if it is omitted.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub skips_trash: Option<bool>,
+    /// The URL that is told of files that are stored, unreadable or removed. The operator must allow it. Null removes
+    /// it, with the messages that wait. Even `PUT` keeps it if it is omitted.
+    #[serde(deserialize_with = "deserialize_present", skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = NOTIFY_LEN_MAX))]
+    pub webhook: Option<Option<String>>,
     /// Whether an upload is acknowledged as soon as one node has it, for slow links between zones.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub acknowledges_first_copy: Option<bool>,

@@ -84,6 +84,7 @@ fn documented() -> Vec<Limit> {
         "schedules": SCHEDULES_MAX "";
         "addresses in `notify`": NOTIFY_MAX "of", NOTIFY_LEN_MAX "bytes";
         "queued notifications": MESSAGES_MAX "";
+        "messages for a space's webhook": SPACE_MESSAGES_MAX "";
         "outputs": RUN_OUTPUTS_MAX "";
         "installed pipelines": PIPELINES_MAX "";
         "a user's name": USER_NAME_CHARS_MAX "characters";

@@ -51,6 +51,7 @@ fn execute(txn: &mut StateTransaction<'_>, proposal: &Proposal) -> ApplyResult {
     let outcome = dispatch(txn, proposal, &proposal.command)?;
     recovery::described_cases::track(txn, proposal.at)?;
     retention::place_periods::track(txn)?;
+    spaces::webhooks::announcing::track(txn, proposal.at)?;
     audit::apply::record(txn, proposal, &outcome)?;
     standby::guard::check(txn, &proposal.command)?;
     Ok(outcome)

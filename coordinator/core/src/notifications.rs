@@ -15,6 +15,7 @@ use microtome_proto::{
     BatchId, CaseId, Code, RunId, Timestamp,
     alert::{Alert, StoredAlert},
     limits::MESSAGES_MAX,
+    webhook::FileMessage,
 };
 use serde::{Deserialize, Serialize};
 
@@ -55,6 +56,8 @@ pub enum NotificationSubject {
         /// URL of the page that lists them.
         address: String,
     },
+    /// A file has come to a space, or left it. These wait in the [queue of their space](crate::spaces::webhooks).
+    FileOfSpace(FileMessage),
 }
 
 /// A queued notification.

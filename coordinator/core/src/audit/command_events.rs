@@ -39,11 +39,13 @@ use crate::{
     s3::commands::S3Command,
     shares::commands::ShareCommand,
     sources::commands::SourceCommand,
-    spaces::commands::SpaceCommand,
     spaces::records::CaseOrSpace,
+    spaces::{commands::SpaceCommand, webhooks::apply::WebhookStep},
     worklist::commands::WorklistCommand,
 };
-use microtome_proto::{MaterialId, hold::ChangePlaceHold, hold::PatchHold, node::Scheduling, share::S3Access};
+use microtome_proto::{
+    MaterialId, hold::ChangePlaceHold, hold::PatchHold, node::Scheduling, share::S3Access, webhook::origin_of,
+};
 use serde_json::json;
 
 /// Describes a command for the server's log, if it has a single entry.
@@ -385,6 +387,13 @@ fn of_space(command: &SpaceCommand) -> Coverage<'static> {
         }
         SpaceCommand::SkipTrash { space, skips } => {
             Entry(AuditEvent::new("describe_space", space).with(format!("changed {}", json!({ "skips_trash": skips }))))
+        }
+        SpaceCommand::Webhook { space, step: WebhookStep::Set { url } } => {
+            let change = json!({ "webhook_origin": url.as_deref().and_then(origin_of) });
+            Entry(AuditEvent::new("describe_space", space).with(format!("changed {change}")))
+        }
+        SpaceCommand::Webhook { step: WebhookStep::Tried { .. } | WebhookStep::ForgetLosses, .. } => {
+            Exempt("maintains the queue of a space's webhook")
         }
         SpaceCommand::Delete { space } => OldEntry(AuditEvent::new("delete_space", space)),
         SpaceCommand::RemoveFile { space, key, material } => {

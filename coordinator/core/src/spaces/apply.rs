@@ -4,6 +4,7 @@ use super::{
     commands::SpaceCommand,
     records::CaseOrSpace,
     records::{FilesByKey, FormerAddresses, SpaceRecord, SpaceTotals, Spaces},
+    webhooks::{self, records::SpaceWebhooks},
 };
 use crate::{
     apply_error::{ApplyError, ApplyResult, reject},
@@ -43,6 +44,7 @@ pub(crate) fn apply(
             txn.put::<Spaces>(space, &SpaceRecord { skips_trash: *skips, ..require_space(txn, space)? })?;
             Ok(Outcome::Done)
         }
+        SpaceCommand::Webhook { space, step } => webhooks::apply::apply(txn, at, space, step),
         SpaceCommand::Delete { space } => delete_space(txn, at, space),
         SpaceCommand::RemoveFile { space, key, material } => {
             remove_file(txn, Deleter::new(at, by, &Way::Recent), space, key, material)
@@ -128,6 +130,7 @@ fn delete_space(txn: &mut StateTransaction<'_>, at: Timestamp, name: &String) ->
     }
     crate::sources::apply::remove(txn, name)?;
     txn.remove::<Spaces>(name);
+    txn.remove::<SpaceWebhooks>(name);
     describing::forget(txn, &ColumnPlace::of_space(name))?;
     shares::apply::revoke_space(txn, name)?;
     schedules::apply::delete_all_of(txn, at, name)?;

@@ -1,5 +1,6 @@
 //! Commands for spaces and their files.
 
+use super::webhooks::apply::WebhookStep;
 use microtome_proto::{MaterialId, space::PatchSpace};
 use serde::{Deserialize, Serialize};
 
@@ -19,6 +20,8 @@ pub enum SpaceCommand {
     },
     /// Lets a space do without the trash, or use it again.
     SkipTrash { space: String, skips: bool },
+    /// Changes a space's webhook or its queue.
+    Webhook { space: String, step: WebhookStep },
     /// Deletes a space's settings. Rejected unless the space is empty.
     #[serde(rename = "forget")]
     Delete { space: String },

@@ -10,3 +10,4 @@ pub(crate) mod first_use;
 pub mod quotas;
 pub mod records;
 pub mod views;
+pub mod webhooks;

@@ -11,7 +11,7 @@ use crate::{
         records::{MaterialRecord, Materials},
         spec::MaterialSpec,
     },
-    spaces::records::space_or_default,
+    spaces::{records::space_or_default, webhooks::records::SpaceWebhooks},
     state::{
         key_encoding,
         reader::{StateError, Table, TableReader as _},
@@ -23,6 +23,7 @@ use microtome_proto::{
     limits::FILE_KEY_LEN_MAX,
     page::{Page, PageQuery},
     space::{FilesQuery, Member, Space, SpaceFile, SpaceFiles},
+    webhook::origin_of,
 };
 use std::collections::BTreeMap;
 
@@ -57,6 +58,12 @@ impl ClusterSnapshot<'_> {
             }
         }
         let hold = holds::views::summary(self.view, &CaseOrSpace::Space(key.clone()))?;
+        let webhook_origin = match self.view.get_record::<SpaceWebhooks>(&key)? {
+            Some(webhook) if caller.may(self.view, Action::Administer, Resource::Space(name))? => {
+                origin_of(&webhook.url)
+            }
+            _ => None,
+        };
         Ok(Some(Space {
             name: key,
             description,
@@ -65,6 +72,7 @@ impl ClusterSnapshot<'_> {
             bytes,
             hold,
             skips_trash: record.skips_trash,
+            webhook_origin,
             member_names,
         }))
     }

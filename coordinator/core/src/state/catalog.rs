@@ -76,6 +76,7 @@ catalog! {
     sources::records { Sources, SourceFiles, SourceChecks, TotalsOfSources, SourceSamples, ScanNotes, SourceQuestions }
     spaces::records { Spaces, FormerAddresses, SpaceTotals, OwnerTotals, MaterialsBySpace, FilesByKey, MaterialsByHash
         }
+    spaces::webhooks::records { SpaceWebhooks, WebhookQueues, SpaceMessages }
     standby::records { SiteRole, CommonRecords }
     worklist::records { Notes, Notices, SlideReaders }
 }

@@ -150,7 +150,7 @@ macro_rules! kinds {
 
 // Rights and policies, then files, then what refers to files.
 kinds! {
-    Revoked, Users, Sessions, Teams, Invitations, Spaces, Shares, IntakeRules, Cases, Announcements, PlaceHolds, PlaceColumns, DeletedInputs,
+    Revoked, Users, Sessions, Teams, Invitations, Spaces, SpaceWebhooks, Shares, IntakeRules, Cases, Announcements, PlaceHolds, PlaceColumns, DeletedInputs,
     Materials, PendingIntake, FolderMarkers, Notes, Notices, CaseReaders, SlideReaders,
     Pipelines, RemovedVersions, BacklogPages, Batches, Runs, RunProvenances, RunsByBatch, RunsByDedupKey, Submitters, Schedules, OwedArrivals,
     Ties, Conflicts, AnnotationsById, AnnotationHistory

@@ -38,6 +38,7 @@ use microtome_proto::{
     space::Visibility,
 };
 
+mirror_as_stored!(SpaceWebhooks, |space| "The webhook of the space {space}");
 mirror_as_stored!(IntakeRules, |team| "The intake rule of {team}");
 mirror_as_stored!(PlaceColumns, |place| "The columns of the {place}", merge_without_conflicts!(););
 mirror_as_stored!(FolderMarkers, |(space, key)| "The folder {key} in {space}", merge_without_conflicts!(););
