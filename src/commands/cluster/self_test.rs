@@ -11,7 +11,8 @@ use microtome_proto::evidence::EvidenceState;
 
 #[derive(Debug, Args)]
 pub(crate) struct TestArgs {
-    /// First forget the earlier failures of recipients and logins, such as an address that a user has mistyped
+    /// First forget the earlier failures of recipients and logins, such as an address that a user has mistyped,
+    /// and the messages that the webhooks of spaces have lost
     #[arg(long)]
     forget: bool,
 }

@@ -116,6 +116,9 @@ pub(crate) struct SetSpaceArgs {
     /// it is copied
     #[arg(long, value_name = "true|false")]
     acknowledge_first_copy: Option<bool>,
+    /// Tell this URL of files that are stored, unreadable or removed, or 'none'
+    #[arg(long, value_name = "URL", value_parser = or_none::<String>)]
+    webhook: Option<OptionalLimit<String>>,
     /// URL path at which a previous system served the files, such as /v1/AUTH_lab/reports; requests below it are routed
     /// to this space; 'none' clears the list
     #[arg(long = "former-address", value_name = "PATH")]
@@ -167,6 +170,7 @@ async fn set(context: &Context, args: &SetSpaceArgs) -> anyhow::Result<()> {
     let name = &args.name;
     let mut patch = args.patch(context).await?;
     patch.skips_trash = args.skip_trash;
+    patch.webhook = args.webhook.clone().map(|url| url.0);
     patch.acknowledges_first_copy = args.acknowledge_first_copy;
     let changed = match context.client.patch_space(name, &patch).await {
         Err(error) if error.code() == Some(Code::NotFound) => {
@@ -288,6 +292,7 @@ async fn print_space(context: &Context, space: &Space) -> anyhow::Result<()> {
     if settings.acknowledges_first_copy {
         pairs.push(("uploads", "acknowledged with their first copy".to_owned()));
     }
+    pairs.extend(space.webhook_origin.as_ref().map(|origin| ("webhook", format!("{origin}/…"))));
     pairs.extend(settings.former_addresses.iter().map(|address| ("former address", address.clone())));
     pairs.extend((!settings.hide.is_nothing()).then(|| ("hides", settings.hide.to_string())));
     pairs.extend(

@@ -11,6 +11,8 @@ const REASON_CHARS_MAX: usize = 1_000;
 #[serde(rename_all = "snake_case")]
 pub enum JobKind {
     Recipient,
+    /// The messages that the webhook of a space will never get.
+    LostMessages,
     Schedule,
     IdentityProvider,
     Intake,
@@ -26,7 +28,7 @@ impl JobKind {
 
     pub(super) const fn alert_kind(self) -> AlertKind {
         match self {
-            Self::Recipient => AlertKind::RecipientFailing,
+            Self::Recipient | Self::LostMessages => AlertKind::RecipientFailing,
             Self::Schedule => AlertKind::ScheduleFailing,
             Self::IdentityProvider => AlertKind::IdentityProviderUnreachable,
             Self::Intake => AlertKind::IntakeFailing,
@@ -45,6 +47,9 @@ impl JobKind {
         match self {
             Self::Recipient => {
                 "Correct it under [alerts] or [messages], or at the other side, and run 'microtome cluster test'. For an address that a user has given, add --forget."
+            }
+            Self::LostMessages => {
+                "Have the recipient compare its records with the files of the space. Then run 'microtome cluster test --forget'."
             }
             Self::Schedule => {
                 "Remove the cause, upon which it goes on. Otherwise delete it with 'microtome schedules rm', and have somebody with the rights make it anew."

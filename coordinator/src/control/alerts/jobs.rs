@@ -15,6 +15,7 @@ use crate::{
             obstacles,
             records::{ScheduleRecord, Schedules},
         },
+        spaces::webhooks::records::WebhookQueues,
         standby::records::is_standby,
         state::reader::{StateError, StateReader, TableReader as _},
     },
@@ -46,6 +47,7 @@ impl AlertMonitor {
         let mut all = log.all();
         all.sort_by_key(|record| Reverse((record.failure().is_some(), record.tried_at())));
         let mut current = self.control.group.read(installations)?;
+        current.extend(self.control.group.read(lost_messages)?);
         let mut users_recipients = 0;
         for record in all {
             let job = &record.job;
@@ -128,6 +130,23 @@ impl AlertMonitor {
 
 fn schedule_of(view: &dyn StateReader, job: &Job) -> Result<Option<ScheduleRecord>, StateError> {
     job.subject.parse().map_or(Ok(None), |id| view.get_record::<Schedules>(&id))
+}
+
+/// A later success does not bring these messages back, so they have a record of their own.
+fn lost_messages(view: &dyn StateReader) -> Result<Vec<JobRecord>, StateError> {
+    let mut records = Vec::new();
+    for entry in view.scan_records::<WebhookQueues>(&[], None) {
+        let (space, queue) = entry?;
+        let Some(losses) = queue.losses else { continue };
+        let subject = format!("the messages of the space '{space}'");
+        let title = format!("Delivering every message of the space '{space}'");
+        let mut record = JobRecord::new(Job::new(JobKind::LostMessages, subject, title));
+        let reason = "some were refused too often, found the queue full, or waited when the cluster became a standby";
+        record.note(losses.last_at, Err(Failure::fault(reason)));
+        record.given_up = losses.count;
+        records.push(record);
+    }
+    Ok(records)
 }
 
 /// The run of an installation is its record.

@@ -6,7 +6,15 @@ use crate::{
         notifications::{job_of, mail_server_job},
         provider_checks, unreadable,
     },
-    core::background::records::{Failure, Job, JobKind, JobRecord},
+    core::{
+        background::records::{Failure, Job, JobKind, JobRecord},
+        command::Command,
+        spaces::{
+            commands::SpaceCommand,
+            webhooks::{apply::WebhookStep, records::WebhookQueues},
+        },
+        state::reader::TableReader as _,
+    },
 };
 use futures_util::{FutureExt as _, future::join_all};
 use microtome_proto::{Problem, Timestamp, evidence::Evidence};
@@ -23,6 +31,9 @@ impl AlertMonitor {
             if forgets && matches!(job.kind, JobKind::Recipient | JobKind::IdentityProvider) {
                 self.control.jobs.forget(&job);
             }
+        }
+        if forgets {
+            self.forget_lost_messages().await?;
         }
         let mut tests: Vec<_> = recipients
             .iter()
@@ -47,6 +58,15 @@ impl AlertMonitor {
                 .filter(|record| logins.contains(&record.job) && record.failure().is_some()),
         );
         Ok(records.iter().map(|record| record.evidence(Timestamp::now())).collect())
+    }
+
+    async fn forget_lost_messages(&self) -> Result<(), Problem> {
+        let group = &self.control.group;
+        let spaces = group.read(|view| view.scan_keys::<WebhookQueues>(&[], None).collect::<Result<Vec<_>, _>>());
+        for space in spaces.map_err(|error| unreadable(&error))? {
+            group.propose(Command::Space(SpaceCommand::Webhook { space, step: WebhookStep::ForgetLosses })).await?;
+        }
+        Ok(())
     }
 
     async fn run_test(&self, job: Job, test: impl Future<Output = Result<(), Failure>>) -> JobRecord {

@@ -5,6 +5,7 @@ use crate::core::{
     batches::records::{Batches, RunsByBatch},
     notifications::NotificationSubject,
     runs::records::Runs,
+    spaces::webhooks::announcing::is_outdated,
     state::{
         key_encoding,
         reader::{StateError, StateReader, TableReader as _},
@@ -28,7 +29,7 @@ pub(super) enum NotificationContent {
 }
 
 impl NotificationContent {
-    /// Describes a run or batch as its submitter may see it now. Returns `None` if it has been deleted.
+    /// Describes a run or batch as its submitter may see it now. Returns `None` if the subject has gone.
     pub(super) fn of(
         snapshot: &ClusterSnapshot<'_>,
         subject: &NotificationSubject,
@@ -60,6 +61,7 @@ impl NotificationContent {
                 let batch = Batch { skipped: Default::default(), seconds_left: None, ..batch };
                 Ok(Some(Self::Event(Event::Batch(Box::new(batch)), named(view, &submitter, &inputs)?)))
             }
+            NotificationSubject::FileOfSpace(message) if is_outdated(view, message)? => Ok(None),
             other => Ok(Some(Self::Other(other.clone()))),
         }
     }

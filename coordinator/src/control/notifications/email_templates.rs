@@ -108,7 +108,7 @@ fn compose_without_template(subject: &NotificationSubject, page_url: &str) -> Em
                 text: format!("This no longer applies: {summary}.\n\nIt lasted from {since} to {ended_at}.\n"),
             },
         },
-        NotificationSubject::Run(_) | NotificationSubject::Batch(_) => {
+        NotificationSubject::Run(_) | NotificationSubject::Batch(_) | NotificationSubject::FileOfSpace(_) => {
             Email { link: None, subject: String::new(), text: String::new() }
         }
     }

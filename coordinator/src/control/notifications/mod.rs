@@ -16,5 +16,5 @@ pub(crate) mod webhook_signatures;
 pub(crate) use account_mail::AccountMailer;
 use content::NotificationContent;
 pub(crate) use queue::send;
-pub(crate) use recipient_validation::{check, job_of, mail_server_job};
+pub(crate) use recipient_validation::{check, job_of, mail_server_job, space_recipient, space_webhook};
 pub(crate) use sender::NotificationSender;

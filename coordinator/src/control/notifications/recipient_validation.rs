@@ -4,11 +4,16 @@ use crate::{
     config::NotificationSettings,
     core::background::records::{Job, JobKind},
 };
-use microtome_proto::limits::{NOTIFY_LEN_MAX, NOTIFY_MAX};
+use microtome_proto::{
+    limits::{NOTIFY_LEN_MAX, NOTIFY_MAX},
+    webhook::origin_of,
+};
 use reqwest::Url;
 
 /// Prefix of e-mail recipients.
 pub(super) const MAILTO: &str = "mailto:";
+/// Prefix of the recipients that stand for the webhook of a space.
+pub(super) const SPACE: &str = "space:";
 
 /// Checks that all recipients are allowed.
 ///
@@ -22,7 +27,7 @@ pub(crate) fn check(notify: &[String], settings: &NotificationSettings) -> Resul
 }
 
 fn check_one(to: &str, settings: &NotificationSettings) -> Result<(), String> {
-    if to.len() > NOTIFY_LEN_MAX || to.chars().any(|char| char.is_control() || char.is_whitespace()) {
+    if !is_well_formed(to) {
         return Err(format!(
             "an address in 'notify' must be at most {NOTIFY_LEN_MAX} bytes long and contain no whitespace"
         ));
@@ -44,6 +49,30 @@ fn check_one(to: &str, settings: &NotificationSettings) -> Result<(), String> {
     }
 }
 
+/// Returns the URL as it is stored for a space.
+///
+/// # Errors
+/// Returns a message for the user.
+pub(crate) fn space_webhook(url: &str, settings: &NotificationSettings) -> Result<String, String> {
+    if !is_well_formed(url) {
+        return Err(format!("'webhook' must be at most {NOTIFY_LEN_MAX} bytes long and contain no whitespace"));
+    }
+    webhook(url, settings).map(String::from).map_err(|_| {
+        format!(
+            "'{}' is not an allowed webhook: add the start of its URL to 'webhooks' under [messages], on all coordinators",
+            redact(url)
+        )
+    })
+}
+
+pub(crate) fn space_recipient(space: &str) -> String {
+    format!("{SPACE}{space}")
+}
+
+fn is_well_formed(to: &str) -> bool {
+    to.len() <= NOTIFY_LEN_MAX && !to.chars().any(|char| char.is_control() || char.is_whitespace())
+}
+
 /// Parses an allowed webhook URL. It is normalised first, so that 'lab/../admin' does not match the prefix 'lab/'.
 pub(super) fn webhook(to: &str, settings: &NotificationSettings) -> Result<Url, String> {
     let url = Url::parse(to).ok().filter(|url| {
@@ -61,19 +90,14 @@ pub(super) fn webhook(to: &str, settings: &NotificationSettings) -> Result<Url, 
 
 /// Formats a recipient for display, omitting the parts of a webhook URL that may be secret.
 pub(super) fn redact(to: &str) -> String {
-    match to.split_once("://") {
-        Some((scheme, rest)) => {
-            let host = rest.split(['/', '?', '#']).next().unwrap_or_default();
-            format!("{scheme}://{}/…", host.rsplit('@').next().unwrap_or_default())
-        }
-        None => to.to_owned(),
-    }
+    origin_of(to).map_or_else(|| to.to_owned(), |origin| format!("{origin}/…"))
 }
 
 pub(crate) fn job_of(to: &str) -> Job {
     let subject = match to.split_once(':') {
         Some(("mailto", address)) => address.to_owned(),
         Some(("alerts", key)) => format!("'{key}' under [alerts]"),
+        Some(("space", name)) => format!("the webhook of the space '{name}'"),
         // The hash tells two webhooks of one host apart.
         _ => format!("the webhook {}{}", redact(to), &blake3::hash(to.as_bytes()).to_hex()[..6]),
     };

@@ -6,6 +6,9 @@ use reqwest::Url;
 use serde_json::{Value, json};
 
 pub(super) fn body(format: WebhookFormat, content: &NotificationContent, rendered: &Email) -> Value {
+    if let NotificationContent::Other(NotificationSubject::FileOfSpace(message)) = content {
+        return json!(message);
+    }
     let Email { subject, text, .. } = rendered;
     // Slack would read `<!channel>` or `<URL|label>` in a file's name as markup.
     let escape = |text: &str| text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;");

@@ -2,6 +2,7 @@
 
 use super::migrated_url_redirects;
 use crate::{
+    control::notifications::{job_of, space_recipient, space_webhook},
     core::{
         access::{Action, Resource, Subject},
         command::{Actor, Command},
@@ -10,6 +11,7 @@ use crate::{
         spaces::{
             commands::SpaceCommand,
             records::{FilesByKey, Spaces},
+            webhooks::apply::WebhookStep,
         },
         state::{key_encoding, reader::TableReader as _},
         versions::Edited,
@@ -93,12 +95,17 @@ pub(crate) async fn patch(
 ) -> Result<axum::Json<Space>, Problem> {
     app.group.linearize().await?;
     let name = app.stored_space(&caller, &name)?;
-    if !patch.is_of_members() && !app.may(&subject, Action::Administer, Resource::Space(&name))? {
+    let is_administrator = app.may(&subject, Action::Administer, Resource::Space(&name))?;
+    if !patch.is_of_members() && !is_administrator {
         return Err(forbidden(
             "only administrators of the cluster can change settings of a space other than its members",
         ));
     }
-    app.configure_space(name, patch, false, seen, by).await.map(axum::Json)
+    let mut space = app.configure_space(name, patch, false, seen, by).await?;
+    if !is_administrator {
+        space.webhook_origin = None;
+    }
+    Ok(axum::Json(space))
 }
 
 #[expect(clippy::too_many_arguments, reason = "they are extractors")]
@@ -165,8 +172,12 @@ impl App {
         seen: Seen,
         by: Option<Actor>,
     ) -> Result<Space, Problem> {
-        // It has a command of its own.
+        // These have commands of their own. That keeps the webhook's URL out of the audit log.
         let skips_trash = patch.skips_trash.take();
+        let mut webhook = patch.webhook.take();
+        if let Some(Some(url)) = &mut webhook {
+            *url = space_webhook(url, &self.config.messages).map_err(validate::bad_request)?;
+        }
         if let Some(addresses) = &mut patch.former_addresses {
             migrated_url_redirects::check(addresses)?;
         }
@@ -176,7 +187,15 @@ impl App {
         if let Some(skips) = skips_trash {
             commands.push(Command::Space(SpaceCommand::SkipTrash { space: name.clone(), skips }));
         }
+        if let Some(url) = webhook.clone() {
+            commands
+                .push(Command::Space(SpaceCommand::Webhook { space: name.clone(), step: WebhookStep::Set { url } }));
+        }
         self.propose_edit(by, Edited::Space(name.clone()), seen, commands).await?;
+        if webhook.is_some() {
+            // The failure and the pause of the former address say nothing about this one.
+            self.control.jobs.forget(&job_of(&space_recipient(&name)));
+        }
         self.space(&Subject::administrator(), &name)
     }
 
