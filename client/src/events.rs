@@ -2,6 +2,7 @@
 
 use crate::{ByteStream, Client, ClientError, generated_requests};
 use microtome_proto::event::Event;
+use reqwest::header::{HeaderName, HeaderValue};
 
 /// Maximum size of an event, in bytes.
 const EVENT_LEN_MAX: usize = 16 << 20;
@@ -12,19 +13,32 @@ pub struct Events {
     stream: ByteStream,
     /// Received bytes that do not form a complete event yet.
     buffer: Vec<u8>,
+    last_id: Option<String>,
 }
 
 impl Client {
     /// `GET /v1/events`: subscribes to the changes that the caller is allowed to see.
     ///
+    /// With the [`last_id`](Events::last_id) of an earlier stream, it goes on after that, or begins with [`Event::Missed`].
+    ///
     /// # Errors
     /// Error codes include `forbidden`.
-    pub async fn events(&self) -> Result<Events, ClientError> {
-        Ok(Events { stream: self.stream(generated_requests::listen()).await?, buffer: Vec::new() })
+    pub async fn events(&self, last_id: Option<&str>) -> Result<Events, ClientError> {
+        let mut call = generated_requests::listen();
+        if let Some(id) = last_id {
+            let id = HeaderValue::from_str(id).unwrap_or(HeaderValue::from_static("invalid"));
+            call = call.header(HeaderName::from_static("last-event-id"), id);
+        }
+        Ok(Events { stream: self.stream(call).await?, buffer: Vec::new(), last_id: last_id.map(str::to_owned) })
     }
 }
 
 impl Events {
+    /// Returns the id from which another stream can go on. There is none while the cluster is being upgraded.
+    pub fn last_id(&self) -> Option<&str> {
+        self.last_id.as_deref()
+    }
+
     /// Returns the next event, or `None` if the server closed the stream.
     ///
     /// # Errors
@@ -33,8 +47,12 @@ impl Events {
         loop {
             while let Some(end) = self.buffer.windows(2).position(|pair| pair == b"\n\n") {
                 let block: Vec<u8> = self.buffer.drain(..end + 2).collect();
+                let block = String::from_utf8_lossy(&block);
+                if let Some(id) = block.lines().find_map(|line| line.strip_prefix("id:")) {
+                    self.last_id = Some(id.trim().to_owned());
+                }
                 // Skip unknown events from newer servers.
-                if let Some(event) = parse(&String::from_utf8_lossy(&block)) {
+                if let Some(event) = parse(&block) {
                     return Ok(Some(event));
                 }
             }

@@ -4,7 +4,7 @@ use crate::{MaterialId, NodeId, batch::Batch, material::Material, node::Node, ru
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// The new state of something that has changed. After reconnecting, clients should fetch the lists again.
+/// The new state of something that has changed.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(tag = "event", content = "data", rename_all = "snake_case")]
 pub enum Event {
@@ -20,6 +20,6 @@ pub enum Event {
     Node(Box<Node>),
     /// A node that was removed.
     NodeRemoved(NodeId),
-    /// Events were dropped. Fetch the lists again.
+    /// There is a gap: changes may have been left out. Fetch the lists again.
     Missed,
 }

@@ -1,15 +1,18 @@
 //! `/v1/events`: a stream of changes as server-sent events, filtered by the listener's read access.
+//!
+//! Events are built when they are sent, so those of a resumed stream follow the listener's present rights.
 
 use super::{App, Shared, audit::clinical_data::Reader, response_url_rewriting::HasAddresses};
 use crate::{
-    change_broadcast::ChangedObject,
+    change_broadcast::{ChangePosition, ChangedObject},
     core::{
         access::{Action, Resource, Subject},
         accounts::records::Cases,
         batches::records::Batches,
+        cluster::{create_or_restore::founding, records::Meta},
         materials::records::Materials,
         runs::records::Runs,
-        state::reader::TableReader as _,
+        state::reader::{StateError, StateReader, TableReader as _},
         worklist::views::name_if_allowed,
     },
     raft::Leader,
@@ -17,26 +20,17 @@ use crate::{
 use axum::{
     Extension,
     extract::State,
-    http::{HeaderName, HeaderValue},
+    http::{HeaderMap, HeaderName, HeaderValue},
     response::{
         IntoResponse, Response,
         sse::{self, KeepAlive, Sse},
     },
 };
-use microtome_proto::{Problem, event::Event};
+use microtome_proto::{Problem, event::Event, protocol::HEARD_CHANGES};
 use microtome_server::{ClientAddresses, auth::Caller};
-use std::{
-    collections::{BTreeSet, VecDeque},
-    convert::Infallible,
-    fmt::Display,
-    sync::Arc,
-    time::Duration,
-};
+use std::{collections::VecDeque, convert::Infallible, fmt::Display, sync::Arc, time::Duration};
 use tokio::{
-    sync::broadcast::{
-        Receiver,
-        error::{RecvError, TryRecvError},
-    },
+    sync::watch,
     time::{Instant, sleep, timeout},
 };
 
@@ -48,16 +42,28 @@ const RECHECK_INTERVAL: Duration = Duration::from_secs(1);
 const STREAM_LIFETIME: Duration = Duration::from_secs(300);
 /// Keep-alive interval. Proxies close idle connections.
 const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(15);
+/// Changes whose events are built in one go.
+const BATCH_LEN: usize = 256;
 
 /// Disables response buffering in nginx and compatible proxies.
 pub(super) const UNBUFFERED: HeaderName = HeaderName::from_static("x-accel-buffering");
+
+const LAST_EVENT_ID: HeaderName = HeaderName::from_static("last-event-id");
 
 struct EventListener {
     app: Arc<App>,
     caller: Caller,
     reader: Reader,
     client: ClientAddresses,
-    changes: Receiver<ChangedObject>,
+    news: watch::Receiver<()>,
+    /// The start of its ids. See [`history`].
+    history: Option<String>,
+    /// The changes up to here have been looked at.
+    position: ChangePosition,
+    /// Whether more changes were waiting than the last batch took.
+    is_behind: bool,
+    /// When the last id was given out.
+    told_at: Instant,
     pending: VecDeque<sse::Event>,
     until: Instant,
 }
@@ -67,17 +73,24 @@ pub(super) async fn listen(
     reader: Reader,
     Extension(caller): Extension<Caller>,
     client: ClientAddresses,
+    headers: HeaderMap,
 ) -> Result<Response, Problem> {
-    let changes = app.group.changes().subscribe();
-    let listener = EventListener {
+    // A new leader may not have applied all that the former one has told.
+    app.group.linearize().await?;
+    let mut listener = EventListener {
+        news: app.group.changes().subscribe(),
+        history: app.read_state(history)?,
+        position: app.group.changes().end(),
         app,
         caller,
         reader,
         client,
-        changes,
+        is_behind: true,
+        told_at: Instant::now(),
         pending: VecDeque::new(),
         until: Instant::now() + STREAM_LIFETIME,
     };
+    listener.begin(headers.get(LAST_EVENT_ID).filter(|id| !id.is_empty()));
     let events = futures_util::stream::unfold(listener, |mut listener| async move {
         let event = listener.next().await?;
         Some((Ok::<_, Infallible>(event), listener))
@@ -85,6 +98,23 @@ pub(super) async fn listen(
     let mut response = Sse::new(events).keep_alive(KeepAlive::new().interval(KEEP_ALIVE_INTERVAL)).into_response();
     response.headers_mut().insert(UNBUFFERED, HeaderValue::from_static("no"));
     Ok(response)
+}
+
+/// Names the log in which positions count. Another cluster has another, and so has this one after a restore.
+///
+/// `None` while the next leader may be one that would ignore an id without saying so.
+fn history(view: &dyn StateReader) -> Result<Option<String>, StateError> {
+    let meta = view.get_record::<Meta>(&())?.unwrap_or_default();
+    if meta.protocol() < HEARD_CHANGES {
+        return Ok(None);
+    }
+    let origin = serde_json::json!([meta.cluster, meta.restored_at, founding(view)?.lineage]);
+    Ok(Some(format!("{:.12}", blake3::hash(origin.to_string().as_bytes()).to_hex().as_str())))
+}
+
+/// An event that only carries an id, for a listener to whom nothing else happens.
+fn position_event() -> sse::Event {
+    sse::Event::default().event("position").data("{}")
 }
 
 /// Encodes an event. Its kind becomes the SSE event name, on which browsers dispatch.
@@ -100,41 +130,77 @@ fn with_id(kind: &str, id: &dyn Display) -> sse::Event {
 }
 
 impl EventListener {
+    fn begin(&mut self, last_id: Option<&HeaderValue>) {
+        let Some(last_id) = last_id else { return self.tell(position_event()) };
+        let Some(position) = self.position_to_resume(last_id) else { return self.tell_gap() };
+        self.position = position;
+        self.tell(position_event());
+    }
+
+    fn position_to_resume(&self, id: &HeaderValue) -> Option<ChangePosition> {
+        let rest = id.to_str().ok()?.strip_prefix(self.history.as_ref()?)?;
+        let (entry, number) = rest.strip_prefix('-')?.split_once('-')?;
+        let position = ChangePosition { entry: entry.parse().ok()?, number: number.parse().ok()? };
+        self.app.group.changes().after(position, 0)?;
+        Some(position)
+    }
+
+    /// Queues an event, with the present position as its id.
+    fn tell(&mut self, mut event: sse::Event) {
+        if let Some(history) = &self.history {
+            event = event.id(format!("{history}-{}-{}", self.position.entry, self.position.number));
+        }
+        self.told_at = Instant::now();
+        self.pending.push_back(event);
+    }
+
+    fn tell_gap(&mut self) {
+        self.position = self.app.group.changes().end();
+        self.tell(to_sse(&Event::Missed));
+    }
+
     /// Returns the next event, or `None` once this coordinator is no longer the leader or the session has ended.
     async fn next(&mut self) -> Option<sse::Event> {
         loop {
             if let Some(event) = self.pending.pop_front() {
                 return Some(event);
             }
-            let first = timeout(RECHECK_INTERVAL, self.changes.recv()).await;
+            if self.is_behind {
+                tokio::task::yield_now().await;
+            } else if timeout(RECHECK_INTERVAL, self.news.changed()).await.is_ok() {
+                sleep(DEBOUNCE).await;
+            }
             if self.app.group.leader() != Leader::Local || self.until <= Instant::now() {
                 return None;
             }
-            self.app.subject(&self.caller).ok()?;
-            let mut changed = BTreeSet::new();
-            match first {
-                Err(_) => continue,
-                Ok(Err(RecvError::Closed)) => return None,
-                Ok(Err(RecvError::Lagged(_))) => return Some(to_sse(&Event::Missed)),
-                Ok(Ok(first)) => changed.insert(first),
-            };
-            sleep(DEBOUNCE).await;
-            loop {
-                match self.changes.try_recv() {
-                    Ok(more) => drop(changed.insert(more)),
-                    Err(TryRecvError::Lagged(_)) => return Some(to_sse(&Event::Missed)),
-                    Err(TryRecvError::Empty | TryRecvError::Closed) => break,
-                }
-            }
             let caller = self.app.subject(&self.caller).ok()?;
-            for changed in changed {
-                match self.event(&caller, changed) {
-                    Ok(event) => self.pending.extend(event),
-                    Err(problem) => tracing::debug!(%problem, "cannot build an event for a listener"),
-                }
+            if let Err(problem) = self.take_batch(&caller) {
+                tracing::warn!(%problem, "cannot build an event for a listener");
+                self.tell_gap();
             }
-            self.app.reads.until_written().await.ok()?;
+            if !self.pending.is_empty() {
+                self.app.reads.until_written().await.ok()?;
+            }
         }
+    }
+
+    fn take_batch(&mut self, caller: &Subject) -> Result<(), Problem> {
+        self.news.mark_unchanged();
+        let Some(changes) = self.app.group.changes().after(self.position, BATCH_LEN) else {
+            self.tell_gap();
+            return Ok(());
+        };
+        self.is_behind = changes.len() == BATCH_LEN;
+        for (position, changed) in changes {
+            self.position = position;
+            match self.event(caller, changed)? {
+                Some(event) => self.tell(event),
+                // Otherwise the changes of others would push its last id out of reach.
+                None if self.told_at.elapsed() >= KEEP_ALIVE_INTERVAL => self.tell(position_event()),
+                None => {}
+            }
+        }
+        Ok(())
     }
 
     /// Builds an event with the object's current state, if the caller may read it.

@@ -2,7 +2,7 @@
 
 use super::types::{AppliedPosition, Entry, LogId, SnapshotMeta, StoredMembership, TypeConfig};
 use crate::{
-    change_broadcast::ChangeBroadcast,
+    change_broadcast::{ChangeBroadcast, affected_objects},
     core::{apply::apply, outcome::Outcome, replicas::survey::ChangedMaterials},
     store::{
         snapshot_folder::Snapshots,
@@ -71,7 +71,11 @@ impl StateMachine {
     ) -> Self {
         // The first planning round examines all materials anyway, so a follower need not collect their ids.
         let touched = Arc::new(Mutex::new(ChangedMaterials::all()));
-        Self { state, snapshots, position, touched, broadcast: ChangeBroadcast::default(), applied }
+        let broadcast = ChangeBroadcast::default();
+        if let Some(applied) = position.applied {
+            broadcast.begin_after(applied.index);
+        }
+        Self { state, snapshots, position, touched, broadcast, applied }
     }
 
     /// Returns the set of changed records. It is consistent with the state if taken during a read.
@@ -150,6 +154,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         installed.await.map_err(io::Error::other)??;
         self.position = position;
         *self.touched.lock() = ChangedMaterials::all();
+        self.broadcast.begin_after(meta.last_log_id.map_or(0, |last| last.index));
         self.publish_applied();
         Ok(())
     }
@@ -197,15 +202,17 @@ pub(super) fn apply_entries(
     position: &mut AppliedPosition,
     entries: &[Entry],
 ) -> io::Result<Vec<Outcome>> {
-    let (mut outcomes, mut written) = (Vec::with_capacity(entries.len()), Vec::new());
+    let mut outcomes = Vec::with_capacity(entries.len());
+    let mut written = Vec::with_capacity(entries.len());
     state.write(|writer| {
         for entry in entries {
             position.applied = Some(entry.log_id);
+            let mut changed = Vec::new();
             outcomes.push(match &entry.payload {
                 EntryPayload::Normal(proposal) => writer.apply(|view| {
                     apply(view, proposal).inspect(|(changes, _)| {
                         touched.lock().note(view, changes);
-                        written.extend(broadcast.affected_objects(changes));
+                        changed.extend(affected_objects(changes));
                     })
                 })?,
                 EntryPayload::Membership(membership) => {
@@ -214,11 +221,12 @@ pub(super) fn apply_entries(
                 }
                 EntryPayload::Blank => Outcome::Done,
             });
+            written.push((entry.log_id.index, changed));
         }
         Ok(serde_json::to_vec(position)?)
     })?;
     // Publish after the write, so that listeners can read the change.
-    broadcast.publish(written);
+    broadcast.publish_entries(written);
     Ok(outcomes)
 }
 

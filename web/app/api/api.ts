@@ -19,6 +19,8 @@ interface CallOptions {
   signal?: AbortSignal;
   /** The version of the record that may be changed. */
   version?: string | null;
+  /** The event after which a stream goes on. */
+  lastEventId?: string | undefined;
 }
 
 const asText = (response: Response): Promise<string> => response.text();
@@ -112,8 +114,8 @@ export class Api {
   }
 
   /** Opens a streaming response. The timeout applies only to the headers. */
-  async stream(path: string, signal: AbortSignal): Promise<ReadableStream<Uint8Array>> {
-    return this.call("GET", path, async ({ body }) => body ?? new Blob().stream(), { signal });
+  async stream(path: string, signal: AbortSignal, lastEventId?: string): Promise<ReadableStream<Uint8Array>> {
+    return this.call("GET", path, async ({ body }) => body ?? new Blob().stream(), { signal, lastEventId });
   }
 
   /** Posts a file, without a timeout, and opens the streaming response. */
@@ -134,11 +136,12 @@ export class Api {
   }
 
   private async call<T>(method: string, path: string, readBody: (response: Response) => Promise<T>, options: CallOptions = {}): Promise<T> {
-    const { body, key, signal, version } = options;
+    const { body, key, signal, version, lastEventId } = options;
     const headers: Record<string, string> = { Accept: "application/json, */*;q=0.5", ...DIRECT, ...authorization() };
     if (body !== undefined) headers["Content-Type"] = body instanceof Blob ? "application/octet-stream" : "application/json";
     if (key !== undefined) headers["Idempotency-Key"] = key;
     if (version) headers["If-Match"] = version;
+    if (lastEventId !== undefined) headers["Last-Event-ID"] = lastEventId;
     let lastProblem = new Problem(0, "unreachable", "No server available", "no coordinator is known", "Reload the page.");
     let noLeader: Problem | undefined;
     const startSequence = this.sequence;

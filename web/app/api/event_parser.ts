@@ -7,6 +7,9 @@ export interface ServerEvent {
 }
 
 export class EventParser {
+  /** The id of the last complete event that had one. */
+  lastId: string | undefined;
+  private id: string | undefined;
   private rest = "";
   private kind = "";
   private data: string[] = [];
@@ -23,6 +26,7 @@ export class EventParser {
   private parseLine(line: string): ServerEvent | undefined {
     if (line === "") {
       const { kind, data } = this;
+      this.lastId = this.id;
       this.kind = "";
       this.data = [];
       return data.length === 0 ? undefined : { kind: kind || "message", data: data.join("\n") };
@@ -31,6 +35,7 @@ export class EventParser {
     const field = colon < 0 ? line : line.slice(0, colon);
     const value = colon < 0 ? "" : line.slice(colon + 1).replace(/^ /, "");
     if (field === "event") this.kind = value;
+    if (field === "id") this.id = value;
     if (field === "data") this.data.push(value);
     return undefined; // Ignores comments and the fields that only EventSource needs.
   }

@@ -1,5 +1,5 @@
-// The cluster's event stream: one connection per page, reopened when it breaks. Lists are polled while it is down, and
-// once after each reconnect.
+// The cluster's event stream: one connection per page, which goes on after its last event when it ends. Lists are
+// polled while it is down, and once when it is back.
 
 import type { Api } from "../api/api.ts";
 import { EventParser, type ServerEvent } from "../api/event_parser.ts";
@@ -23,13 +23,17 @@ export type ClusterEvent =
   | { kind: "annotations"; data: string }
   /** The id of a case or slide whose notes have changed. */
   | { kind: "notes"; data: string }
-  /** Some events were dropped. */
+  /** There is a gap. */
   | { kind: "missed" };
 
 export interface EventHandlers {
   onEvent: (change: ClusterEvent) => void;
   /** Called when the stream connects or disconnects. */
   onLiveChange: (live: boolean) => void;
+}
+
+interface Position {
+  lastId: string | undefined;
 }
 
 const KINDS = new Set<string>(["run", "batch", "material", "material_deleted", "case", "annotations", "notes", "missed"] satisfies ClusterEvent["kind"][]);
@@ -40,18 +44,21 @@ export function subscribeToEvents(api: Api, handlers: EventHandlers): void {
 
 async function keepListening(api: Api, handlers: EventHandlers): Promise<void> {
   let wait = RETRY_DELAY_MS;
+  const position: Position = { lastId: undefined };
   for (;;) {
     // Browsers limit connections per server, so hidden tabs do not hold one.
     await whenVisible();
-    const connected = await listen(api, handlers);
-    handlers.onLiveChange(false);
+    const connected = await listen(api, position, handlers);
+    // After a long pause, fetching the lists costs less than hearing of every change.
+    if (document.hidden) position.lastId = undefined;
+    if (!connected || position.lastId === undefined) handlers.onLiveChange(false);
     wait = connected ? RETRY_DELAY_MS : Math.min(wait * 2, RETRY_DELAY_MAX_MS);
     await new Promise((resolve) => setTimeout(resolve, wait));
   }
 }
 
 /** Reads events until the connection ends. Returns whether it was established. */
-async function listen(api: Api, { onEvent, onLiveChange }: EventHandlers): Promise<boolean> {
+async function listen(api: Api, position: Position, { onEvent, onLiveChange }: EventHandlers): Promise<boolean> {
   const abort = new AbortController();
   const end = (): void => abort.abort();
   const hidden = (): void => void (document.hidden && end());
@@ -59,7 +66,7 @@ async function listen(api: Api, { onEvent, onLiveChange }: EventHandlers): Promi
   let idleTimer: ReturnType<typeof setTimeout> | undefined;
   let connected = false;
   try {
-    const stream = await api.stream("/v1/events", abort.signal);
+    const stream = await api.stream("/v1/events", abort.signal, position.lastId);
     connected = true;
     onLiveChange(true);
     const [parser, reader, decoder] = [new EventParser(), stream.getReader(), new TextDecoder()];
@@ -72,6 +79,7 @@ async function listen(api: Api, { onEvent, onLiveChange }: EventHandlers): Promi
         const change = parseEvent(event);
         if (change) onEvent(change);
       }
+      position.lastId = parser.lastId ?? position.lastId;
     }
   } catch {
     return connected; // The cluster poll reports outages.

@@ -14,6 +14,7 @@ test("events are parsed at any chunk size", () => {
     const events = [];
     for (let at = 0; at < text.length; at += len) events.push(...parser.feed(text.slice(at, at + len)));
     assert.deepEqual(events, expected, `in pieces of ${len}`);
+    assert.equal(parser.lastId, "7");
   }
 });
 

@@ -69,8 +69,15 @@ pub(crate) fn api_tag() -> ApiTag {
                     "Server-sent events. `run`, `batch`, `material` and `node` contain the object's current state; \
                      `material_deleted` and `node_removed` contain an id. So do `notes`, for a case or slide, `annotations`, for a slide whose annotations \
                      have changed, and `case`, for a case that has changed or \
-                     lost a material. Reload the lists after `missed` or a lost connection. Events are filtered by the caller's read access.",
+                     lost a material. Each event has an id, and `position` has nothing else. `missed` says that there is a gap: \
+                     reload the lists. Events are filtered by the caller's present read access.",
                 )
+                .with([Parameter::header(
+                    "Last-Event-ID",
+                    "The id of the last event that was received, from any coordinator. The stream goes on after it, or \
+                     begins with `missed`.",
+                    SchemaRef::Inline(json!({ "type": "string" })),
+                )])
                 .returns_bytes(200, "The event stream.", &["text/event-stream"]),
         ],
     }
