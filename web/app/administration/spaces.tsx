@@ -20,6 +20,7 @@ import type { TableOptions } from "../ui/table.tsx";
 import { itemLink, itemPath, properties, Section, tableSection } from "./layout.tsx";
 import { SpaceMembers } from "./space_members.tsx";
 import { SpaceSource } from "./space_source.tsx";
+import { removeWebhook, setWebhook } from "./space_webhook.tsx";
 
 const GB = 1e9;
 const READERS: Record<Visibility, string> = {
@@ -77,6 +78,8 @@ export function SpaceDetails({ id: name }: { id: string }): Child {
     (manages || needsLink) && [SHARE_ACTION, () => shareFiles(api, { space: name }, name)],
     (space.hide !== undefined || manages || mayRead) && ["S3 key pair", () => createS3Key(api, name)],
     isAdministrator() && ["Edit", () => editSpace(space)],
+    isAdministrator() && ["Set the webhook", () => setWebhook(apiPath(name))],
+    space.webhook_origin !== undefined && ["Remove the webhook", () => removeWebhook(apiPath(name))],
     isAdministrator() && ["Delete", () => confirm(`Delete ${name}?`, "Only an empty space can be deleted. Its links, key pairs and schedules end with it.", "Delete", remove)],
   ];
   const ifSet = (value: number | undefined, format: (value: number) => string) => (value === undefined ? undefined : format(value));
@@ -90,6 +93,7 @@ export function SpaceDetails({ id: name }: { id: string }): Child {
     "Files expire if unread for": ifSet(space.idle_expires_in_s, duration),
     "Skips the trash": space.skips_trash ? "Yes, so deleting, replacing and expiry are final" : undefined,
     "Acknowledges uploads": space.acknowledges_first_copy ? "With their first copy" : undefined,
+    Webhook: space.webhook_origin && `${space.webhook_origin}/…`,
     Held: holdText(space.hold),
     "Former addresses": space.former_addresses?.join(" "),
   });
