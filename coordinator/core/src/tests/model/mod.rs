@@ -6,6 +6,7 @@ mod recovery;
 mod trash_and_holds;
 mod two_sites;
 mod undoing;
+mod webhooks;
 
 pub(super) use pipelines::install_result;
 

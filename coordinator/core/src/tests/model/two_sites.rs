@@ -13,6 +13,7 @@ use crate::{
     outcome::Outcome,
     pipelines::commands::{NewBatch, PipelineCommand},
     runs::records::Runs,
+    spaces::webhooks::records::{SpaceMessages, SpaceWebhooks},
     standby::{
         commands::{CopyTerms, StandbyCommand},
         kinds::{KINDS, MIRRORED_TABLES},
@@ -142,6 +143,8 @@ impl Site {
         let differing: Vec<_> = own.symmetric_difference(&others).collect();
         assert!(differing.is_empty(), "{differing:#?}");
         invariants::check_site(&self.model.view, true);
+        assert_eq!(self.keys::<SpaceWebhooks>(), other.keys::<SpaceWebhooks>());
+        assert_eq!(self.keys::<SpaceMessages>(), [], "a standby sends nothing");
     }
 
     fn finish_deletions(&mut self) {
@@ -247,6 +250,9 @@ proptest! {
     ) {
         let mut first = Site::new(1);
         let mut second = Site::new(2);
+        for command in first.model.missing_webhooks() {
+            first.apply(command);
+        }
         steps[..50].iter().for_each(|step| second.work(*step));
         steps[50..150].iter().for_each(|step| first.work(*step));
         second.stand_by(&first, OwnContents::Replaced);

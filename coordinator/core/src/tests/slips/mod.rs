@@ -7,6 +7,7 @@ mod patients;
 mod rules;
 mod trash;
 mod two_trashes;
+mod webhooks;
 
 use super::{
     accounts::{case, create_user, team, user},
