@@ -42,7 +42,9 @@ pub use microtome_core as core;
 pub use microtome_core::sources::roots::SourceRoot;
 pub use microtome_server::tls::{check_own_certificate, host_of};
 pub use microtome_server::{
-    Reloadable, Tls, join,
+    Reloadable, Tls,
+    auth::{new_ticket, time_of},
+    join,
     private_folders::set_private_umask,
     tls::{Peer, authority_pem},
     traces::{SPANS, TraceSettings, trace_layer},
