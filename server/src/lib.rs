@@ -6,12 +6,15 @@
 #![cfg_attr(test, allow(clippy::unwrap_used, clippy::expect_used, clippy::panic))]
 
 pub mod accept;
+pub mod account_token;
 pub mod auth;
+mod base_path;
 mod call_combiner;
 mod client_facing_urls;
 mod connection_slots;
 mod connection_threads;
 pub mod cors;
+pub mod declared_parts;
 pub mod dicom;
 mod direct_body;
 pub mod durable_fs;
@@ -33,6 +36,7 @@ pub mod mount_check;
 mod open_file_limit;
 pub mod original_client;
 mod owner_only;
+pub mod passing;
 pub mod private_folders;
 pub mod redacted_errors;
 mod reloadable;

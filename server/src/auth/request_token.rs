@@ -1,9 +1,9 @@
 //! Extracts a request's token from `Authorization`, `?token=…` or the cookie `microtome_token`.
 //!
 //! Query tokens are for images and links, which cannot set a header. To keep them secret, errors, logs and metrics
-//! contain only the path, never the query. Redirects keep the query, because they lead to servers of the cluster.
+//! contain only the path, never the query. Redirects keep the query, but [no token beside a ticket](crate::account_token).
 
-use axum::http::{HeaderMap, Method, Uri, header};
+use axum::http::{HeaderMap, HeaderValue, Method, Uri, header};
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use microtome_proto::tus;
 use std::borrow::Cow;
@@ -29,7 +29,7 @@ fn tes_password(uri: &Uri, headers: &HeaderMap) -> Option<String> {
     Some(credentials.split_once(':')?.1.to_owned())
 }
 
-pub(super) fn in_query(uri: &Uri) -> Option<&str> {
+pub(crate) fn in_query(uri: &Uri) -> Option<&str> {
     uri.query()?.split('&').find_map(|pair| pair.strip_prefix("token="))
 }
 
@@ -44,6 +44,15 @@ fn cookie<'a>(method: &Method, headers: &'a HeaderMap) -> Option<&'a str> {
     if !matches!(*method, Method::GET | Method::HEAD) {
         return None;
     }
+    in_cookie(headers)
+}
+
+/// Returns the value of a `Cookie` header that has only the token.
+pub(crate) fn token_cookie(headers: &HeaderMap) -> Option<HeaderValue> {
+    format!("{COOKIE}={}", in_cookie(headers)?).try_into().ok()
+}
+
+fn in_cookie(headers: &HeaderMap) -> Option<&str> {
     let all = headers.get_all(header::COOKIE).into_iter().filter_map(|value| value.to_str().ok());
     let mut pairs = all.flat_map(|value| value.split(';')).filter_map(|pair| pair.trim().split_once('='));
     pairs.find_map(|(name, value)| (name == COOKIE).then(|| value.trim_matches('"')))
@@ -52,7 +61,7 @@ fn cookie<'a>(method: &Method, headers: &'a HeaderMap) -> Option<&'a str> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use axum::http::{HeaderName, HeaderValue};
+    use axum::http::HeaderName;
 
     fn found(method: &Method, uri: &'static str, pairs: &[(HeaderName, &'static str)]) -> Option<String> {
         let pairs = pairs.iter().map(|(name, value)| (name.clone(), HeaderValue::from_static(value)));

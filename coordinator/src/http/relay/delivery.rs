@@ -1,20 +1,20 @@
 //! Takes a request about a material to a node that can answer it.
 
-use super::{
-    HOLDERS,
-    connections::{NodeCall, path_of},
-    members, resumption,
-};
+use super::{HOLDERS, connections::NodeCall, members, resumption};
 use crate::http::App;
 use axum::{
     body::{Body, HttpBody as _},
     extract::Request,
-    http::{HeaderValue, Method, StatusCode, header, request::Parts},
+    http::{StatusCode, header, request::Parts},
     middleware::Next,
     response::{IntoResponse as _, Redirect, Response},
 };
-use microtome_proto::{Code, Problem, internal::relay::is_node_route, tus};
-use microtome_server::{cors, original_client::relay_base};
+use microtome_proto::{Code, Problem, internal::relay::is_node_route};
+use microtome_server::{
+    cors,
+    original_client::relay_base,
+    passing::{let_upload_resume, path_of},
+};
 use std::sync::Arc;
 
 /// Calls of nodes for one request, with those that nodes have redirected.
@@ -41,13 +41,7 @@ pub(super) async fn deliver(app: Arc<App>, request: Request, next: Next) -> Resp
         }
     }
     let mut response = Box::pin(locate_and_follow(&app, &head, body, next, remembered.nodes)).await;
-    if head.uri.path().starts_with("/v1/uploads/") && response.status().is_server_error() {
-        response.headers_mut().insert(tus::RESUMABLE, HeaderValue::from_static(tus::VERSION));
-        // After any other status, tus-js-client would give up what it has sent.
-        if head.method == Method::HEAD {
-            *response.status_mut() = StatusCode::LOCKED;
-        }
-    }
+    let_upload_resume(&head, &mut response);
     response
 }
 
@@ -132,7 +126,7 @@ pub(super) fn no_node() -> Response {
     for_any_origin(Problem::new(Code::Unavailable, detail).into_response())
 }
 
-fn for_any_origin(mut response: Response) -> Response {
+pub(super) fn for_any_origin(mut response: Response) -> Response {
     cors::allow(response.headers_mut());
     response
 }

@@ -4,7 +4,7 @@ use crate::{
     core::{nodes::records::Nodes, state::reader::TableReader as _},
     http::{App, Shared},
 };
-use axum::{body::Body, extract::State, http::StatusCode};
+use axum::{extract::State, http::StatusCode};
 use microtome_proto::{Code, Problem, internal::relay::MARK_PATH, node::Lifecycle, proxy, token::origin};
 use microtome_server::extract::Query;
 use parking_lot::Mutex;
@@ -17,7 +17,7 @@ use std::{
 const FRESH_FOR: Duration = Duration::from_millis(100);
 const MARK_LEN_MAX: usize = 256;
 
-/// The nodes' URLs by the hosts and ports that clients are given.
+/// The nodes' URLs by the addresses that clients are given.
 #[derive(Default)]
 pub(super) struct Members(Mutex<(Option<Instant>, HashMap<String, String>)>);
 
@@ -28,19 +28,20 @@ pub(super) fn find(app: &App, address: &str) -> Option<String> {
         members.clear();
         let nodes: Vec<_> = app.read_state(|view| view.scan_records::<Nodes>(&[], None).collect()).ok()?;
         for (_, node) in nodes.iter().filter(|(_, node)| node.lifecycle == Lifecycle::Member) {
-            members.insert(authority(&node.url), node.url.clone());
+            members.insert(without_scheme(&node.url), node.url.clone());
             // Unlike the `url`, this is only the node's own word.
             if let Some(public) = node.labels.get(proxy::PUBLIC_URL_LABEL) {
-                members.entry(authority(public)).or_insert_with(|| node.url.clone());
+                members.entry(without_scheme(public)).or_insert_with(|| node.url.clone());
             }
         }
         *read_at = Some(Instant::now());
     }
-    members.get(&authority(address)).cloned()
+    members.get(&without_scheme(address)).cloned()
 }
 
-fn authority(url: &str) -> String {
-    origin(url).to_ascii_lowercase()
+/// Nodes behind a proxy may differ only in their paths.
+fn without_scheme(url: &str) -> String {
+    origin(url).to_ascii_lowercase() + proxy::path_of(url)
 }
 
 #[derive(Deserialize)]
@@ -57,7 +58,7 @@ pub(in crate::http) async fn check_mark(
     if let Some(node) = find(&app, &seen.node)
         && let Some(response) = app.relay.connections.get(&node, MARK_PATH).await
         && response.status() == StatusCode::OK
-        && let Ok(mark) = axum::body::to_bytes(Body::new(response.into_body()), MARK_LEN_MAX).await
+        && let Ok(mark) = axum::body::to_bytes(response.into_body(), MARK_LEN_MAX).await
         // Hashes are compared in constant time.
         && blake3::hash(&mark) == blake3::hash(seen.mark.as_bytes())
     {

@@ -1,9 +1,6 @@
 //! Chooses the node for requests that name no material: those of S3, and DICOM instances to store.
 
-use super::{
-    connections::{NodeCall, path_of},
-    delivery::no_node,
-};
+use super::{connections::NodeCall, delivery::no_node};
 use crate::{
     core::{admission::records::NodeCredentials, nodes::records::Nodes, state::reader::TableReader as _},
     http::App,
@@ -16,6 +13,7 @@ use axum::{
 };
 use futures_util::{StreamExt as _, stream::FuturesUnordered};
 use microtome_proto::{Code, Problem, node::Lifecycle};
+use microtome_server::passing::path_of;
 use parking_lot::Mutex;
 use rand::seq::SliceRandom as _;
 use std::time::{Duration, Instant};
