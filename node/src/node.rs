@@ -16,7 +16,7 @@ use microtome_proto::{
     Problem,
     internal::{S3Call, S3Refusal, S3Upload, node_credentials::Standing},
 };
-use microtome_server::{Auth, CallCombiner, Metrics, Tls};
+use microtome_server::{Auth, CallCombiner, Metrics, Tls, cors::AllowedOrigins, passing::Connections};
 use parking_lot::Mutex;
 use std::{
     sync::{
@@ -59,6 +59,9 @@ pub(crate) struct Node {
     pub(crate) obstacle: Mutex<Option<String>>,
     /// The servers that have not responded to it.
     pub(crate) calls: Arc<CallLog>,
+    /// For the clients' requests that it passes on.
+    pub(crate) to_coordinators: Connections,
+    pub(crate) origins: AllowedOrigins,
     /// Verifies tokens.
     pub(crate) auth: Auth,
     pub(crate) tls: Tls,

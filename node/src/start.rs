@@ -42,7 +42,11 @@ use microtome_calls::CallLog;
 use microtome_client::{BandwidthLimit, Client, TlsConfig};
 use microtome_proto::internal::node_credentials::UNPROTECTED_LABEL;
 use microtome_server::{
-    Auth, CallCombiner, Metrics, OwnerOnly, Proxies, Tls, listen, raise_open_files_max, serve,
+    Auth, CallCombiner, Metrics, OwnerOnly, Proxies, Tls,
+    cors::AllowedOrigins,
+    listen,
+    passing::Connections,
+    raise_open_files_max, serve,
     tls::Peer,
     traces::{Tracer, trace_parent},
 };
@@ -256,10 +260,9 @@ pub(crate) fn open(
     let (tokens, name) = (auth.clone(), format!("node {}", config.name_or_host()));
     let tls_for = |peer| tls.client_config(peer).map_err(|error| NodeError::Config(error.to_string()));
     let tls_config = TlsConfig::of_server(tls_for(Peer::Coordinator)?, tls.encrypts());
-    let tokens = Arc::new(move || match tokens.credential() {
-        Some(credential) => Some(credential.pass.0.clone()),
-        None => tokens.server_token(&name),
-    });
+    let tokens = Arc::new(move || tokens.own_node_token(&name));
+    let to_coordinators = Connections::new(&tls, Peer::Coordinator);
+    let to_coordinators = to_coordinators.map_err(|error| NodeError::Config(error.to_string()))?;
     let calls = CallLog::new(tls_for(Peer::Server)?, tls.encrypts());
     let calls = calls.map_err(|error| NodeError::Config(error.to_string()))?;
     let client = Client::encrypted(config.coordinators.clone(), tokens, tls_config)
@@ -314,6 +317,8 @@ pub(crate) fn open(
         accesses: AccessLog::new(&store),
         other_hosts: Default::default(),
         grants: GrantCache::new(&store.client),
+        to_coordinators,
+        origins: AllowedOrigins::new(&config.proxy.allowed_origins),
         auth,
         tls,
         metrics,

@@ -13,7 +13,7 @@ use bytes::Bytes;
 use microtome_proto::{Code, Problem, internal::relay::COORDINATORS, token::Role};
 use microtome_server::{
     ClientIp, Scheme, extract,
-    original_client::{PEER, SCHEME, VOUCHER},
+    original_client::{FORWARDED, PEER, SCHEME, VOUCHER},
     tls::Peer,
 };
 use std::time::Duration;
@@ -38,8 +38,6 @@ pub(crate) enum Forwarding {
     None,
 }
 
-/// Marks a forwarded request, which is never forwarded again.
-const FORWARDED: HeaderName = HeaderName::from_static("microtome-forwarded");
 /// How long a request waits for a leader to be elected.
 const LEADER_TIMEOUT: Duration = Duration::from_millis(2_500);
 /// Timeout for the leader's response.
@@ -188,7 +186,7 @@ pub(super) async fn forward_without_body(state: Shared, request: Request, next: 
     forward_to_leader(state, Request::from_parts(parts, Body::empty()), next).await
 }
 
-/// Whether another coordinator forwarded the request.
+/// Whether another coordinator forwarded the request, which is then never forwarded again.
 pub(super) fn was_forwarded(headers: &HeaderMap) -> bool {
     headers.contains_key(FORWARDED)
 }

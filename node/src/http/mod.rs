@@ -4,11 +4,13 @@ mod access_recording;
 mod active_requests;
 mod archives;
 mod arriving;
+mod declared_parts;
 mod detour;
 mod dicom_store;
 mod dicom_store_report;
 mod file;
 mod passed_nodes;
+mod passing_on;
 mod pixels;
 mod preconditions;
 mod range;
@@ -37,6 +39,7 @@ use axum::{
     response::{IntoResponse as _, Response},
     routing::{any, get, post},
 };
+use declared_parts::{taking, taking_bytes};
 use microtome_calls::names;
 
 use microtome_proto::{
@@ -49,7 +52,9 @@ use microtome_proto::{
     proxy,
 };
 use microtome_server::{
-    ClientAddresses, ClientIp, Scheme, middleware, original_client,
+    ClientAddresses, ClientIp, Scheme,
+    account_token::AskedAddress,
+    middleware, original_client,
     routes::{Ready, Routes, assemble, not_found},
 };
 use std::sync::{Arc, atomic::AtomicU32};
@@ -59,14 +64,12 @@ pub(crate) fn router(node: &Arc<Node>) -> Router {
     let state = || Arc::clone(node);
     let runs = || Arc::clone(&node.runs);
     let users = Router::new()
-        .route("/v1/uploads/{id}", any(uploads::serve))
-        .route("/v1/materials/{id}/file", get(file::download))
-        .route("/v1/materials/{id}/files", get(slide_files::list))
-        .route("/v1/materials/{id}/files.zip", get(slide_files::download_zip))
-        .route("/v1/materials/{id}/files/{*path}", get(slide_files::download))
-        .route("/v1", any(redirect::to_coordinator))
-        .route("/v1/{*rest}", any(redirect::to_coordinator))
-        .merge(pixels::routes())
+        .route("/v1/uploads/{id}", taking_bytes(any(uploads::serve)))
+        .route("/v1/materials/{id}/file", taking(&["download"], get(file::download)))
+        .route("/v1/materials/{id}/files", taking(&[], get(slide_files::list)))
+        .route("/v1/materials/{id}/files.zip", taking(&["download"], get(slide_files::download_zip)))
+        .route("/v1/materials/{id}/files/{*path}", taking(&["download"], get(slide_files::download)))
+        .merge(pixels::routes().route_layer(middleware::from_fn_with_state(state(), pixels::hide_label)))
         .layer(middleware::from_fn_with_state(state(), user_middleware))
         .with_state(state());
     let servers = Router::new()
@@ -99,12 +102,14 @@ pub(crate) fn router(node: &Arc<Node>) -> Router {
         .route(SHARE_ROUTE, share_links)
         .route("/", get(redirect::to_coordinator))
         .route("/view/{id}", get(redirect::to_coordinator))
-        .route("/v1/login", post(redirect::to_coordinator))
-        .route("/v1/login/refresh", post(redirect::to_coordinator))
         .route("/openapi.json", get(redirect::to_coordinator))
         .route("/docs", get(redirect::to_coordinator))
         .route("/docs/problems", get(redirect::to_coordinator))
         .layer(middleware::from_fn_with_state(state(), rewrite_redirects))
+        .route("/v1", any(passing_on::to_coordinator))
+        .route("/v1/{*rest}", any(passing_on::to_coordinator))
+        .route("/files/", any(passing_on::to_coordinator))
+        .route("/swift/{*rest}", any(passing_on::to_coordinator))
         .route("/dicomweb/{sender}/studies", post(dicom_store::store))
         .route("/dicomweb/{sender}/studies/{study}", post(dicom_store::store))
         .route("/dicomweb/{sender}", get(dicom_store::check_sender))
@@ -127,14 +132,24 @@ async fn before_routing(
     mut request: Request,
     next: Next,
 ) -> Result<Response, Problem> {
-    if request.headers().contains_key(original_client::PEER) {
+    let is_relayed = request.headers().contains_key(original_client::PEER);
+    if is_relayed {
         Box::pin(original_client::adopt(&node.auth, &mut request)).await?;
     } else if let Some(problem) = node.other_hosts.refusal(&request) {
         return Err(problem);
     } else {
         request.headers_mut().remove(original_client::RELAY);
     }
-    Ok(s3::serve(frontend, request, next).await)
+    let origin = node.origins.of(request.headers());
+    let asked = AskedAddress::of(&node.auth, request.uri());
+    let serve = |request| s3::serve(frontend, request, next);
+    let mut response = passing_on::instead_of_redirect(&node, request, serve).await;
+    // The relay follows a redirect itself.
+    if !is_relayed {
+        asked.withhold_account_token(&mut response);
+    }
+    origin.answer(response.headers_mut());
+    Ok(response)
 }
 
 /// Lets a client verify that it reaches this process, before it sends a token.

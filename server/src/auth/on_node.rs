@@ -52,6 +52,14 @@ impl Auth {
         self.node()?.credential.read().clone()
     }
 
+    /// Returns what a node shows to coordinators: its pass, or before it has one, a token from its secret.
+    pub fn own_node_token(&self, name: &str) -> Option<String> {
+        match self.credential() {
+            Some(credential) => Some(credential.pass.0.clone()),
+            None => self.server_token(name),
+        }
+    }
+
     /// Gives a node its credential.
     ///
     /// # Errors

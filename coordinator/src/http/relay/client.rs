@@ -8,10 +8,11 @@ use axum::{
     extract::Request,
     http::{HeaderMap, HeaderValue, header, request::Parts},
 };
+use microtome_proto::token::origin;
 use microtome_server::{
     ClientIp, Proxied, Scheme,
     forwarded_headers::is_plain_host,
-    original_client::{PEER, RELAY, SCHEME, VOUCHER},
+    original_client::{EntryNode, PEER, RELAY, SCHEME, VOUCHER},
     tls::Peer,
 };
 
@@ -51,10 +52,14 @@ impl OriginalClient {
     }
 }
 
-/// Returns the base URL at which the client has reached this coordinator.
+/// Returns the base URL at which the client has reached this coordinator, or the node that has passed its request on.
 pub(super) fn used_address(app: &App, request: &Request) -> String {
+    if let Some(node) = EntryNode::of(request.headers()) {
+        return node.base.to_owned();
+    }
     let scheme = Scheme::of(request.extensions());
     let public_url = app.config.proxy.public_url.as_deref();
+    let base_path = app.config.proxy.base_path();
     let configured = || scheme.address(public_url.unwrap_or(&app.own_url())).into_owned();
     let host = request.headers().get(header::HOST).and_then(|host| host.to_str().ok()).unwrap_or_default();
     if !is_plain_host(host) {
@@ -62,7 +67,7 @@ pub(super) fn used_address(app: &App, request: &Request) -> String {
     }
     if request.extensions().get::<Proxied>().is_none() {
         // A proxy that is not trusted hides the scheme.
-        if public_url.is_some_and(|url| url.strip_prefix("https://") == Some(host)) {
+        if public_url.is_some_and(|url| url.starts_with("https://") && origin(url) == host) {
             return configured();
         }
         // dicomweb-client leaves out the port.
@@ -72,8 +77,8 @@ pub(super) fn used_address(app: &App, request: &Request) -> String {
             && let Ok(url) = reqwest::Url::parse(&configured())
             && let Some(port) = url.port()
         {
-            return format!("{}://{host}:{port}", url.scheme());
+            return format!("{}://{host}:{port}{base_path}", url.scheme());
         }
     }
-    [scheme.as_str(), "://", host].concat()
+    [scheme.as_str(), "://", host, base_path].concat()
 }

@@ -2,25 +2,26 @@
 //!
 //! The relay does what a client would do: it asks the router, and follows the redirect with the client's own credentials.
 //! It serves the paths below `/relay`, all paths if `relay` is set, and S3, whose signed host forbids a redirect. It also
-//! serves IIIF's `info.json`, which would otherwise tie a viewer to one node.
+//! serves IIIF's `info.json`, which would otherwise tie a viewer to one node, and the clients that
+//! [cannot be redirected](cannot_be_redirected).
 
-mod buffered_socket;
 mod client;
 mod connections;
 mod delivery;
+mod entry;
 mod locations;
 mod members;
 mod receivers;
-mod resolver;
 mod resumption;
 
 pub(super) use client::OriginalClient;
+pub(super) use entry::middleware;
 pub(super) use locations::HOLDERS;
 pub(super) use members::check_mark;
 
-use super::{App, Shared, leader_forwarding::was_forwarded};
+use super::App;
 use axum::{
-    extract::{OriginalUri, Request, State},
+    extract::{OriginalUri, Request},
     http::{HeaderValue, Method, Uri},
     middleware::Next,
     response::Response,
@@ -29,21 +30,31 @@ use microtome_proto::{
     internal::relay::{DIRECT, PREFIX, is_node_route},
     proxy,
 };
-use microtome_server::{Tls, iiif_address, original_client::RELAY, s3_detection::is_s3, tls::TlsError};
+use microtome_server::{
+    Tls,
+    cors::AllowedOrigins,
+    iiif_address,
+    original_client::RELAY,
+    passing::{Connections, cannot_be_redirected},
+    s3_detection::is_s3,
+    tls::{Peer, TlsError},
+};
 use std::sync::Arc;
 
 /// What the relay keeps between requests.
 pub(super) struct Relay {
-    connections: connections::Connections,
+    connections: Connections,
+    origins: AllowedOrigins,
     locations: locations::Locations,
     members: members::Members,
     s3_node: receivers::S3Node,
 }
 
 impl Relay {
-    pub(super) fn new(tls: &Tls) -> Result<Self, TlsError> {
+    pub(super) fn new(tls: &Tls, settings: &proxy::Settings) -> Result<Self, TlsError> {
         Ok(Self {
-            connections: connections::Connections::new(tls)?,
+            connections: Connections::new(tls, Peer::Server)?,
+            origins: AllowedOrigins::new(&settings.allowed_origins),
             locations: locations::Locations::default(),
             members: members::Members::default(),
             s3_node: receivers::S3Node::default(),
@@ -52,10 +63,7 @@ impl Relay {
 }
 
 /// The relay's futures are boxed, because they would otherwise be copied for every request of any kind.
-pub(super) async fn middleware(State(app): Shared, mut request: Request, next: Next) -> Response {
-    if was_forwarded(request.headers()) {
-        return next.run(request).await;
-    }
+async fn relay_or_route(app: Arc<App>, mut request: Request, next: Next) -> Response {
     request.headers_mut().remove(RELAY);
     if is_s3(&request) {
         return Box::pin(receivers::s3(&app, request)).await;
@@ -66,6 +74,9 @@ pub(super) async fn middleware(State(app): Shared, mut request: Request, next: N
         return Box::pin(relay(app, request, next, PREFIX)).await;
     }
     if is_dicom_store(&request) || iiif_address::names_service(request.uri().path()) {
+        return Box::pin(relay(app, request, next, "")).await;
+    }
+    if cannot_be_redirected(&request, &app.relay.origins) && may_lead_to_node(&request) {
         return Box::pin(relay(app, request, next, "")).await;
     }
     match request.headers().get(proxy::ADDRESSES) {
@@ -87,6 +98,12 @@ fn below_prefix(uri: &Uri) -> Option<Uri> {
         return None;
     }
     uri.path_and_query()?.as_str().strip_prefix(PREFIX)?.parse().ok()
+}
+
+/// Other answers keep the nodes' own addresses, so that a page can upload straight to a node.
+fn may_lead_to_node(request: &Request) -> bool {
+    let path = request.uri().path();
+    is_node_route(path) || (request.method().is_safe() && path.starts_with("/v1/spaces/"))
 }
 
 fn is_dicom_store(request: &Request) -> bool {

@@ -6,7 +6,7 @@
 
 use super::{
     deep_zoom::{self, DeepZoomParams},
-    links, response, tiles,
+    links, response, tiles, without_label,
 };
 use crate::{
     node::Node,
@@ -31,10 +31,12 @@ pub(crate) fn fast_path(node: &Arc<Node>, metrics: &Metrics) -> FastPath {
         if !is_plain(request) {
             return None;
         }
+        let origin = node.origins.of(request.headers());
         let path = request.uri().path();
         if path.starts_with("/t/") {
             let (mut headers, frame) = links::try_native_frame(&node, request)?;
             cors::allow(&mut headers);
+            origin.answer(&mut headers);
             node.tiles_served.fetch_add(1, Ordering::Relaxed);
             frames.count(start);
             let mut response = Response::new(frame);
@@ -55,6 +57,7 @@ pub(crate) fn fast_path(node: &Arc<Node>, metrics: &Metrics) -> FastPath {
         let mut headers = mem::take(request.headers_mut());
         response::set_native_headers(&mut headers, ImageEncoding::Jpeg.media_type(), tag);
         cors::allow(&mut headers);
+        origin.answer(&mut headers);
         node.tiles_served.fetch_add(1, Ordering::Relaxed);
         route_metrics.count(start);
         let mut response = Response::new(tile);
@@ -81,13 +84,20 @@ fn read<B>(
 ) -> Option<(Bytes, HeaderValue)> {
     let caller = node.auth.fast_path_caller(request.method(), request.uri(), request.headers())?;
     // The router records the first tile of a viewing, and asks whether a token is still in force.
-    if !node.accesses.has_viewing(id, caller.name()) || !node.grants.is_confirmed(&caller) {
+    if !node.accesses.has_viewing_of(id, &caller) || !node.grants.is_confirmed(&caller) {
         return None;
     }
     let blob = || node.transfers.readable(&id.parse().ok()?);
-    // The router asks whether the file is still in the trash.
-    let position = |opened: &OpenedSlide| if opened.blob().seems_removed() { None } else { position(opened) };
+    let hides_label = caller.material_without_label().is_some();
+    let position = |opened: &OpenedSlide| {
+        // The router asks whether the file is still in the trash, and says why a picture is refused.
+        if opened.blob().seems_removed() || (hides_label && !without_label::is_tissue(opened)) {
+            return None;
+        }
+        position(opened)
+    };
     let (tile, hash) = node.pixels.try_native(id, blob, position)?;
+    let tile = if hides_label { without_label::tile(tile) } else { tile };
     Some((tile, response::tag(&hash, name).ok()?))
 }
 
