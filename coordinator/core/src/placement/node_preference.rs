@@ -2,6 +2,7 @@
 
 use crate::nodes::records::NodeRecord;
 use microtome_proto::{NodeId, limits::NAME_LEN_MAX, material::CreateMaterial, node::Candidate};
+use serde::{Deserialize, Serialize};
 use std::{collections::BTreeMap, fmt};
 
 /// What a request can ask of a node.
@@ -23,8 +24,9 @@ impl<'a> NodeTraits<'a> {
 }
 
 /// A condition on a node.
-#[derive(Debug, Clone, PartialEq, Eq)]
-enum NodeSelector {
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum NodeSelector {
     /// Node id or name.
     Node(String),
     Zone(String),
@@ -57,6 +59,8 @@ impl fmt::Display for NodeSelector {
 pub struct NodePreference {
     preferred: Vec<NodeSelector>,
     required: Vec<NodeSelector>,
+    /// The node that the sender has asked.
+    begun_at: Option<NodeId>,
 }
 
 impl NodePreference {
@@ -93,12 +97,33 @@ impl NodePreference {
         Ok(preference)
     }
 
-    /// Counts the preferences that a node does not meet. `None` if it fails a requirement.
+    /// Returns the requirements, which an upload keeps for its moves.
+    pub fn demands(&self) -> &[NodeSelector] {
+        &self.required
+    }
+
+    /// Adds the requirements of an upload's creation.
+    #[must_use]
+    pub fn demanding(mut self, demands: &[NodeSelector]) -> Self {
+        self.required.retain(|own| !demands.contains(own));
+        self.required.extend_from_slice(demands);
+        self
+    }
+
+    /// Prefers the node that the sender has asked, among those that meet the request's own preferences equally well.
+    #[must_use]
+    pub fn begun_at(self, node: Option<NodeId>) -> Self {
+        Self { begun_at: node, ..self }
+    }
+
+    /// Weighs the preferences that a node does not meet. `None` if it fails a requirement.
     pub(crate) fn unmet_by(&self, node: &NodeTraits<'_>) -> Option<usize> {
         if !self.required.iter().all(|condition| condition.matches(node)) {
             return None;
         }
-        Some(self.preferred.iter().filter(|selector| !selector.matches(node)).count())
+        let unmet = self.preferred.iter().filter(|selector| !selector.matches(node)).count();
+        let is_elsewhere = self.begun_at.as_ref().is_some_and(|asked| asked != node.id);
+        Some(2 * unmet + usize::from(is_elsewhere))
     }
 
     /// Keeps the candidates that meet the requirements and sorts them stably by the number of preferences met.
@@ -160,6 +185,24 @@ mod tests {
         assert_eq!(chosen("nobody", "", "").unwrap(), ["big", "fast", "old"], "a preference is optional");
         let rejection = chosen("big!", "cellar!", "").unwrap_err();
         assert!(rejection.contains("that is 'big' and is in the zone 'cellar' accepts"), "{rejection}");
+    }
+
+    #[test]
+    fn the_node_that_was_asked_comes_first_unless_the_request_prefers_another() {
+        let first = |zone: Option<&str>, asked: u64| {
+            let request = CreateMaterial { zone: zone.map(str::to_owned), ..Default::default() };
+            let preference = NodePreference::from_request(&request).unwrap();
+            let all = vec![
+                candidate(1, "big", None, "hdd"),
+                candidate(2, "fast", Some("cellar"), "ssd"),
+                candidate(3, "old", Some("cellar"), "hdd"),
+            ];
+            preference.begun_at(Some(NodeId::from_counter(asked))).sort(all).unwrap().remove(0).name
+        };
+        assert_eq!(first(None, 3), "old");
+        assert_eq!(first(Some("cellar"), 3), "old");
+        assert_eq!(first(Some("cellar"), 1), "fast");
+        assert_eq!(first(None, 4), "big", "a node that takes no upload is no candidate");
     }
 
     #[test]
