@@ -2,14 +2,15 @@
 //!
 //! A viewer appends `/REGION/SIZE/…` to the `id` in `info.json`, and forgets the query that it was given. So an `id` that
 //! needs parameters ends in `?token=…&path=`, and what follows is moved into the path when the request arrives. The token
-//! stays in the query, which servers and proxies keep out of their logs.
+//! stays in the query, which servers and proxies keep out of their logs. The node has exchanged any other token for a ticket.
 
-use crate::original_client::relay_base;
+use crate::{auth::in_query, original_client::relay_base};
 use http::{HeaderMap, HeaderName, HeaderValue, Uri};
 use microtome_proto::internal::relay::PREFIX;
 
-/// The parameters that a relayed client has sent. The node's own query has another token, which is short-lived.
-const ASKED: HeaderName = HeaderName::from_static("microtome-iiif-parameters");
+/// Says that a relayed client has sent a token in the query. Otherwise the one there is the relay's, and the client will go on
+/// with its header or cookie.
+const ASKED_WITH_TOKEN: HeaderName = HeaderName::from_static("microtome-iiif-token");
 /// The parameters that apply to all images of a service.
 const KEPT: [&str; 6] = ["token=", "image=", "z=", "t=", "channels=", "icc="];
 const PATH: &str = "path=";
@@ -20,31 +21,27 @@ pub fn names_service(path: &str) -> bool {
     matches!(rest.splitn(3, '/').nth(2), None | Some("info.json"))
 }
 
-/// Tells the node of a relayed request which parameters the client has sent.
+/// Tells the node of a relayed request how the client has sent its token.
 pub fn pass_on(uri: &Uri, headers: &mut HeaderMap) {
-    if let Ok(parameters) = HeaderValue::try_from(kept(uri.query().unwrap_or_default())) {
-        headers.insert(ASKED, parameters);
+    if in_query(uri).is_some() {
+        headers.insert(ASKED_WITH_TOKEN, HeaderValue::from_static("1"));
     }
 }
 
 /// Returns the parameters with which the client has asked for a service, as a query with its `?`, or nothing.
 pub fn asked_query(uri: &Uri, headers: &HeaderMap) -> String {
-    let parameters = if relay_base(headers).is_some() {
-        kept(headers.get(ASKED).and_then(|asked| asked.to_str().ok()).unwrap_or_default())
-    } else {
-        kept(uri.query().unwrap_or_default())
-    };
+    let mut pairs: Vec<_> = uri.query().unwrap_or_default().split('&').collect();
+    pairs.retain(|pair| KEPT.iter().any(|name| pair.starts_with(name)));
+    if relay_base(headers).is_some() && !headers.contains_key(ASKED_WITH_TOKEN) {
+        pairs.retain(|pair| !pair.starts_with("token="));
+    }
+    let parameters = pairs.join("&");
     if parameters.is_empty() { parameters } else { format!("?{parameters}") }
 }
 
 /// Returns the `id` of the service at `url`. `query` is from [`asked_query`].
 pub fn service_id(url: &str, query: &str) -> String {
     if query.is_empty() { url.to_owned() } else { format!("{url}{query}&{PATH}") }
-}
-
-fn kept(query: &str) -> String {
-    let pairs: Vec<_> = query.split('&').filter(|pair| KEPT.iter().any(|name| pair.starts_with(name))).collect();
-    pairs.join("&")
 }
 
 /// Returns the usual form of an address that was made from such an `id`. `None` for all others.
@@ -88,11 +85,11 @@ mod tests {
     }
 
     #[test]
-    fn a_relayed_client_gets_its_own_token_back_and_never_that_of_the_redirect() {
+    fn a_relayed_client_gets_the_ticket_only_if_its_own_token_was_in_the_query() {
         let mut headers = HeaderMap::from_iter([(RELAY, HeaderValue::from_static("https://slides.example"))]);
         assert_eq!(id_for("/x?token=short", &headers), "/iiif/3/m-1");
         pass_on(&Uri::from_static("/x?token=own"), &mut headers);
-        assert_eq!(id_for("/x?token=short", &headers), "/iiif/3/m-1?token=own&path=");
+        assert_eq!(id_for("/x?token=short", &headers), "/iiif/3/m-1?token=short&path=");
     }
 
     #[test]

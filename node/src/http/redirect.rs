@@ -1,16 +1,17 @@
-//! Redirects requests that this node cannot serve, either to a node with a replica or to a coordinator.
+//! Redirects requests that this node cannot serve, either to a node with a replica or to a coordinator. For a client that
+//! cannot follow, they are [passed on](super::passing_on) instead.
 //!
 //! A redirect carries a token for the material, because clients drop their own credentials when they follow it.
 
-use super::{detour, passed_nodes::PassedNodes};
+use super::{detour, passed_nodes::PassedNodes, passing_on::pass_on};
 use crate::node::Node;
 use axum::{
-    extract::{Request, State},
+    extract::{OriginalUri, Request, State},
     http::{HeaderValue, StatusCode, Uri, header},
     response::{IntoResponse as _, Response},
 };
 use microtome_proto::{Code, MaterialId, Problem, token::material_read};
-use microtome_server::auth::Caller;
+use microtome_server::{account_token::AskedAddress, auth::Caller, iiif_address::names_service};
 use std::{pin::pin, sync::Arc};
 
 /// Redirects with 307 to another node that has the material.
@@ -74,7 +75,7 @@ pub(super) async fn redirect_upload(node: &Node, id: &MaterialId, uri: &Uri) -> 
     }
 }
 
-/// Redirects to a coordinator.
+/// Redirects to a coordinator. For web pages, which keep their login at its origin.
 pub(super) async fn to_coordinator(State(node): State<Arc<Node>>, uri: Uri) -> Response {
     redirect_to_coordinator(&node, &uri)
 }
@@ -87,10 +88,10 @@ pub(super) fn redirect_to_coordinator(node: &Node, uri: &Uri) -> Response {
 }
 
 /// Calls `serve` for a read of a material that the caller may read, and for other requests that the token covers by
-/// itself. Redirects all others to a coordinator.
+/// itself. Passes all others on to a coordinator.
 pub(super) async fn authorise_with_coordinator<F: Future<Output = Response>>(
     node: &Node,
-    request: Request,
+    mut request: Request,
     serve: impl FnOnce(Request) -> F,
 ) -> Response {
     // Preflight requests have no caller.
@@ -105,10 +106,16 @@ pub(super) async fn authorise_with_coordinator<F: Future<Output = Response>>(
                 return problem.into_response();
             }
         }
-        None if caller.needs_permission_check() => return redirect_to_coordinator(node, request.uri()),
+        None if caller.needs_permission_check() => return pass_on(node, request).await,
         None => {}
     }
     let needs_token = node.auth.material_needing_token(&caller, request.method(), request.uri(), request.headers());
+    if let Some(id) = &needs_token
+        && names_service(request.uri().path())
+        && let Err(problem) = Box::pin(exchange_for_ticket(node, &caller, id, &mut request)).await
+    {
+        return problem.into_response();
+    }
     let uri = request.uri().clone();
     let local = pin!(serve(request));
     let mut response = match &read {
@@ -124,8 +131,25 @@ pub(super) async fn authorise_with_coordinator<F: Future<Output = Response>>(
     response
 }
 
+/// The address of an image service repeats the token in the query, so that must be a ticket.
+async fn exchange_for_ticket(
+    node: &Node,
+    caller: &Caller,
+    id: &MaterialId,
+    request: &mut Request,
+) -> Result<(), Problem> {
+    let asked = AskedAddress::of(&node.auth, request.uri());
+    let Some(token) = asked.account_token() else { return Ok(()) };
+    let ticket = node.grants.redirect_token(caller, id).await?;
+    let exchanged = request.uri().to_string().replace(&format!("token={token}"), &format!("token={ticket}"));
+    let uri = Uri::try_from(exchanged).map_err(|_| Problem::new(Code::Internal, "the ticket fits into no address"))?;
+    request.extensions_mut().insert(OriginalUri(uri.clone()));
+    *request.uri_mut() = uri;
+    Ok(())
+}
+
 async fn add_token(node: &Node, caller: &Caller, id: &MaterialId, response: &mut Response) -> Result<(), Problem> {
-    if caller.material_token().is_some() {
+    if caller.reusable_ticket().is_some() {
         return node.auth.add_redirect_token(caller, id, response);
     }
     microtome_server::auth::set_redirect_token(&node.grants.redirect_token(caller, id).await?, response)

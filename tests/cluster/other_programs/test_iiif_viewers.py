@@ -26,9 +26,10 @@ def test_a_viewer_with_a_token_loads_tiles_and_survives_each_node(tmp_path: Path
         for path in ["/info.json", "", "/info.json"]:
             assert cluster.request(f"/iiif/3/{material}{path}", token=token).json()["id"] == service
             with_token = requests.get(f"{service}{path}?token={token}").json()["id"]
-            assert with_token == f"{service}?token={token}&path="
+            assert with_token.startswith(f"{service}?token=") and with_token.endswith("&path=")
+            assert token not in with_token
         assert requests.get(f"{with_token}/info.json").json()["id"] == with_token
-        assert requests.get(with_token.replace(token, "wrong") + TILE).status_code == 401
+        assert requests.get(f"{service}?token=wrong&path={TILE}").status_code == 401
         tile = requests.get(with_token + TILE)
         assert tile.headers["Content-Type"] == "image/jpeg"
 
