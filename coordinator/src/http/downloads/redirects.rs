@@ -101,7 +101,7 @@ impl App {
             return Err(self.restore_for_reading(id).await);
         }
         // The receiving node may have finished without having reported it yet.
-        let node = match choose(located.holders.clone(), uri).or(located.receiving) {
+        let node = match choose(self.answering(&located.holders), uri).or(located.receiving) {
             Some(node) => Some(node),
             None => self.read_local(|snapshot| snapshot.furthest_clone_url(id))?,
         };
@@ -112,6 +112,14 @@ impl App {
             return Err(problem);
         }
         node.map(|node| redirect(&node, uri, &located.holders)).ok_or_else(|| unavailable(id))
+    }
+
+    /// A test call finds a dead node seconds before its heartbeats are missed. A client may still reach what this
+    /// coordinator does not, so all are left if none answers.
+    fn answering(&self, holders: &[String]) -> Vec<String> {
+        let mut answering = holders.to_vec();
+        answering.retain(|node| !self.group.peers().node_calls.has_failed(node));
+        if answering.is_empty() { holders.to_vec() } else { answering }
     }
 }
 
