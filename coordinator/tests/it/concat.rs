@@ -74,7 +74,8 @@ async fn parts_are_concatenated_on_their_node() {
     for path in [format!("materials/{one}"), format!("materials/{one}/file"), format!("materials/{one}/slide")] {
         assert_eq!(code(send(http().get(format!("{}/v1/{path}", server.url))).await).await, "not_found", "{path}");
     }
-    let head = send(http().head(format!("{}/v1/uploads/{one}", server.url))).await;
+    let head =
+        send(http().head(format!("{}/v1/uploads/{one}", server.url)).header("microtome-addresses", "direct")).await;
     assert_eq!(head.status(), StatusCode::TEMPORARY_REDIRECT, "the uploader can still query the offset");
 
     // By absolute and relative addresses, in this order.

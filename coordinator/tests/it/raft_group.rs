@@ -139,7 +139,7 @@ async fn rename(cluster: &Cluster, material: &Material, times: usize) {
     }
 }
 
-/// A tus client may send gigabytes to a coordinator's URL. Every coordinator must redirect without reading the body.
+/// Our own clients may send gigabytes to a coordinator's URL. Every coordinator must redirect without reading the body.
 #[tokio::test(flavor = "multi_thread")]
 async fn every_coordinator_redirects_upload_data() {
     let mut cluster = Cluster::start(3, RaftSettings::default(), |_| ()).await;
@@ -148,7 +148,8 @@ async fn every_coordinator_redirects_upload_data() {
     let material: Material = created_on(&node, &cluster.servers[leader], "slide", "k").await;
     for server in &cluster.servers {
         let (address, path) = (server.url.strip_prefix("http://").unwrap(), format!("/v1/uploads/{}", material.id));
-        let head = format!("PATCH {path} HTTP/1.1\r\nHost: {address}\r\nContent-Length: 3000000\r\n\r\n");
+        let headers = "Microtome-Addresses: direct\r\nContent-Length: 3000000";
+        let head = format!("PATCH {path} HTTP/1.1\r\nHost: {address}\r\n{headers}\r\n\r\n");
         let response = eventually("an answer", || async {
             let mut stream = TcpStream::connect(address).await.unwrap();
             stream.write_all(head.as_bytes()).await.unwrap();

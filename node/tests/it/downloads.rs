@@ -65,7 +65,7 @@ async fn ranges_and_preconditions_follow_the_rfc() {
 }
 
 #[tokio::test]
-async fn other_materials_redirect_to_a_replica_and_other_routes_to_a_coordinator() {
+async fn other_materials_redirect_to_a_replica_and_pages_to_a_coordinator() {
     let node = TestNode::start().await;
     let (id, unknown, lost) = (material(2), material(3), material(4));
     node.coordinator.locate(&id, &[&node.url, "http://holder:7500"]);
@@ -76,7 +76,7 @@ async fn other_materials_redirect_to_a_replica_and_other_routes_to_a_coordinator
     assert_eq!(code(node.file(&unknown).await).await, "not_found");
     assert_eq!(code(node.file(&lost).await).await, "unavailable");
 
-    for path in ["/v1/materials?limit=3", "/v1/runs", "/", "/view/m-1"] {
+    for path in ["/", "/view/m-1"] {
         let sent = node.request("GET", path).send().await.unwrap();
         assert_eq!(sent.status(), StatusCode::TEMPORARY_REDIRECT, "{path}");
         assert_eq!(sent.headers()["location"], format!("{}{path}", node.coordinator.url()));

@@ -31,7 +31,13 @@ MODEL = {
         r"GET /v1/materials/OWN(/file|/files)?",
         r"POST /v1/materials",
     ],
-    "node": [r"\w+ /internal/v1/blobs/OWN/(arriving|data|leaves|verify)", r"GET /v1/materials/OWN/(file|files)"],
+    "node": [
+        r"\w+ /internal/v1/blobs/OWN/(arriving|data|leaves|verify)",
+        r"GET /v1/materials/OWN/(file|files)",
+        # It passes these on to a coordinator.
+        r"GET /v1/(cluster|nodes|pipelines/[^/]*|materials/OWN)",
+        r"POST /v1/materials",
+    ],
 }
 
 
