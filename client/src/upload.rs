@@ -166,7 +166,9 @@ impl<'a> Upload<'a> {
         source: Arc<dyn Source>,
         progress: &'a (dyn Fn(Progress) + Send + Sync),
     ) -> Result<Option<Self>, ClientError> {
-        let Some(url) = material.upload_url.clone() else { return Ok(None) };
+        let Some(url) = material.upload_url.as_deref() else { return Ok(None) };
+        // Requests have the client's own token. A ticket in the address would end up in errors and logs.
+        let url = url.split_once('?').map_or(url, |(address, _)| address).to_owned();
         let size = source.size();
         if size != material.size {
             return Err(ClientError::SourceChanged { name: source.name(), expected: material.size });

@@ -221,7 +221,8 @@ pub struct Material {
     /// The run that created it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub origin: Option<Origin>,
-    /// Where to send its bytes, while they are still arriving.
+    /// Where to send its bytes, while they are still arriving. In the answer to its creation, this address has a ticket
+    /// that writes the upload, and needs no other token.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub upload_url: Option<String>,
     /// The slide's page in the viewer, a path on this server.
@@ -301,10 +302,15 @@ pub struct CreateMaterial {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = MEDIA_TYPE_LEN_MAX), regex(pattern = MEDIA_TYPE_PATTERN))]
     pub media_type: Option<String>,
-    /// Expected BLAKE3 hash as 64 hexadecimal digits, if known.
+    /// Expected BLAKE3 hash as 64 hexadecimal digits, if known. It verifies the upload. If the file with the given `key` or
+    /// `path` has this hash, that file is the answer.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(regex(pattern = "^[0-9A-Fa-f]{64}$"))]
     pub blake3: Option<String>,
+    /// Answers with a file of the same space or case that has the hash `blake3`, instead of creating one. That file keeps
+    /// its name.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub skip_if_stored: bool,
     /// Desired number of replicas. Defaults to the cluster's setting.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = POPULATION_MAX))]
@@ -367,6 +373,11 @@ pub struct CreateMaterial {
     /// take its place, with its identity, notes, annotations and links. Any other id is ignored.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub continues: Option<MaterialId>,
+    /// The application's user who will send the file. The audit log shows this name beside the caller's. Only for service
+    /// accounts, and for those who may share the file.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = NAME_LEN_MAX))]
+    pub user: Option<String>,
 }
 
 /// `PATCH /v1/materials/{id}`. Omitted fields are unchanged.

@@ -25,10 +25,16 @@ use microtome_proto::{
     tus::{self, InvalidChecksum},
 };
 use microtome_server::{auth::Caller, extract::Path};
-use std::{sync::Arc, time::Duration};
+use std::{
+    sync::Arc,
+    time::{Duration, Instant},
+};
 
 /// How long HEAD waits for an upload to be stored, before it answers 423.
 const HEAD_PATIENCE: Duration = Duration::from_secs(3);
+/// How long a request waits for an upload that the coordinators place here. It outlasts a cached location.
+const MOVE_PATIENCE: Duration = Duration::from_secs(2);
+const MOVE_POLL: Duration = Duration::from_millis(100);
 
 const ALLOWED: HeaderValue = HeaderValue::from_static("HEAD, GET, PATCH, DELETE, OPTIONS");
 
@@ -83,6 +89,7 @@ async fn handle(node: &Arc<Node>, id: &MaterialId, method: &Method, request: Req
         let caller = Caller::of(request.extensions())?;
         node.grants.require_upload(caller, id, created_at).await?;
     }
+    await_move(node, id).await;
     let result = tokio::select! {
         biased;
         result = dispatch(node, id, method, request) => result,
@@ -95,9 +102,38 @@ async fn handle(node: &Arc<Node>, id: &MaterialId, method: &Method, request: Req
     }
 }
 
+/// While a drain moves an upload, neither its old node nor its new one has it. "Not found" would make a client give up.
+async fn await_move(node: &Node, id: &MaterialId) {
+    let deadline = Instant::now() + MOVE_PATIENCE;
+    while !is_local(node, id) && Instant::now() < deadline {
+        match &*node.store.locator.locate(id).await {
+            Ok(located) if !located.joining && located.receiving.as_ref() == Some(&node.store.url) => {}
+            _ => return,
+        }
+        tokio::time::sleep(MOVE_POLL).await;
+    }
+}
+
+fn is_local(node: &Node, id: &MaterialId) -> bool {
+    node.transfers.uploads.get(id).is_some() || node.store.blobs.get(id).is_some()
+}
+
+/// Whether the caller has only the rights of an upload's sender, unlike an administrator or a server.
+fn is_sender(caller: &Caller) -> bool {
+    caller.owner().is_some() || caller.ticket().is_some()
+}
+
 async fn dispatch(node: &Arc<Node>, id: &MaterialId, method: &Method, request: Request) -> Result<Response, Problem> {
     match *method {
-        Method::HEAD => head(node, id, request.uri()).await,
+        Method::HEAD => {
+            let is_ticket = Caller::of(request.extensions())?.ticket().is_some();
+            let mut response = head(node, id, request.uri()).await?;
+            // A ticket reads nothing, and its holder need not be the one who has described the file.
+            if is_ticket {
+                response.headers_mut().remove(tus::METADATA);
+            }
+            Ok(response)
+        }
         Method::GET => {
             let caller = Caller::of(request.extensions())?;
             get(node, id, caller, request.uri(), request.headers()).await
@@ -131,7 +167,7 @@ fn check_owner(node: &Node, id: &MaterialId, method: &Method, request: &Request)
     if !caller.owns(owner.as_ref()) {
         return Err(Problem::new(Code::NotFound, format!("there is no upload of {id}")));
     }
-    if is_complete && *method == Method::DELETE && (caller.owner().is_some() || caller.pass().is_some()) {
+    if is_complete && *method == Method::DELETE && (is_sender(caller) || caller.pass().is_some()) {
         return Err(Problem::new(
             Code::Forbidden,
             format!("the upload of {id} is complete: only an administrator can delete it now"),
@@ -360,15 +396,14 @@ pub(super) fn set_expires(response: &mut Response, at: Option<Timestamp>) {
 /// then deleted immediately, so that later requests fail. A complete replica is kept if the trash has taken the
 /// material, or if the coordinators do not know it, because their state may have been restored from an older backup.
 async fn delete(node: &Arc<Node>, id: &MaterialId, caller: &Caller, uri: &Uri) -> Result<Response, Problem> {
-    let is_local = node.transfers.uploads.get(id).is_some() || node.store.blobs.get(id).is_some();
     // A concatenation that has not started on any node can be terminated here too, unless the caller's ownership would
     // have to be checked against the cluster state.
-    if !is_local && (caller.owner().is_some() || !is_pending_concatenation(node, id).await) {
+    if !is_local(node, id) && (is_sender(caller) || !is_pending_concatenation(node, id).await) {
         return Ok(redirect_upload(node, id, uri).await);
     }
     let deleted = match caller.token() {
         // A node may cancel only its own unfinished uploads, and an administrator may do more.
-        Some(token) if caller.owner().is_none() => node.store.client.delete_material_as(id, token).await,
+        Some(token) if !is_sender(caller) => node.store.client.delete_material_as(id, token).await,
         _ => node.store.client.delete_material_for(id, caller.name()).await,
     };
     let unknown = match deleted.map_err(Problem::from) {

@@ -23,7 +23,7 @@ use crate::{
     http::joint_changes::{Seen, Versioned},
     http::{
         App, Shared, access::RequestActor, audit::clinical_data::Reader, list_problem,
-        response_url_rewriting::json_for, validate,
+        response_url_rewriting::json_for, uploads::tickets::uses_address, validate,
     },
 };
 use axum::{
@@ -45,6 +45,7 @@ use microtome_server::{
     ClientAddresses,
     auth::Caller,
     extract::{Json, Path, Query},
+    original_client::EntryNode,
 };
 use serde::Deserialize;
 use std::collections::BTreeSet;
@@ -164,8 +165,12 @@ pub(crate) async fn create(
         }
         None => (caller.owner(), app.storage_options(&caller, &params, &headers)?),
     };
+    let user = params.user.clone();
+    if let Some(user) = &user {
+        app.require_upload_for(&subject, user, &terms)?;
+    }
     // Outputs of runs are created by the cluster and have no actor.
-    let by = by.filter(|_| params.origin.is_none());
+    let by = by.filter(|_| params.origin.is_none()).map(|actor| Actor { user: user.clone(), ..actor });
     let notify = app.notification_address(&caller);
     let mut details = UploadDetails { owner, terms, notify, by, ..UploadDetails::default() };
     if let Some(actor) = &details.by
@@ -185,6 +190,10 @@ pub(crate) async fn create(
     // An empty file, or that of a retried request, is complete and may be a repeat.
     if material.upload_url.is_none() {
         material = app.stored_material(&subject, &material.id).await?;
+    }
+    if user.is_some() || uses_address(&caller, &headers) {
+        let with_ticket = |address| app.with_upload_ticket(address, &caller, &material.id, user);
+        material.upload_url = material.upload_url.take().map(with_ticket).transpose()?;
     }
     let status = if created.existed { StatusCode::OK } else { StatusCode::CREATED };
     let location = [(header::LOCATION, format!("/v1/materials/{}", material.id))];
@@ -281,6 +290,7 @@ impl App {
         let request = validate::idempotency_key(headers)?;
         validate::size(params.size)?;
         let preference = NodePreference::from_request(&params).map_err(validate::bad_request)?;
+        let preference = preference.begun_at(EntryNode::of(headers).map(|node| node.id));
         let new = NewMaterial {
             by: details.by,
             request,
@@ -298,7 +308,7 @@ impl App {
         let _lock = self.lock_key(new.request.as_deref()).await;
         self.group.linearize().await?;
         let is_empty = new.size == 0 && !new.size_deferred;
-        let created = self.control.create(new).await?;
+        let created = Box::pin(self.control.create(new)).await?;
         // No bytes follow, so this answer acknowledges it.
         if is_empty {
             self.control.require_stored(&created.id).await?;
@@ -333,7 +343,7 @@ impl App {
         };
         let _lock = self.lock_key(new.request.as_deref()).await;
         self.group.linearize().await?;
-        let id = self.control.concatenate(new).await?;
+        let id = Box::pin(self.control.concatenate(new)).await?;
         self.material(&id).await
     }
 

@@ -1,7 +1,10 @@
 //! `/v1/uploads`: tus 1.0 upload creation. `Location` points to the node that receives the data. Data sent with the
 //! creation request is streamed to that node.
 
-use super::metadata::{parse_metadata, text};
+use super::{
+    metadata::{parse_metadata, text},
+    tickets::uses_address,
+};
 use crate::http::{
     App, Shared,
     access::RequestActor,
@@ -17,7 +20,7 @@ use axum::{
     response::{AppendHeaders, IntoResponse as _, Response},
 };
 use microtome_proto::{
-    Code, Problem,
+    Code, MaterialId, Problem,
     internal::SINGLE_REQUEST,
     limits::UPLOAD_METADATA_KEPT_LEN_MAX,
     material::{CreateMaterial, Material},
@@ -100,7 +103,11 @@ async fn forward_body(app: &App, mut parts: Parts, body: Body, next: Next) -> Re
     if has_trailer {
         return created;
     }
-    let url = format!("{}{query}", location.to_str().unwrap_or_default());
+    let mut url = location.to_str().unwrap_or_default().to_owned();
+    // An address without a ticket needs the token that the request may have in its query.
+    if !url.contains('?') {
+        url.push_str(&query);
+    }
     let peers = app.group.peers();
     let body = reqwest::Body::wrap_stream(body.into_data_stream());
     let result = match peers.proxy_request(Method::PATCH, &url).headers(patch_headers).body(body).send().await {
@@ -147,6 +154,16 @@ pub(crate) async fn create(State(app): Shared, request: Parts) -> Result<Respons
     let headers = &request.headers;
     let caller = Caller::of(&request.extensions)?;
     let RequestActor(by) = RequestActor::of(&app, &request).await?;
+    // The request that joins parts lists their addresses, and with tickets only a few would fit into its header.
+    let is_part_with_token = text(headers, tus::CONCAT).is_some_and(|concat| !tus::is_final(concat))
+        && headers.contains_key(header::AUTHORIZATION);
+    let for_sender = |address, id: &MaterialId| {
+        if uses_address(caller, headers) && !is_part_with_token {
+            app.with_upload_ticket(address, caller, id, None)
+        } else {
+            Ok(address)
+        }
+    };
     let (material, created) = match text(headers, tus::CONCAT)
         .map(|concat_header| (concat_header, concat_header.parse()))
     {
@@ -175,16 +192,19 @@ pub(crate) async fn create(State(app): Shared, request: Parts) -> Result<Respons
                 by,
                 ..upload_details(&request, caller)
             };
-            let material = app.concatenate(headers, params, parts, concat_header.to_owned(), details).await?;
+            let material =
+                app.concatenate(headers, params, parts, tus::without_queries(concat_header), details).await?;
             // If no node is assigned yet, any coordinator redirects from this path once there is one.
             let location = upload_url(&material).unwrap_or_else(|_| format!("/v1/uploads/{}", material.id));
+            let location = for_sender(location, &material.id)?;
             // Clients take this answer for the end of the whole upload.
             let copies = [(tus::COPIES, app.wait_until_stored(&material.id).await?.to_string())];
             return Ok((StatusCode::CREATED, [(header::LOCATION, location)], copies).into_response());
         }
         Some((_, Err(invalid))) => return Err(bad_request(InvalidConcat::to_string(&invalid))),
     };
-    let mut response = (StatusCode::CREATED, [(header::LOCATION, upload_url(&material)?)]).into_response();
+    let location = for_sender(upload_url(&material)?, &material.id)?;
+    let mut response = (StatusCode::CREATED, [(header::LOCATION, location)]).into_response();
     response.headers_mut().extend(created.upload_expires.map(|at| (HeaderName::from_static(tus::EXPIRES), at)));
     Ok(response)
 }

@@ -59,6 +59,7 @@ pub(super) fn parse_metadata(headers: &HeaderMap, size: u64) -> Result<CreateMat
         size,
         media_type: value("filetype"),
         blake3: value("blake3"),
+        skip_if_stored: false,
         population: population.transpose()?,
         space: value("space"),
         key: value("key"),
@@ -72,6 +73,7 @@ pub(super) fn parse_metadata(headers: &HeaderMap, size: u64) -> Result<CreateMat
         origin: None,
         identity: None,
         continues: None,
+        user: None,
         // These keys have a prefix, because programs send `path` as metadata of their own.
         path: metadata.get("microtome_path").cloned(),
         parts: value("microtome_parts").unwrap_or_default().lines().map(str::to_owned).collect(),

@@ -5,3 +5,4 @@ pub(super) mod metadata;
 mod moves;
 pub(super) mod proxy;
 pub(super) mod routes;
+pub(super) mod tickets;

@@ -4,9 +4,12 @@ use super::handlers::upload_url;
 use crate::{
     control::upload_moves::UploadPlace,
     core::{
-        materials::records::Materials, placement::node_preference::NodePreference, state::reader::TableReader as _,
+        access::{Action, Subject},
+        materials::records::Materials,
+        placement::node_preference::NodePreference,
+        state::reader::TableReader as _,
     },
-    http::{Shared, validate::bad_request},
+    http::{Shared, access::forbidden, validate::bad_request},
 };
 use axum::{
     Extension,
@@ -16,7 +19,7 @@ use axum::{
 };
 use microtome_proto::{Code, MaterialId, Problem, material::CreateMaterial};
 use microtome_server::{
-    auth::Caller,
+    auth::{Caller, set_redirect_token},
     extract::{Path, Query},
 };
 use serde::Deserialize;
@@ -32,6 +35,7 @@ pub(crate) struct MoveQuery {
 pub(crate) async fn move_upload(
     State(app): Shared,
     Extension(caller): Extension<Caller>,
+    Extension(subject): Extension<Subject>,
     Path(id): Path<MaterialId>,
     Query(query): Query<MoveQuery>,
 ) -> Result<Response, Problem> {
@@ -40,6 +44,12 @@ pub(crate) async fn move_upload(
         Some(record) if !record.is_deleted() && caller.owns(record.spec.owner.as_ref()) => record,
         _ => return Err(Problem::new(Code::NotFound, format!("there is no upload of {id}"))),
     };
+    if caller.ticket().is_some() {
+        app.require_on(&subject, Action::Upload, &id)?;
+        if query.node.is_some() || query.zone.is_some() || query.label.is_some() {
+            return Err(forbidden("a ticket does not choose the upload's node: leave out 'node', 'zone' and 'label'"));
+        }
+    }
     if record.is_partial() || record.pending_parts().is_some() {
         return Err(Problem::new(Code::Conflict, "an upload in parts cannot move: upload the file again"));
     }
@@ -50,11 +60,15 @@ pub(crate) async fn move_upload(
     let control = Arc::clone(&app.control);
     let material = id.clone();
     // A sender that hangs up must not leave the upload on a node that has not heard of it.
-    let moving = tokio::spawn(async move { control.leave_absent_node(&material, received, &preference).await });
+    let moving = tokio::spawn(async move { control.leave_absent_node(&material, received, preference).await });
     let status = match moving.await.map_err(|error| Problem::new(Code::Internal, error.to_string()))?? {
         UploadPlace::Unchanged => StatusCode::NO_CONTENT,
         UploadPlace::Awaited => StatusCode::ACCEPTED,
         UploadPlace::Moved => StatusCode::CREATED,
     };
-    Ok((status, [(header::LOCATION, upload_url(&app.local_material(&id)?)?)]).into_response())
+    let mut response = (status, [(header::LOCATION, upload_url(&app.local_material(&id)?)?)]).into_response();
+    if let Some(ticket) = caller.reusable_ticket() {
+        set_redirect_token(ticket, &mut response)?;
+    }
+    Ok(response)
 }

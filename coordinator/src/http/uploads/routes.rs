@@ -135,7 +135,7 @@ fn create(path: &'static str, id: &'static str, summary: &'static str) -> Operat
         .with(conditions())
         .takes_bytes(tus::PATCH_TYPE, false)
         .returns_empty(201, "The upload was created. If data was sent, the offset shows how much is stored durably.")
-        .required_headers([location("The upload URL."), version_header()])
+        .required_headers([location("The upload URL, with a ticket that writes this upload."), version_header()])
         .optional_headers([offset(), expires(), copies()])
         .errors(&[
             Code::FinalUpload,
@@ -177,7 +177,7 @@ fn head() -> Operation {
             copies(),
             ("Upload-Length", "Upload size in bytes.", count()),
             ("Upload-Defer-Length", "1 if the size is not known yet.", json!({ "const": 1 })),
-            ("Upload-Metadata", "The metadata sent by the client.", text()),
+            ("Upload-Metadata", "The metadata sent by the client. A ticket gets none.", text()),
             ("Upload-Concat", "Whether the upload is a part or a concatenation.", text()),
         ]);
     on_upload_node(operation).errors(&[
@@ -244,12 +244,19 @@ const PATCH_ERRORS: &[Code] = &[
 ];
 
 fn move_upload() -> Operation {
-    let wish = |name| Parameter::query(name, "As at the upload's creation.", SchemaRef::Inline(text()));
+    let wish = |name| {
+        Parameter::query(
+            name,
+            "As at the upload's creation, whose demands still count. Not with a ticket.",
+            SchemaRef::Inline(text()),
+        )
+    };
     Operation::post("/v1/uploads/{id}/move", "moveUpload", "Moves an upload away from a node that stays away")
         .handler(Requires::Cluster(Action::Upload), Gives::Nothing, moves::move_upload)
         .text(
             "For a sender whose node does not answer, and who still has the whole file. The material keeps its id. \
-             The cluster waits for the node between 20 seconds and 5 minutes, by how much has arrived.",
+             The cluster waits for the node between 20 seconds and 5 minutes, by how much has arrived. \
+             The upload's ticket is enough, and `Location` then has it too.",
         )
         .with([material(), wish("node"), wish("zone"), wish("label")])
         .returns_empty(201, "The upload has moved, and begins at its first byte.")

@@ -1,0 +1,116 @@
+//! The ticket in the address of a new upload. It is signed for each answer to a creation, and stored nowhere.
+
+use crate::{
+    core::{
+        access::{Action, Place, Resource, Subject},
+        materials::records::Materials,
+        replicas::records::IncomingReplicas,
+        state::reader::{StateError, StateReader, TableReader as _},
+    },
+    http::{App, access::forbidden},
+};
+use axum::http::HeaderMap;
+use microtome_proto::{
+    Code, MaterialId, Problem,
+    internal::{SINGLE_REQUEST, relay::DIRECT},
+    material::{Owner, StorageOptions},
+    protocol::TICKETS,
+    proxy,
+    token::{Bearer, Grantor, Right, Role, TICKET_S_MAX, Ticket, now_s},
+};
+use microtome_server::auth::{Caller, new_ticket, time_of};
+
+/// A ticket writes only while its upload lasts. This end in its claims is beyond that of any upload.
+const UPLOAD_TICKET_S: u64 = 365 * 86_400;
+
+/// Whether the creator of an upload will use its address as it is. A server does not, nor does a client that finds its
+/// own way to the node: they send their own token.
+pub(crate) fn uses_address(caller: &Caller, headers: &HeaderMap) -> bool {
+    let is_server = caller.pass().is_some() || caller.bearer().is_some_and(|bearer| bearer.role == Role::Server);
+    let finds_own_way = headers.get(proxy::ADDRESSES).is_some_and(|value| value == DIRECT);
+    !is_server && !finds_own_way && !headers.contains_key(SINGLE_REQUEST)
+}
+
+impl App {
+    /// Requires that the subject may create an upload for an application's user.
+    pub(crate) fn require_upload_for(
+        &self,
+        subject: &Subject,
+        user: &str,
+        terms: &StorageOptions,
+    ) -> Result<(), Problem> {
+        Ticket::check_user(user)?;
+        let place = Place { case: terms.case.clone(), space: terms.space.clone(), owner: subject.owner() };
+        let is_service = self.account_record(subject)?.is_some_and(|account| account.service);
+        if !is_service && !self.may(subject, Action::Share, Resource::FilesIn(&place))? {
+            return Err(forbidden(
+                "only a service account, or whoever may share the file, creates an upload for somebody else: leave out \
+                 'user'",
+            ));
+        }
+        if self.group.protocol() < TICKETS {
+            let detail = "servers of the previous version know no tickets for uploads: finish the upgrade, or leave \
+                          out 'user'";
+            return Err(Problem::new(Code::Upgrading, detail));
+        }
+        Ok(())
+    }
+
+    /// Adds a new ticket to the address of an upload that the caller has created.
+    pub(crate) fn with_upload_ticket(
+        &self,
+        address: String,
+        caller: &Caller,
+        id: &MaterialId,
+        user: Option<String>,
+    ) -> Result<String, Problem> {
+        if !self.auth.is_on() || self.group.protocol() < TICKETS {
+            return Ok(address);
+        }
+        let maker = self.maker_of_upload_ticket(caller, user.is_some())?;
+        let ticket = new_ticket(id, [Right::Upload], user)?;
+        let issued = self.auth.issue_ticket(caller, &maker, ticket, UPLOAD_TICKET_S)?;
+        Ok(format!("{address}?token={}", issued.token))
+    }
+
+    /// The ticket outlasts the expiry of the caller's token. One for the caller themselves ends with their session.
+    fn maker_of_upload_ticket(&self, caller: &Caller, is_for_other: bool) -> Result<Grantor, Problem> {
+        let mut maker = self.grantor_for_others(caller, &self.subject(caller)?)?;
+        if !is_for_other {
+            maker.parent = caller.credential();
+        }
+        maker.parent.ends_at = match maker.parent.account {
+            Some(_) => None,
+            // Without any end, the grant would get the rights of an account that has the same name.
+            None => Some(time_of(now_s() + UPLOAD_TICKET_S)),
+        };
+        Ok(maker)
+    }
+
+    /// Returns until when a revoked token must stay on the list, if tickets for uploads change the `usual_s`.
+    ///
+    /// The list is short, so an entry lasts as long as such a ticket only while that could still write.
+    pub(crate) fn revocation_end_s(&self, revoked: &Bearer, usual_s: u64) -> Result<u64, Problem> {
+        if let Some(ticket) = revoked.ticket.as_ref().filter(|ticket| ticket.gives(Right::Upload)) {
+            let record = self.read_state(|view| view.get_record::<Materials>(&ticket.material))?;
+            let is_unfinished = record.is_some_and(|record| record.uploaded_to().is_some());
+            return Ok(if is_unfinished { usual_s } else { now_s() + TICKET_S_MAX });
+        }
+        let may_upload = !matches!(revoked.role, Role::Ticket | Role::Metrics);
+        if may_upload && self.read_state(|view| has_unfinished_upload(view, revoked.owner().as_ref()))? {
+            return Ok(usual_s.max(now_s() + UPLOAD_TICKET_S));
+        }
+        Ok(usual_s)
+    }
+}
+
+fn has_unfinished_upload(view: &dyn StateReader, owner: Option<&Owner>) -> Result<bool, StateError> {
+    for entry in view.scan_records::<IncomingReplicas>(&[], None) {
+        let ((_, id), incoming) = entry?;
+        if !incoming.copying && view.get_record::<Materials>(&id)?.is_some_and(|file| file.spec.owner.as_ref() == owner)
+        {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
