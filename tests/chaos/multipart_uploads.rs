@@ -113,7 +113,7 @@ impl PartUploader {
 }
 
 fn id(url: &str) -> MaterialId {
-    url.rsplit('/').next().unwrap().parse().unwrap()
+    crate::support::harness::upload_id(url)
 }
 
 /// Deletes leftover parts. Parts claimed by a final upload are deleted when its concatenation ends.

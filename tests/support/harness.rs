@@ -494,6 +494,15 @@ pub fn signal(process: u32, name: &str) {
     assert!(Command::new("sh").args(["-c", &format!("kill -{name} {process}")]).status().unwrap().success());
 }
 
+/// Returns the material of an upload's address.
+pub fn upload_id(address: &str) -> MaterialId {
+    without_ticket(address).rsplit('/').next().unwrap().parse().unwrap()
+}
+
+pub fn without_ticket(address: &str) -> &str {
+    address.split('?').next().unwrap()
+}
+
 /// BLAKE3 in hexadecimal.
 pub fn blake3(bytes: &[u8]) -> String {
     blake3::hash(bytes).to_hex().to_string()

@@ -227,7 +227,7 @@ fn create_upload(coordinator: &str, token: Option<&str>) -> Result<String, Strin
     let headers = format!("Tus-Resumable: 1.0.0\r\nUpload-Length: 100000\r\n{token}");
     let response = post(coordinator, "/v1/uploads", &headers, "")?;
     let location = response.lines().find_map(|line| line.strip_prefix("location: "));
-    let id = location.and_then(|location| location.trim().rsplit('/').next());
+    let id = location.and_then(|location| location.trim().split('?').next()?.rsplit('/').next());
     id.map(str::to_owned).ok_or_else(|| format!("creating an upload: no Location header:\n{response}"))
 }
 

@@ -73,7 +73,7 @@ def test_no_upload_gets_past_the_check(tmp_path):
         assert requests.patch(upload, b"fine", headers=headers).json()["code"] == "not_checked"
         eventually(lambda: "gives no result" in lab.says("status")[1])
         down.unlink()
-        material = upload.rsplit("/", 1)[1]
+        material = upload.partition("?")[0].rsplit("/", 1)[1]
         eventually(lambda: lab.request(f"/v1/materials/{material}").json()["state"] == "ready")
 
         lab.kill(1)

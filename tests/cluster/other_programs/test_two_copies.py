@@ -82,7 +82,7 @@ def by_put(lab, name, content):
 def by_tus_with_creation(lab, name, content):
     answer = lab.tus("POST", f"{lab.url}/v1/uploads", PATCH | {"Upload-Length": str(len(content))}, content)
     assert answer.headers["Microtome-Copies"] == "2"
-    return answer.headers["Location"].rsplit("/", 1)[1]
+    return answer.headers["Location"].partition("?")[0].rsplit("/", 1)[1]
 
 
 def by_tus_in_parts(lab, name, content):
@@ -92,7 +92,7 @@ def by_tus_in_parts(lab, name, content):
         parts.append(lab.tus("POST", f"{lab.url}/v1/uploads", headers, part).headers["Location"])
     answer = lab.tus("POST", f"{lab.url}/v1/uploads", {"Upload-Concat": "final;" + " ".join(parts)})
     assert answer.headers["Microtome-Copies"] == "2"
-    return answer.headers["Location"].rsplit("/", 1)[1]
+    return answer.headers["Location"].partition("?")[0].rsplit("/", 1)[1]
 
 
 def by_http_without_a_length(lab, name, content):

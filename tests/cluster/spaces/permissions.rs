@@ -128,7 +128,7 @@ async fn only_the_claim_of_goup_on_the_route_of_goup_makes_an_upload_public() {
         let metadata = format_metadata([("filename", "a")].into_iter().chain(metadata.iter().copied()));
         let created = cluster.send(&request.header("Upload-Metadata", metadata)).await;
         assert_eq!(created.status(), 201);
-        let id = created.headers()[header::LOCATION].to_str().unwrap().rsplit('/').next().unwrap().parse().unwrap();
+        let id = crate::support::harness::upload_id(created.headers()[header::LOCATION].to_str().unwrap());
         cluster.client.material(&id).await.unwrap().terms.space.unwrap()
     };
     for (claim, path, metadata, space) in [
@@ -161,7 +161,7 @@ async fn the_token_takes_precedence_over_upload_metadata() {
     let create = async |metadata: &str| {
         let created = send(metadata).await;
         assert_eq!(created.status(), 201);
-        created.headers()[header::LOCATION].to_str().unwrap().to_owned()
+        crate::support::harness::without_ticket(created.headers()[header::LOCATION].to_str().unwrap()).to_owned()
     };
     let space_of = async |upload: &str| {
         let id = upload.rsplit('/').next().unwrap().parse().unwrap();

@@ -9,7 +9,7 @@ use crate::{
         steps::Protocol,
         world::*,
     },
-    support::harness::eventually,
+    support::harness::{eventually, upload_id},
 };
 use base64::{Engine, engine::general_purpose::STANDARD};
 use reqwest::Method;
@@ -55,7 +55,10 @@ impl Driver {
                 let request = self.http.request(Method::POST, "/v1/uploads", secret);
                 let request = request.header("upload-metadata", pairs.collect::<Vec<_>>().join(","));
                 let created = accepted(self.http.send(request.header("upload-length", bytes.len())).await)?;
-                created.location().unwrap().rsplit('/').next().unwrap().to_owned()
+                if protocol == Protocol::Unfinished {
+                    self.secrets.push(created.ticket().unwrap());
+                }
+                upload_id(created.location().unwrap()).to_string()
             }
             Protocol::Source => self.put_into_source(secret, fields["space"].as_str().unwrap(), &key, &bytes).await?,
             _ => self.put(secret, protocol, fields["space"].as_str().unwrap(), &key, bytes.clone()).await?,
