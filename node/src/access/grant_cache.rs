@@ -4,10 +4,10 @@ use super::removed_files::RemovedFiles;
 use futures_util::FutureExt as _;
 use microtome_client::Client;
 use microtome_proto::{
-    MaterialId, Problem, Timestamp,
+    Code, MaterialId, Problem, Timestamp,
     account::Confidential,
     internal::{Reader, SharedMaterial, SharedPath, TokenPurpose, TokenUse},
-    token::{Bearer, Role, now_s},
+    token::{Bearer, Role, TICKET_S_MAX, now_s},
 };
 use microtome_server::auth::Caller;
 use moka::future::Cache;
@@ -30,8 +30,10 @@ const OUTAGE_PAUSE: Duration = Duration::from_secs(5);
 pub(crate) struct GrantCache {
     client: Client,
     readers: Cache<(MaterialId, Reader), ()>,
-    /// By the token's signature, which for an upload is followed by the material.
+    /// By the token's signature, which for an upload or a result is followed by the material.
     confirmed: Cache<String, ()>,
+    /// The results that tickets have been found to cover, by the same key. They are honoured in an outage.
+    results: Cache<String, ()>,
     links: Cache<SharedPath, Arc<SharedMaterial>>,
     /// By the signature of the caller's token.
     redirect_tokens: Cache<(String, MaterialId), String>,
@@ -45,6 +47,10 @@ impl GrantCache {
             client: client.clone(),
             readers: cache(),
             confirmed: cache(),
+            results: Cache::builder()
+                .max_capacity(CACHE_CAPACITY)
+                .time_to_live(Duration::from_secs(TICKET_S_MAX))
+                .build(),
             links: cache(),
             redirect_tokens: cache(),
             last_outage: Mutex::default(),
@@ -60,6 +66,9 @@ impl GrantCache {
                 let query = async { client.may_read(id, &key.1).await.map_err(Problem::from) };
                 Box::pin(self.readers.try_get_with_by_ref(&key, query)).await.map_err(Arc::unwrap_or_clone)
             }
+            Some(Bearer { role: Role::Ticket, .. }) if caller.needs_permission_check() => {
+                Box::pin(self.require_result(caller, id)).await
+            }
             _ if self.is_confirmed(caller) => Ok(()),
             _ => Box::pin(self.confirm(signature(caller).to_owned(), caller, id, TokenPurpose::Read)).await,
         }
@@ -67,11 +76,11 @@ impl GrantCache {
 
     /// Whether a token that covers a read by itself is known to be still in force. Never waits.
     pub(crate) fn is_confirmed(&self, caller: &Caller) -> bool {
-        let has_parent = |bearer: &&Bearer| bearer.role == Role::Viewer || bearer.person.is_some();
+        let has_parent = |bearer: &&Bearer| bearer.role == Role::Ticket || bearer.person.is_some();
         caller.bearer().filter(has_parent).is_none_or(|bearer| {
             // Each redirect has a new token, which has just been decided on.
             self.confirmed.contains_key(signature(caller))
-                || (bearer.role == Role::Viewer && bearer.validity.from_s == now_s())
+                || (bearer.role == Role::Ticket && bearer.validity.from_s == now_s())
         })
     }
 
@@ -83,7 +92,7 @@ impl GrantCache {
         created_at: Option<Timestamp>,
     ) -> Result<(), Problem> {
         let is_new = created_at.is_some_and(|at| Duration::from_millis(Timestamp::now().millis_since(at)) < ANSWER_TTL);
-        if is_new || caller.owner().is_none() {
+        if is_new || (caller.owner().is_none() && caller.ticket().is_none()) {
             return Ok(());
         }
         Box::pin(self.confirm(format!("{} {id}", signature(caller)), caller, id, TokenPurpose::Upload)).await
@@ -96,21 +105,57 @@ impl GrantCache {
         id: &MaterialId,
         purpose: TokenPurpose,
     ) -> Result<(), Problem> {
-        let query = async {
-            if self.last_outage.lock().is_some_and(|at| at.elapsed() < OUTAGE_PAUSE) {
-                return Ok(());
-            }
-            let used = TokenUse { token: Confidential(caller.token().unwrap_or_default().to_owned()), purpose };
-            match self.client.with_deadline(CONFIRMATION_TIMEOUT).token_refusal(id, &used).await {
-                Ok(refusal) => refusal.map_or(Ok(()), Err),
-                Err(error) => {
-                    tracing::debug!(%error, "no coordinator confirms a token, so it is honoured");
-                    *self.last_outage.lock() = Some(Instant::now());
-                    Ok(())
-                }
-            }
-        };
+        let query = async { self.decision(caller, id, purpose).await.unwrap_or(Ok(())) };
         self.confirmed.try_get_with(key, query).await.map_err(Arc::unwrap_or_clone)
+    }
+
+    /// Requires that a material is a result that the caller's ticket covers. Only a coordinator knows that.
+    async fn require_result(&self, caller: &Caller, id: &MaterialId) -> Result<(), Problem> {
+        let key = format!("{} {id}", signature(caller));
+        let query = async {
+            let decision = if self.results.contains_key(&key) {
+                self.decision(caller, id, TokenPurpose::Read).await
+            } else {
+                self.ask(caller, id, TokenPurpose::Read, DECISION_TIMEOUT).await
+            };
+            match &decision {
+                Some(Ok(())) => self.results.insert(key.clone(), ()).await,
+                Some(Err(_)) => self.results.invalidate(&key).await,
+                None if self.results.contains_key(&key) => return Ok(()),
+                None => {}
+            }
+            decision.unwrap_or_else(|| {
+                let detail = format!("only a coordinator knows whether the ticket covers {id}, and none answers");
+                Err(Problem::new(Code::NotReady, detail))
+            })
+        };
+        self.confirmed.try_get_with_by_ref(&key, query).await.map_err(Arc::unwrap_or_clone)
+    }
+
+    /// Returns a coordinator's decision on what can also be honoured without one, or `None` in an outage.
+    async fn decision(&self, caller: &Caller, id: &MaterialId, purpose: TokenPurpose) -> Option<Result<(), Problem>> {
+        if self.last_outage.lock().is_some_and(|at| at.elapsed() < OUTAGE_PAUSE) {
+            return None;
+        }
+        self.ask(caller, id, purpose, CONFIRMATION_TIMEOUT).await
+    }
+
+    async fn ask(
+        &self,
+        caller: &Caller,
+        id: &MaterialId,
+        purpose: TokenPurpose,
+        patience: Duration,
+    ) -> Option<Result<(), Problem>> {
+        let used = TokenUse { token: Confidential(caller.token().unwrap_or_default().to_owned()), purpose };
+        match self.client.with_deadline(patience).token_refusal(id, &used).await {
+            Ok(refusal) => Some(refusal.map_or(Ok(()), Err)),
+            Err(error) => {
+                tracing::debug!(%error, "no coordinator confirms a token");
+                *self.last_outage.lock() = Some(Instant::now());
+                None
+            }
+        }
     }
 
     /// Returns a coordinator's token with which the caller can follow a redirect.

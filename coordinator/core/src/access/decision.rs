@@ -27,7 +27,7 @@ use crate::{
 };
 use microtome_proto::{
     CaseId, Code, MaterialId, TeamId, account::TeamRole, material::Owner, pipeline::DATABASES, redaction::Redaction,
-    share::ShareTarget, space::Visibility,
+    share::ShareTarget, space::Visibility, token::Right,
 };
 use std::collections::BTreeSet;
 
@@ -45,9 +45,15 @@ pub fn decide(
         let is_own = super::node_work::includes(view, node, action, resource)?;
         return Ok(allow_if(is_own, format_args!("this is no part of the work that {node} has been given")));
     }
+    let rules = Rules { view, subject };
     let decision = match subject.scope.excludes(action, resource) {
+        Some(_) if rules.gives_result(action, resource)? => rules.any(action, resource)?,
+        // A ticket's holder must not learn which runs exist.
+        Some(reason) if matches!((&subject.scope, resource), (Scope::Ticket { .. }, Resource::Run(_))) => {
+            missing(reason)
+        }
         Some(reason) => Err(Refusal::new(Code::Forbidden, reason)),
-        None => Rules { view, subject }.any(action, resource)?,
+        None => rules.any(action, resource)?,
     };
     // A reason would tell anonymous callers what exists.
     Ok(decision.map_err(|refusal| match (subject.is_anonymous(), &subject.scope) {
@@ -122,6 +128,14 @@ impl Rules<'_> {
             )),
             Resource::Share(share) => self.share(share),
         }
+    }
+
+    /// Whether a ticket covers this as a result of its material, which its maker must still read.
+    fn gives_result(&self, action: Action, resource: Resource<'_>) -> Result<bool, StateError> {
+        let Scope::Ticket { id, rights, .. } = &self.subject.scope else { return Ok(false) };
+        Ok(rights.contains(&Right::Results)
+            && super::ticket_results::includes(self.view, id, action, resource)?
+            && self.allows(Read, id)?)
     }
 
     fn is_own(&self, owner: Option<&Owner>) -> bool {

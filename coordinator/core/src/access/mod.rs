@@ -6,6 +6,7 @@ mod question;
 mod roles;
 mod scope;
 mod subject;
+mod ticket_results;
 
 pub use decision::decide;
 pub use question::{Action, Decision, Place, Refusal, Resource};

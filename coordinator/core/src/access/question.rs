@@ -29,7 +29,7 @@ pub enum Action {
     /// Read it in a run, or execute a run or pipeline.
     Analyse,
     Unarchive,
-    /// Make a credential for one's own use: a material token or an S3 key pair.
+    /// Make a credential for one's own use: a ticket or an S3 key pair.
     Delegate,
     /// Make a link for others.
     Share,

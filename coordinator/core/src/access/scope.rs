@@ -4,7 +4,8 @@ use crate::{
     access::{Action, Resource},
     shares::slide_detection::is_known_slide,
 };
-use microtome_proto::{MaterialId, NodeId, redaction::Redaction, share::ShareTarget};
+use microtome_proto::{MaterialId, NodeId, redaction::Redaction, share::ShareTarget, token::Right};
+use std::collections::BTreeSet;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Scope {
@@ -13,9 +14,10 @@ pub enum Scope {
     Metrics,
     /// The work that a node has been given.
     Node(NodeId),
-    /// Reading one material.
-    Material {
+    /// A ticket. Which parts of its material it gives follows from a request's path.
+    Ticket {
         id: MaterialId,
+        rights: BTreeSet<Right>,
         even_in_trash: bool,
     },
     /// A link or an S3 key pair, with the policy in force.
@@ -36,12 +38,7 @@ impl Scope {
             (Self::Uploads, _) => (action != Action::Upload || matches!(resource, Resource::Team(_)))
                 .then_some("the token only allows uploads"),
             (Self::Metrics, _) => Some("the token only allows reading /metrics"),
-            (Self::Material { id, .. }, Resource::Material(asked, _) | Resource::MissingMaterial(asked))
-                if reads || action == Action::ReadAnnotations =>
-            {
-                (id != asked).then_some("the token is for another material")
-            }
-            (Self::Material { .. }, _) => Some("the token only allows reading one material"),
+            (Self::Ticket { id, rights, .. }, _) => excluded_from_ticket(id, rights, action, resource),
             (Self::Share { target, .. }, _) if !contains(target, resource) => Some("the share does not cover this"),
             (Self::Share { .. }, Resource::Material(_, record)) if record.is_package() => {
                 Some("a share has no packages of pipelines")
@@ -63,7 +60,7 @@ impl Scope {
     }
 
     pub(super) const fn covers_trash(&self) -> bool {
-        matches!(self, Self::Everything | Self::Material { even_in_trash: true, .. })
+        matches!(self, Self::Everything | Self::Ticket { even_in_trash: true, .. })
     }
 
     pub(super) const fn hides(&self) -> Redaction {
@@ -71,6 +68,33 @@ impl Scope {
             Self::Share { hide, .. } => *hide,
             _ => Redaction::Nothing,
         }
+    }
+}
+
+fn excluded_from_ticket(
+    id: &MaterialId,
+    rights: &BTreeSet<Right>,
+    action: Action,
+    resource: Resource<'_>,
+) -> Option<&'static str> {
+    let writes = rights.contains(&Right::Upload);
+    let is_given = match action {
+        Action::Upload => writes,
+        Action::See | Action::Read => !writes,
+        Action::ReadAnnotations => rights.contains(&Right::Label),
+        _ => false,
+    };
+    match resource {
+        Resource::Material(asked, _) | Resource::MissingMaterial(asked) if asked != id => {
+            Some("the ticket is for another material")
+        }
+        Resource::Material(..) | Resource::MissingMaterial(_) if is_given => None,
+        // The routes of uploads ask this first.
+        Resource::Cluster if writes && is_given => None,
+        // So do those of runs.
+        Resource::Cluster if action == Action::See && rights.contains(&Right::Results) => None,
+        _ if writes => Some("the ticket only allows writing one upload"),
+        _ => Some("the ticket only allows reading one material"),
     }
 }
 

@@ -272,7 +272,14 @@ fn sent_attributes_have_no_more_readers_than_attached_ones() {
         (Scope::Everything, "grade patient"),
         (share(true), "grade patient"),
         (share(false), ""),
-        (Scope::Material { id: id.clone(), even_in_trash: false }, ""),
+        (
+            Scope::Ticket {
+                id: id.clone(),
+                rights: microtome_proto::token::Right::WHOLE_FILE.into(),
+                even_in_trash: false,
+            },
+            "",
+        ),
         (Scope::Uploads, "patient"),
     ] {
         let caller = ADMIN.within(scope);

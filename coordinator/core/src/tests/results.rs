@@ -5,7 +5,7 @@ use super::{
     support::{TestCluster, create, create_output, create_run, delete, owned, under},
 };
 use crate::{
-    access::{Action, Resource},
+    access::{Action, Resource, Scope},
     accounts::owners::owner_of,
     audit::records::Audit,
     command::Command,
@@ -22,6 +22,7 @@ use microtome_proto::{
     hold::PatchHold,
     internal::InputFolder,
     run::{Destination, Output, ResultCounts, RunState, Tails},
+    token::Right,
 };
 use serde_json::{Value, json};
 
@@ -261,4 +262,28 @@ fn waiting_running_and_paused_runs_stop_when_the_submitter_is_removed() {
         assert!(run.state == RunState::Error && run.reason.unwrap().contains(slide.as_str()));
     }
     assert_eq!((shown(&done).result, shown(&done).outputs), (None, Vec::new()));
+}
+
+#[test]
+fn a_ticket_gives_only_results_whose_one_input_is_its_file() {
+    let mut lab = Lab::new();
+    let slide = lab.upload("study", "a.svs");
+    let other = lab.upload("study", "b.svs");
+    let own = lab.result(&[&slide], beside());
+    let of_both = lab.result(&[&slide, &other], beside());
+    let of_other = lab.result(&[&other], beside());
+    let of_result = lab.result(&[&own], beside());
+    let gives = |lab: &Lab, right: Right, id: &MaterialId| {
+        let scope = Scope::Ticket { id: slide.clone(), rights: [right].into(), even_in_trash: false };
+        lab.world.rights(&lab.world.as_user(&lab.bob).within(scope), id).0
+    };
+    let given = [&own, &of_both, &of_other, &of_result, &other].map(|id| gives(&lab, Right::Results, id));
+    assert_eq!(given, [true, false, false, false, false]);
+    assert!(!gives(&lab, Right::Original, &own));
+    lab.trash(&slide);
+    assert!(!gives(&lab, Right::Results, &own));
+    lab.world.accept(restore(&slide));
+    assert!(gives(&lab, Right::Results, &own));
+    lab.configure("study", json!({ "members": {} }));
+    assert!(!gives(&lab, Right::Results, &own));
 }
