@@ -150,6 +150,12 @@ def test_results_are_those_of_this_file_and_are_honoured_without_a_coordinator(b
     assert backend.get("/tiles/ID/0/0_0.jpg", ticket).ok
     assert backend.get(foreign, ticket).status_code == 503
 
+    backend.start("coordinator", "coordinators", "serve", "--id", "1")
+    backend.wait_until_ready("coordinator", backend.url)
+    backend.run("rm", backend.slide)
+    assert backend.get(output, ticket, backend.url).status_code in (403, 404)
+    eventually(lambda: backend.get(output, ticket).status_code in (403, 404))
+
 
 def test_each_user_has_their_own_ticket_and_their_own_entries(backend: Backend) -> None:
     tile = "/tiles/ID/0/0_0.jpg"

@@ -133,9 +133,14 @@ impl Rules<'_> {
     /// Whether a ticket covers this as a result of its material, which its maker must still read.
     fn gives_result(&self, action: Action, resource: Resource<'_>) -> Result<bool, StateError> {
         let Scope::Ticket { id, rights, .. } = &self.subject.scope else { return Ok(false) };
-        Ok(rights.contains(&Right::Results)
-            && super::ticket_results::includes(self.view, id, action, resource)?
-            && self.allows(Read, id)?)
+        if !rights.contains(&Right::Results) || !super::ticket_results::includes(self.view, id, action, resource)? {
+            return Ok(false);
+        }
+        // A published or held result outlasts its input, and the ticket does not.
+        let Some(input) = self.view.get_record::<Materials>(id)?.filter(|input| !input.is_deleted()) else {
+            return Ok(false);
+        };
+        Ok(self.material(Read, id, &input)?.is_ok())
     }
 
     fn is_own(&self, owner: Option<&Owner>) -> bool {

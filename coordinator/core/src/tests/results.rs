@@ -270,6 +270,7 @@ fn a_ticket_gives_only_results_whose_one_input_is_its_file() {
     let slide = lab.upload("study", "a.svs");
     let other = lab.upload("study", "b.svs");
     let own = lab.result(&[&slide], beside());
+    let published = lab.result(&[&slide], to_study());
     let of_both = lab.result(&[&slide, &other], beside());
     let of_other = lab.result(&[&other], beside());
     let of_result = lab.result(&[&own], beside());
@@ -280,10 +281,10 @@ fn a_ticket_gives_only_results_whose_one_input_is_its_file() {
     let given = [&own, &of_both, &of_other, &of_result, &other].map(|id| gives(&lab, Right::Results, id));
     assert_eq!(given, [true, false, false, false, false]);
     assert!(!gives(&lab, Right::Original, &own));
-    lab.trash(&slide);
-    assert!(!gives(&lab, Right::Results, &own));
-    lab.world.accept(restore(&slide));
-    assert!(gives(&lab, Right::Results, &own));
     lab.configure("study", json!({ "members": {} }));
     assert!(!gives(&lab, Right::Results, &own));
+    lab.configure("study", json!({ "members": { format!("user:{}", lab.bob): "reader" } }));
+    assert!(gives(&lab, Right::Results, &published));
+    lab.world.accept(delete(&slide));
+    assert!(!gives(&lab, Right::Results, &published));
 }
