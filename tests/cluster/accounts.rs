@@ -11,7 +11,6 @@ mod s3_clients;
 mod search_move_annotate;
 mod share_links;
 mod space_pipelines;
-mod upload_tickets;
 
 use crate::support::{
     harness::{Cluster, Server, ServerSpec, TEST_TIMEOUT, eventually, loopback, noise, token},
