@@ -12,11 +12,11 @@ export type AnySchema =
   | InstallPipeline
   | LoggedIn
   | Login
-  | MadeToken
+  | Ticket
   | Material
   | Me
   | Node
-  | Page
+  | PageOfMaterial
   | PatchSchedule
   | Pipeline
   | Refresh
@@ -115,7 +115,9 @@ export type AnySchema =
   | ShapeProgress
   | SlideResult
   | CorrectedColumns
-  | UndoReport;
+  | UndoReport
+  | WebhookAddress
+  | WebhookSecret;
 export type Timestamp = string;
 export type MaterialId = string;
 export type RunId = string;
@@ -126,29 +128,12 @@ export type Checks = "on" | "off";
 export type ClusterId = string;
 export type Missed = "skip" | "once";
 export type Overlap = "skip" | "queue" | "replace";
-export type MaterialTokenPurpose = "view" | "download" | "share";
+export type TicketRight = "pixels" | "label" | "original" | "results";
 export type UserId = string;
 export type ArchiveState = "archiving" | "archived" | "restoring" | "restored";
 export type CaseId = string;
-export type Condition =
-  | "nothing"
-  | "something"
-  | {
-      any_of: string[];
-    };
-export type Content =
-  | {
-      barcode?: string;
-      kind: "slide";
-    }
-  | {
-      detail: string;
-      kind: "unreadable";
-      reason: string;
-    }
-  | {
-      kind: "other";
-    };
+export type Condition = "nothing" | "something" | ConditionAnyOf;
+export type Content = ContentSlide | ContentUnreadable | ContentOther;
 export type DeletionId = string;
 export type LastingId = string;
 export type Generation = number;
@@ -176,17 +161,7 @@ export type NoPlace = "no_node" | "no_room" | "no_source";
 export type Operation = "cordon" | "uncordon" | "drain" | "remove";
 export type FailureDomain = "zone" | "machine" | "node";
 export type WaitEnd = "soon" | "later" | "by_administrator";
-export type PlacementWork =
-  | {
-      kind: "repair";
-    }
-  | {
-      kind: "drain";
-      node: NodeId;
-    }
-  | {
-      kind: "spread";
-    };
+export type PlacementWork = PlacementWorkRepair | PlacementWorkDrain | PlacementWorkSpread;
 export type Admits = "one_node" | "nodes" | "servers";
 export type NumberSource = "dicom" | "metadata" | "label" | "name";
 export type DefectKind =
@@ -264,17 +239,7 @@ export type AlertKind =
   | "backup_too_old";
 export type AlertState = "pending" | "active" | "ending";
 export type S3Access = "read" | "write";
-export type ShareTarget =
-  | {
-      space: string;
-    }
-  | {
-      case: CaseId;
-    }
-  | {
-      material: MaterialId;
-    }
-  | "all_spaces";
+export type ShareTarget = ShareTargetSpace | ShareTargetCase | ShareTargetMaterial | "all_spaces";
 export type LeftOutReason = "other_patient" | "picture" | "not_read_yet" | "not_a_slide" | "not_allowed" | "too_many";
 export type ShareId = string;
 export type GrantKind = "session" | "service_token" | "guest_link" | "share_link" | "s3_key";
@@ -412,7 +377,8 @@ export interface CreateSchedule {
 }
 export interface CreateToken {
   expires_in_s?: number;
-  purpose?: MaterialTokenPurpose;
+  scope?: TicketRight[];
+  user?: string;
 }
 export interface ForgottenPassword {
   user: string;
@@ -452,10 +418,12 @@ export interface Login {
   name: string;
   password: string;
 }
-export interface MadeToken {
+export interface Ticket {
   expires_at: Timestamp;
-  purpose: MaterialTokenPurpose;
+  id: string;
+  scope: TicketRight[];
   token: string;
+  user?: string;
 }
 export interface Material {
   accepted_with_one_copy?: boolean;
@@ -520,6 +488,21 @@ export interface Arrival {
 export interface CheckResult {
   by: string[];
   not_scanned?: string;
+}
+export interface ConditionAnyOf {
+  any_of: string[];
+}
+export interface ContentSlide {
+  barcode?: string;
+  kind: "slide";
+}
+export interface ContentUnreadable {
+  detail: string;
+  kind: "unreadable";
+  reason: string;
+}
+export interface ContentOther {
+  kind: "other";
 }
 export interface Origin {
   attempt: Generation;
@@ -659,7 +642,7 @@ export interface ScrubReport {
   read: number;
   started_at: Timestamp;
 }
-export interface Page {
+export interface PageOfMaterial {
   items: Material[];
   next_cursor?: string;
 }
@@ -914,6 +897,7 @@ export interface Space {
   quota_bytes_per_owner?: number;
   skips_trash?: boolean;
   visibility: Visibility;
+  webhook_origin?: string;
 }
 export interface PipelineLimits {
   cpu_s?: number;
@@ -1100,6 +1084,7 @@ export interface PatchSpace {
   quota_bytes_per_owner?: number | null;
   skips_trash?: boolean | null;
   visibility?: Visibility | null;
+  webhook?: string | null;
 }
 export interface PatchTeam {
   name?: string;
@@ -1144,6 +1129,16 @@ export interface PlacementWait {
   ends: WaitEnd;
   text: string;
   work: PlacementWork;
+}
+export interface PlacementWorkRepair {
+  kind: "repair";
+}
+export interface PlacementWorkDrain {
+  kind: "drain";
+  node: NodeId;
+}
+export interface PlacementWorkSpread {
+  kind: "spread";
 }
 export interface PutMember {
   role: TeamRole;
@@ -1451,6 +1446,15 @@ export interface CreateShare {
   pictures?: MaterialId[];
   s3?: S3Access;
   target: ShareTarget;
+}
+export interface ShareTargetSpace {
+  space: string;
+}
+export interface ShareTargetCase {
+  case: CaseId;
+}
+export interface ShareTargetMaterial {
+  material: MaterialId;
 }
 export interface CreatedShare {
   annotations?: boolean;
@@ -1887,4 +1891,10 @@ export interface UndoReport {
   notes: string[];
   overwritten: OverwrittenColumn[];
   stored: boolean;
+}
+export interface WebhookAddress {
+  url: string;
+}
+export interface WebhookSecret {
+  secret: string;
 }

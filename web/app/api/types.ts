@@ -21,6 +21,6 @@ export type {
 } from "./generated.ts";
 
 /** OpenAPI has no generics, so the description repeats this type for each kind of item. */
-export interface Page<T> extends Omit<Schema.Page, "items"> {
+export interface Page<T> extends Omit<Schema.PageOfMaterial, "items"> {
   items: T[];
 }

@@ -9,7 +9,7 @@ export const GENERATED_FILE = "app/api/generated.ts";
 /** The schemas that the page uses. Those that they refer to are included automatically. */
 const USED = `
   AcceptInvitation Batch Cluster CreateBatch CreateRun CreateSchedule CreateToken ForgottenPassword InstallPipeline
-  LoggedIn Login MadeToken Material Me Node Page PatchSchedule Pipeline Refresh Register RegisterByMail Registration
+  LoggedIn Login Ticket Material Me Node PageOfMaterial PatchSchedule Pipeline Refresh Register RegisterByMail Registration
   ResetPassword Run Schedule SlideInfo Space SpaceFiles Team User
   AddCoordinator ArrivalNotice AuditEntry BeginMaintenance ChangePassword CreateAccessToken CreateInvitation CreateTeam
   CreateUser CreatedAccessToken CreatedInvitation FoundUser Maintained Operated PatchMe PatchSpace PatchTeam PatchUser PlacementStatus
@@ -21,7 +21,7 @@ const USED = `
   Colleague CreateNote NoteNotice PatchAssignment Trends IntakeRule PlannedFiling Mismatch LookupMatch AnnouncedCase Consultation CreatedConsultation LoginOptions BrowserLogin
   LinkContents LinkedSlides ReadingLink
   SentConsultation BrowserKey AttachReport SelectionPage AttachSource Source Finding AnswerFindings AnsweredFindings
-  ShapeAtPlace ShapeCounts ShapeProgress SlideResult CorrectedColumns UndoReport
+  ShapeAtPlace ShapeCounts ShapeProgress SlideResult CorrectedColumns UndoReport WebhookAddress WebhookSecret
 `.trim().split(/\s+/);
 
 /** Requests in which `null` clears a value. */
@@ -37,13 +37,11 @@ export async function generate(): Promise<string> {
     schema.title = name;
   }
   const root = { anyOf: USED.map((name) => ({ $ref: `#/definitions/${name}` })), definitions: schemas };
-  const source = await compile(root, "AnySchema", {
+  return compile(root, "AnySchema", {
     bannerComment: "// Generated from the server's /openapi.json by `cargo xtask generate`. Do not edit.",
     additionalProperties: false,
     $refOptions: { resolve: { external: false } },
   });
-  // The generator adds comments of its own for `patternProperties`.
-  return source.replace(/^ *\/\*\*.*?\*\/\n/gms, "");
 }
 
 async function fetchSchemas(): Promise<Record<string, JSONSchema>> {

@@ -2,6 +2,7 @@
 
 use super::{
     handler_types::SchemaRef,
+    plain_schemas::{plain_definitions, plain_schema},
     route_declaration::{ApiTag, BodySpec, Operation, Parameter, ResponseSpec},
 };
 use microtome_proto::{Code, Problem, token::may_be_anonymous};
@@ -15,9 +16,11 @@ use std::{collections::BTreeMap, iter};
 /// The version of OpenAPI.
 const OPENAPI: &str = "3.1.0";
 const ABOUT: &str = "Microtome stores whole-slide images on storage nodes and processes them in place. Any coordinator or node \
-     accepts any request, and either handles it or redirects (307) to a server that can. Errors are problem details \
-     (RFC 9457) with a stable `code`; /docs/problems lists their causes and solutions. Unknown query parameters are \
-     ignored.";
+     accepts any request, and handles it, passes it on, or redirects (307) to a server that can. Errors are problem \
+     details (RFC 9457) with a stable `code`; /docs/problems lists their causes and solutions. Under /v1, an unknown \
+     parameter or field is refused.";
+
+const BYTES: &str = "application/octet-stream";
 
 /// Schema generators. Requests and responses need separate ones, because different fields are optional.
 struct Schemas {
@@ -49,15 +52,15 @@ impl Schemas {
     fn into_all(mut self) -> Map<String, Value> {
         let mut all = self.request.take_definitions(true);
         all.extend(self.response.take_definitions(true));
-        all
+        plain_definitions(&all)
     }
 }
 
 fn resolve(generator: &mut SchemaGenerator, source: &SchemaRef) -> Value {
-    match source {
+    plain_schema(match source {
         SchemaRef::Derived(schema) => schema(generator).to_value(),
         SchemaRef::Inline(schema) => schema.clone(),
-    }
+    })
 }
 
 /// Builds the document. It has no security requirements if authentication is off.
@@ -171,14 +174,24 @@ fn operation_json(
     for spec in &operation.responses {
         responses.insert(spec.status.to_string(), response_json(spec, schemas));
     }
-    for (status, codes) in by_status(&operation.codes, checks_tokens) {
-        let name = codes.iter().map(|code| format!("{code:?}")).collect::<String>();
+    let mut add_error = |status: String, mut name: String, mut response: Value| {
         // HEAD responses have no body.
-        let name = if operation.method == "head" { format!("Head{name}") } else { name };
-        if !shared.contains_key(&name) {
-            shared.insert(name.clone(), problem(status, &codes, operation.method == "head", schemas));
+        if operation.method == "head" {
+            name.insert_str(0, "Head");
+        } else {
+            let schema = schemas.response(&SchemaRef::of::<Problem>());
+            response["content"] = json!({ "application/problem+json": { "schema": schema } });
         }
-        responses.insert(status.to_string(), json!({ "$ref": format!("#/components/responses/{name}") }));
+        responses.insert(status, json!({ "$ref": format!("#/components/responses/{name}") }));
+        shared.insert(name, response);
+    };
+    for (status, codes) in by_status(&operation.codes, checks_tokens) {
+        let name = codes.iter().map(|code| format!("{code:?}")).collect();
+        add_error(status.to_string(), name, problem(status, &codes));
+    }
+    // A generated client returns nothing for a status that is not described, such as one that a later version adds.
+    for statuses in ["4XX", "5XX"] {
+        add_error(statuses.to_owned(), "OtherProblem".to_owned(), json!({ "description": "Another problem." }));
     }
     add("responses", responses.into());
     operation_json.into()
@@ -215,7 +228,7 @@ fn parameter(spec: &Parameter, schemas: &mut Schemas) -> Value {
 }
 
 fn body(spec: &BodySpec, schemas: &mut Schemas) -> Value {
-    let mut content = json!({ "schema": schemas.request(&spec.schema) });
+    let mut content = content(spec.media_type, schemas.request(&spec.schema));
     if let Some(example) = &spec.example {
         content["example"] = example.clone();
     }
@@ -224,14 +237,17 @@ fn body(spec: &BodySpec, schemas: &mut Schemas) -> Value {
 
 fn response_json(spec: &ResponseSpec, schemas: &mut Schemas) -> Value {
     let mut object = json!({ "description": spec.text });
-    let body_schema = content(schemas.response(&spec.schema));
-    if !spec.media_types.is_empty() {
-        let media_types = spec.media_types.iter().map(|media_type| ((*media_type).to_owned(), body_schema.clone()));
-        object["content"] = Map::from_iter(media_types).into();
+    for media_type in spec.media_types {
+        object["content"][media_type] = content(media_type, schemas.response(&spec.schema));
+        // openapi-python-client knows no other type for bytes, and leaves out an answer that lacks it.
+        if !is_json(media_type) && !is_text(media_type) {
+            object["content"][BYTES] = content(BYTES, json!({}));
+        }
     }
     if !spec.headers.is_empty() {
         let headers = spec.headers.iter().map(|header| {
-            let object = json!({ "description": header.text, "required": header.is_required, "schema": header.schema });
+            let schema = plain_schema(header.schema.clone());
+            let object = json!({ "description": header.text, "required": header.is_required, "schema": schema });
             (header.name.to_owned(), object)
         });
         object["headers"] = Map::from_iter(headers).into();
@@ -247,22 +263,31 @@ fn response_json(spec: &ResponseSpec, schemas: &mut Schemas) -> Value {
     object
 }
 
-/// Builds a media type object. Raw bytes have no schema.
-fn content(schema: Value) -> Value {
-    if schema == json!({}) { schema } else { json!({ "schema": schema }) }
+/// Builds a media type object. A body that is declared with the empty schema is described by its media type.
+fn content(media_type: &str, declared: Value) -> Value {
+    let schema = if declared != json!({}) || is_json(media_type) {
+        declared
+    } else if is_text(media_type) {
+        json!({ "type": "string" })
+    } else {
+        json!({ "type": "string", "format": "binary" })
+    };
+    json!({ "schema": schema })
 }
 
-/// Builds the error response for one status and its codes.
-fn problem(status: u16, codes: &[Code], has_no_body: bool, schemas: &mut Schemas) -> Value {
+fn is_json(media_type: &str) -> bool {
+    media_type == "application/json" || media_type.ends_with("+json")
+}
+
+fn is_text(media_type: &str) -> bool {
+    media_type.starts_with("text/")
+}
+
+/// Builds the error response for one status, without its body. The codes are in `x-codes` and not in the schema, so that
+/// a generated client has one type for all errors.
+fn problem(status: u16, codes: &[Code]) -> Value {
     let each: Vec<_> = codes.iter().map(|code| format!("`{code}`: {}.", code.title())).collect();
-    let mut object = json!({ "description": each.join(" ") });
-    if !has_no_body {
-        let body_schema = SchemaRef::Derived(|generator| generator.subschema_for::<Problem>());
-        let constraints = json!({ "status": { "const": status }, "code": { "enum": codes } });
-        object["content"] = json!({ "application/problem+json": {
-            "schema": { "allOf": [schemas.response(&body_schema), { "properties": constraints }] },
-        } });
-    }
+    let mut object = json!({ "description": each.join(" "), "x-codes": codes });
     let header =
         |text: &str, body_schema: Value| json!({ "description": text, "required": true, "schema": body_schema });
     if status == 401 {

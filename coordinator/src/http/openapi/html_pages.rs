@@ -22,11 +22,11 @@ pub(super) fn operations(tags: &[ApiTag]) -> String {
         write!(
             out,
             "<h1>The API of Microtome {version}</h1><p>{count} operations, also available as <a \
-             href=\"/openapi.json\">openapi.json</a>. Any coordinator or node either handles a request or redirects \
-             (307) to a server that can. Errors are <a href=\"/docs/problems\">problems with a code</a>, a cause and \
+             href=\"openapi.json\">openapi.json</a>. Any coordinator or node handles a request, passes it on, or redirects \
+             (307) to a server that can. Errors are <a href=\"docs/problems\">problems with a code</a>, a cause and \
              a solution. If authentication is on, send a token as <code>Authorization: Bearer …</code>, as \
              <code>?token=…</code>, or, for reads, in the cookie <code>microtome_token</code>. \
-             Everything else is in <a href=\"/docs/manual/\">the manual</a>.</p><nav>"
+             Everything else is in <a href=\"docs/manual/\">the manual</a>.</p><nav>"
         )?;
         for tag in tags {
             write!(out, "<a href=\"#{}\">{}</a>", anchor(tag.name), escaped(tag.name))?;
@@ -50,7 +50,7 @@ pub(super) fn problems() -> String {
         out.write_str(
             "<h1>Problems</h1><p>Each error is <code>application/problem+json</code> (RFC 9457). Its <code>code</code> \
              never changes its meaning; <code>detail</code> says what happened, to what, and why. \
-             <a href=\"/docs\">The operations</a> list the codes that they can return.</p><nav>",
+             <a href=\"../docs\">The operations</a> list the codes that they can return.</p><nav>",
         )?;
         for code in Code::ALL {
             write!(out, "<a href=\"#{code}\"><code>{code}</code></a>")?;
@@ -110,8 +110,7 @@ fn render_operation(out: &mut String, operation: &Operation, spec: &Value) -> fm
         out.write_str("</table>")?;
     }
     if let Some(body) = &operation.body {
-        let schema = &spec["requestBody"]["content"][body.media_type]["schema"];
-        let schema = if body.example.is_some() { kind(schema) } else { "bytes".to_owned() };
+        let schema = kind(&spec["requestBody"]["content"][body.media_type]["schema"]);
         let optional = if body.is_required { "" } else { " <span class=\"muted\">(optional)</span>" };
         write!(out, "<p>Body: {schema} <span class=\"muted\">{}</span>{optional}</p>", body.media_type)?;
     }
@@ -124,7 +123,7 @@ fn render_operation(out: &mut String, operation: &Operation, spec: &Value) -> fm
         write!(out, "<tr><td>{status}</td><td>{text} {schema} <span class=\"muted\">{media_types}</span></td></tr>")?;
     }
     for (status, codes) in by_status(&operation.codes, true) {
-        let links: Vec<_> = codes.iter().map(|code| format!("<a href=\"/docs/problems#{code}\">{code}</a>")).collect();
+        let links: Vec<_> = codes.iter().map(|code| format!("<a href=\"docs/problems#{code}\">{code}</a>")).collect();
         write!(out, "<tr><td>{status}</td><td>{}</td></tr>", links.join(", "))?;
     }
     write!(out, "</table><pre>{}</pre></details>", escaped(&curl(operation)))

@@ -10,6 +10,7 @@ pub(super) mod document;
 mod erased_handler;
 pub(super) mod handler_types;
 pub(super) mod html_pages;
+mod plain_schemas;
 pub(super) mod route_declaration;
 pub(super) mod schema_html;
 pub(super) mod server_routes;
@@ -34,37 +35,45 @@ use std::sync::{Arc, OnceLock};
 const CONTENT_SECURITY: HeaderValue =
     HeaderValue::from_static("default-src 'none'; style-src 'unsafe-inline'; base-uri 'none'; form-action 'none'");
 
-/// Renders a document. The argument is whether authentication is on.
-type Render = fn(bool) -> String;
+/// Renders a document. The arguments are whether authentication is on, and the server's base path.
+type Render = fn(bool, &str) -> String;
 
 /// A document that is rendered on first request.
 struct LazyDocument {
     media_type: &'static str,
     render: Render,
     checks_tokens: bool,
+    base_path: String,
     rendered: OnceLock<(Bytes, HeaderValue)>,
 }
 
 /// These routes require no token.
-pub(crate) fn routes(checks_tokens: bool) -> Router {
-    let json = |checks_tokens| document::document(&tags::all(), checks_tokens).to_string();
-    let docs = |_| html_pages::operations(&tags::all());
+pub(crate) fn routes(checks_tokens: bool, base_path: &str) -> Router {
     let all: [(&str, &str, Render); 3] = [
-        ("/openapi.json", "application/json", json),
-        ("/docs", "text/html; charset=utf-8", docs),
-        ("/docs/problems", "text/html; charset=utf-8", |_| html_pages::problems()),
+        ("/openapi.json", "application/json", json_below),
+        ("/docs", "text/html; charset=utf-8", |_, _| html_pages::operations(&tags::all())),
+        ("/docs/problems", "text/html; charset=utf-8", |_, _| html_pages::problems()),
     ];
     all.into_iter().fold(Router::new(), |router, (path, media_type, render)| {
-        let lazy = Arc::new(LazyDocument { media_type, render, checks_tokens, rendered: OnceLock::new() });
+        let base_path = base_path.to_owned();
+        let lazy = Arc::new(LazyDocument { media_type, render, checks_tokens, base_path, rendered: OnceLock::new() });
         let handler = move |headers: HeaderMap| async move { lazy.respond(&headers) };
         router.route(path, get(handler))
     })
 }
 
+fn json_below(checks_tokens: bool, base_path: &str) -> String {
+    let mut document = document::document(&tags::all(), checks_tokens);
+    if !base_path.is_empty() {
+        document["servers"][0]["url"] = base_path.into();
+    }
+    document.to_string()
+}
+
 impl LazyDocument {
     fn respond(&self, request_headers: &HeaderMap) -> Response {
         let (bytes, tag) = self.rendered.get_or_init(|| {
-            let text = (self.render)(self.checks_tokens);
+            let text = (self.render)(self.checks_tokens, &self.base_path);
             let tag = format!("\"{}\"", &blake3::hash(text.as_bytes()).to_hex()[..16]);
             (Bytes::from(text), HeaderValue::try_from(tag).unwrap_or(HeaderValue::from_static("\"none\"")))
         });

@@ -1,5 +1,6 @@
 //! Renders JSON Schemas as short HTML descriptions.
 
+use super::plain_schemas::MEANINGS;
 use serde_json::{Map, Value};
 use std::{
     borrow::Cow,
@@ -15,11 +16,21 @@ pub(super) fn render(out: &mut String, schemas: &Map<String, Value>) -> fmt::Res
         }
         match schema.get("properties").and_then(Value::as_object) {
             Some(fields) => table(out, schema, fields)?,
+            None if schema.get(MEANINGS).is_some() => meanings(out, schema)?,
             None => write!(out, "<p>{}</p>", kind(schema))?,
         }
         out.write_str("</section>")?;
     }
     Ok(())
+}
+
+fn meanings(out: &mut String, schema: &Value) -> fmt::Result {
+    let list = |name: &str| schema[name].as_array().into_iter().flatten().map(plain);
+    out.write_str("<table><tr><th>Value</th><th></th></tr>")?;
+    for (value, meaning) in list("enum").zip(list(MEANINGS)) {
+        write!(out, "<tr><td><code>{}</code></td><td>{}</td></tr>", escaped(&value), inline_html(&meaning))?;
+    }
+    out.write_str("</table>")
 }
 
 fn table(out: &mut String, schema: &Value, fields: &Map<String, Value>) -> fmt::Result {
@@ -49,8 +60,8 @@ pub(super) fn kind(schema: &Value) -> String {
     if let Some(values) = schema.get("enum").and_then(Value::as_array) {
         return values.iter().map(|value| escaped(&plain(value)).into_owned()).collect::<Vec<_>>().join(", ");
     }
-    if let Some(only) = text("const") {
-        return only;
+    if schema["format"] == "binary" {
+        return "bytes".to_owned();
     }
     if let Some(choices) = schema.get("anyOf").or(schema.get("oneOf")).and_then(Value::as_array) {
         let summaries = choices.iter().filter(|choice| choice["type"] != "null").map(kind);
@@ -115,7 +126,8 @@ mod tests {
             (json!({ "$ref": "#/components/schemas/Run" }), "<a href=\"#form-Run\">Run</a>"),
             (json!({ "type": ["integer", "null"], "minimum": 1, "maximum": 16 }), "integer, 1 to 16"),
             (json!({ "anyOf": [{ "$ref": "#/x/Drain" }, { "type": "null" }] }), "<a href=\"#form-Drain\">Drain</a>"),
-            (json!({ "oneOf": [{ "const": "up" }, { "const": "down" }] }), "up, down"),
+            (json!({ "oneOf": [{ "enum": ["up"] }, { "enum": ["down"] }] }), "up, down"),
+            (json!({ "type": "string", "format": "binary" }), "bytes"),
             (json!({ "type": "array", "items": { "type": "string" } }), "list of string"),
             (json!({ "type": "string", "pattern": "^<$" }), "string, <code>^&lt;$</code>"),
             (json!({}), "anything"),

@@ -54,8 +54,7 @@ fn request_and_response_schemas_agree() {
 fn no_two_types_share_a_name() {
     let document = document(&tags::all(), true);
     let schemas = document["components"]["schemas"].as_object().unwrap();
-    // Pages of all kinds have one name.
-    for name in schemas.keys().filter(|name| name.trim_end_matches(char::is_numeric) != "Page") {
+    for name in schemas.keys() {
         assert!(!schemas.contains_key(&format!("{name}2")), "the routes use two types that are named {name}");
     }
 }
@@ -68,7 +67,8 @@ fn texts_are_for_users_of_the_api() {
         assert!(html_pages::problems().contains(&format!("id=\"{code}\"")), "{code}");
     }
     let pages = html_pages::operations(&tags::all());
-    assert!(pages.contains("href=\"/docs/problems#no_space\""));
+    assert!(pages.contains("href=\"docs/problems#no_space\""));
+    assert!(pages.contains("<code>running</code></td><td>Its program is running."), "a state has its meaning");
     for reference in pages.split("href=\"#").skip(1).filter_map(|rest| rest.split('"').next()) {
         assert!(pages.contains(&format!("id=\"{reference}\"")), "#{reference} leads nowhere");
     }
