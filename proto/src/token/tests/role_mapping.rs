@@ -165,7 +165,7 @@ fn cluster_tokens_carry_their_role() {
     let user = own(&json!({ "role": "user", "sub": "u-7", "sid": "s-1" })).unwrap();
     assert_eq!((user.role, user.session), (Role::User, Some("s-1".parse().unwrap())));
     let viewer = own(&json!({ "role": "viewer", "material": "m-1" })).unwrap();
-    assert_eq!(viewer.ticket, Some(crate::token::Ticket::for_whole_file("m-1".parse().unwrap())));
+    assert_eq!(viewer.ticket, Some(Ticket::for_whole_file("m-1".parse().unwrap())));
     for wrong in [
         json!({ "role": "king" }),
         json!({ "role": ["administrator"] }),
