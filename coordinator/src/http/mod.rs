@@ -116,7 +116,7 @@ impl App {
         passwords: Arc<Passwords>,
         alerts: Arc<AlertMonitor>,
     ) -> Result<Self, TlsError> {
-        let relay = relay::Relay::new(&tls)?;
+        let relay = relay::Relay::new(&tls, &config.proxy)?;
         let registrations = registration::Registrations::new(&config, &control);
         let attempts = Mutex::new(AttemptLimiter::for_failures(&config.accounts.shared_addresses));
         Ok(Self {
