@@ -296,6 +296,9 @@ pub(crate) fn count_results(id: impl Display) -> Call { Call::new(Method::GET, f
 /// Describes the slide in a material.
 pub(crate) fn get_slide(id: impl Display) -> Call { Call::new(Method::GET, format!("/v1/materials/{id}/slide", id = segment(id))) }
 
+/// Makes a ticket that reads one material.
+pub(crate) fn create_material_token(id: impl Display, body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::POST, format!("/v1/materials/{id}/tokens", id = segment(id))).json(body) }
+
 /// Moves a material to the trash.
 pub(crate) fn trash_material(id: impl Display) -> Call { Call::new(Method::POST, format!("/v1/materials/{id}/trash", id = segment(id))) }
 
