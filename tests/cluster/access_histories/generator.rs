@@ -32,7 +32,8 @@ enum Theme {
     Policy,
     Submit(Submission),
     Resume,
-    Token,
+    OwnTicket,
+    Ticket(Right),
     Redirect,
     Link,
     Consult,
@@ -49,25 +50,26 @@ enum Theme {
 }
 
 /// Themes, and how often each is allowed and refused.
-/// The phases fill the cluster, use it, take rights away, and end waiting work.
+/// The phases fill the cluster, use it, take rights away, end waiting work, and make tickets that still hold at the end.
 #[rustfmt::skip]
-const PHASES: [&[(Theme, usize)]; 5] = {
-    use {Submission::*, Theme::*};
+const PHASES: [&[(Theme, usize)]; 6] = {
+    use {Right::*, Submission::*, Theme::*};
     [
         &[(Join, 16), (Open, 1)],
         &[(Upload, 9), (WriteKey, 1), (BeginUpload, 2)],
         &[
-            (UploadByS3, 1), (Annotate, 6), (Move, 1), (Policy, 1), (Token, 2), (Redirect, 3), (Link, 3), (ReadKey, 2),
+            (UploadByS3, 1), (Annotate, 6), (Move, 1), (Policy, 1), (Redirect, 3), (Link, 3), (ReadKey, 2),
             (Submit(Run), 3), (Submit(Batch), 1), (Submit(Task), 1), (Submit(Paused), 2), (Submit(Schedule), 1),
-            (Consult, 3),
+            (Consult, 3), (OwnTicket, 1), (Ticket(Pixels), 1), (Ticket(Original), 1),
         ],
         &[
             (Join, 3), (Upload, 2), (Annotate, 1), (Rename, 2), (Move, 2), (Trash, 2), (Restore, 1), (Delete, 1),
-            (Hold, 2), (Open, 1), (Policy, 1), (Token, 1), (Redirect, 1), (Link, 3), (ReadKey, 1), (Submit(Run), 2),
+            (Hold, 2), (Open, 1), (Policy, 1), (Redirect, 1), (Link, 3), (ReadKey, 1), (Submit(Run), 2),
             (Submit(Queued), 1), (Resume, 1), (RemoveUploader, 2), (DisturbRun, 1), (LogOut, 1), (Revoke, 2),
-            (Unshare, 1), (Disable, 2), (ReplacePassword, 1),
+            (Unshare, 1), (Disable, 2), (ReplacePassword, 1), (OwnTicket, 1), (Ticket(Results), 1),
         ],
         &[(Enable, 1), (FinishUpload, 2), (UploadByS3, 1), (Resume, 3)],
+        &[(Ticket(Pixels), 1), (Ticket(Label), 1), (Ticket(Original), 1), (Ticket(Results), 3)],
     ]
 };
 const DRAWS: usize = 200;
@@ -178,7 +180,11 @@ impl Generator {
             }
             Theme::FinishUpload => {
                 let file = self.pick(files(State::Uploading))?;
-                credential = world.login(world.files[file].uploader);
+                credential = if self.chance(0.6) {
+                    credentials().find(|(_, it)| it.scope == Scope::UploadTicket(file))?.0
+                } else {
+                    world.login(world.files[file].uploader)
+                };
                 Action::FinishUpload(file)
             }
             Theme::Annotate => Action::Annotate(file.filter(|file| !world.files[*file].annotated)?),
@@ -234,7 +240,18 @@ impl Generator {
                 credential = world.login(ADMINISTRATOR);
                 Action::Execute(self.pick(waiting)?)
             }
-            Theme::Token => Action::Grant(self.pick([Scope::MaterialToken(file?), Scope::ViewerToken(file?)])?),
+            Theme::OwnTicket => Action::Grant(Scope::OwnTicket(file?)),
+            Theme::Ticket(Right::Results) => {
+                let inputs_max = self.pick([1, 1, 1, 3])?;
+                let runs =
+                    world.runs.iter().filter(|run| run.succeeded == Some(true) && run.inputs.len() <= inputs_max);
+                let input = self.pick(runs.flat_map(|run| &run.inputs))?;
+                if world.state(*input) != State::Stored {
+                    return None;
+                }
+                Action::Grant(Scope::Ticket(*input, Right::Results))
+            }
+            Theme::Ticket(right) => Action::Grant(Scope::Ticket(file?, right)),
             Theme::Redirect => {
                 credential = if self.chance(0.3) { world.login(ANONYMOUS) } else { credential };
                 Action::Grant(Scope::Redirect(file?))
@@ -270,7 +287,7 @@ impl Generator {
             }
             Theme::Revoke => {
                 let (grant, it) = self.pick(credentials())?;
-                let is_token = matches!(it.scope, Scope::MaterialToken(_) | Scope::ViewerToken(_));
+                let is_token = matches!(it.scope, Scope::Ticket(..) | Scope::OwnTicket(_) | Scope::UploadTicket(_));
                 credential = world.login(ADMINISTRATOR);
                 revocation(world, if is_token && self.chance(0.5) { grant } else { it.made_with? })?
             }

@@ -70,6 +70,12 @@ impl Answer {
         self.headers.get("location")?.to_str().ok()
     }
 
+    /// The ticket in the address that the answer leads to.
+    pub fn ticket(&self) -> Option<Secret> {
+        let token = self.location()?.split(['?', '&']).find_map(|it| it.strip_prefix("token="))?;
+        Some(Secret::Token(token.to_owned()))
+    }
+
     pub fn summary(&self) -> String {
         let body: String = self.body.chars().filter(|it| it.is_ascii() && !it.is_control()).take(300).collect();
         format!("{} -> {} {body}", self.request, self.status)

@@ -125,7 +125,7 @@ impl World {
             }
         }
         for (index, run) in self.runs.iter().enumerate() {
-            if person.is_some_and(|person| self.reads_run(person, index) != Refuse) {
+            if self.shows_run(credential, index) != Refuse {
                 allowed.extend([Marker(Log, index), Marker(OutputKey, index)]);
                 allowed.extend(run.inputs.iter().flat_map(|input| self.markers_in_bytes(*input)));
                 allowed.extend(run.inputs.iter().flat_map(|input| self.markers_in_names(*input)));

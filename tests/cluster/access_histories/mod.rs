@@ -36,7 +36,7 @@ use violations::{Violations, mismatch, variant};
 use world::{Hide, PEOPLE, Place, Scope, Target, World};
 
 /// Together they reach all [situations]. If they no longer do, the failure names others.
-const SHORT_FORM_SEEDS: [u64; 2] = [270, 1005];
+const SHORT_FORM_SEEDS: [u64; 2] = [371, 384];
 
 #[tokio::test]
 async fn every_credential_gets_what_the_model_allows_and_no_more() {

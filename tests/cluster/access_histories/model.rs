@@ -203,7 +203,7 @@ impl World {
     pub fn is_valid(&self, credential: usize) -> bool {
         let Credential { scope, made_with, logged_out, shut_out, .. } = self.credentials[credential];
         let parent_lasts = made_with.is_none_or(|parent| match scope {
-            Scope::Redirect(_) | Scope::ViewerToken(_) => self.is_valid(parent),
+            Scope::Redirect(_) | Scope::OwnTicket(_) | Scope::UploadTicket(_) => self.is_valid(parent),
             _ => self.carries_grants(parent),
         });
         parent_lasts && !logged_out && !shut_out && self.carries_grants(credential)
@@ -221,10 +221,9 @@ impl World {
             _ if person == ANONYMOUS || person == SCANNER => Refuse,
             Scope::Person | Scope::ReadKey(None, _) => Allow,
             Scope::Consultation(case, ..) => allow_if(self.is_reader(person, Place::Case(case))),
-            Scope::MaterialToken(file) if person != SERVICE => {
-                self.reads(person, file).min(self.gives_out(person, file))
-            }
-            Scope::MaterialToken(file) | Scope::ViewerToken(file) => self.reads(person, file),
+            Scope::Ticket(file, _) if person != SERVICE => self.reads(person, file).min(self.gives_out(person, file)),
+            Scope::Ticket(file, _) | Scope::OwnTicket(file) => self.reads(person, file),
+            Scope::UploadTicket(_) => Refuse,
             Scope::Link(Target::File(file), ..) => self.gives_out(person, file),
             Scope::Link(Target::Place(place), ..) => {
                 let needs_link = self.is_reader(person, place) && !self.lists(person, place);
@@ -269,6 +268,7 @@ impl World {
                 hide.max(self.policy(place)).max(self.hidden_from(person, place))
             }
             Scope::WriteKey(_) => self.hidden_from(person, place),
+            Scope::Ticket(_, Right::Pixels) => Hide::Identifiers,
             _ => Hide::Nothing,
         };
         let shared = match hide {
@@ -283,9 +283,16 @@ impl World {
         let verdict = match scope {
             Scope::Person => self.reads(person, file),
             Scope::Redirect(own) => self.reads(person, file).and(own == file),
-            Scope::MaterialToken(own) | Scope::ViewerToken(own) => {
-                self.reads(person, file).and(own == file && is_stored)
-            }
+            Scope::Ticket(own, Right::Results) => match self.files[file].kind {
+                Kind::ResultOf(run) if is_stored => {
+                    let is_in_place = !self.files[file].inputs.is_empty();
+                    self.passes_on_run(person, own, run).min(self.reads(person, file)).promised_if(is_in_place)
+                }
+                _ => Refuse,
+            },
+            Scope::Ticket(_, Right::Pixels) if self.files[file].kind != Kind::Slide => Refuse,
+            Scope::Ticket(own, _) | Scope::OwnTicket(own) => self.reads(person, file).and(own == file && is_stored),
+            Scope::UploadTicket(_) => Refuse,
             Scope::Link(Target::File(own), ..) => shared.and(own == file).min(self.may_grant(person, scope)),
             Scope::Link(Target::Place(own), ..) => shared.and(own == place).min(self.may_grant(person, scope)),
             Scope::Consultation(own, ..) => {
@@ -300,13 +307,29 @@ impl World {
         (verdict, hide)
     }
 
+    /// Whether a person's ticket for the results of `file` gives this run.
+    fn passes_on_run(&self, person: usize, file: usize, run: usize) -> Verdict {
+        self.reads(person, file).and(self.state(file) == State::Stored && self.runs[run].inputs == [file])
+    }
+
+    /// Whether a credential reads a run, as a person or as a ticket.
+    pub fn shows_run(&self, credential: usize, run: usize) -> Verdict {
+        let Credential { person, scope, .. } = self.credentials[credential];
+        let verdict = match scope {
+            Scope::Person => self.reads_run(person, run),
+            Scope::Ticket(own, Right::Results) => self.passes_on_run(person, own, run),
+            _ => Refuse,
+        };
+        verdict.and(self.is_valid(credential))
+    }
+
     pub fn reads_annotations(&self, credential: usize, file: usize) -> Verdict {
         let Credential { person, scope, .. } = self.credentials[credential];
         let covers = matches!(
             scope,
             Scope::Person
-                | Scope::MaterialToken(_)
-                | Scope::ViewerToken(_)
+                | Scope::Ticket(_, Right::Label)
+                | Scope::OwnTicket(_)
                 | Scope::Redirect(_)
                 | Scope::Link(.., true)
                 | Scope::Consultation(.., true)

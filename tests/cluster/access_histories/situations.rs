@@ -36,6 +36,12 @@ fn missing_in(world: &World) -> Vec<&'static str> {
     let is_active = |person| ACCOUNTS.contains(&person) && !world.disabled.contains(&person);
     let is_share = |it: &Credential| matches!(it.scope, Scope::Link(..) | Scope::ReadKey(..) | Scope::WriteKey(_));
     let shows = |grant, hide| any_file(&|file, _| world.view(grant, file) == (Allow, hide));
+    let has_working_ticket = |right| {
+        any_grant(&|at, it, _| {
+            matches!(it.scope, Scope::Ticket(_, own) if own == right)
+                && any_file(&|file, _| world.view(at, file).0 == Allow)
+        })
+    };
     let ended = |how, succeeded| world.runs.iter().any(|run| run.how == how && run.succeeded == Some(succeeded));
     let reads_only_first_input = |file, it: &File| {
         let reads_first = |person| it.inputs.first().is_some_and(|first| world.reads(person, *first) == Allow);
@@ -86,11 +92,39 @@ fn missing_in(world: &World) -> Vec<&'static str> {
             any_grant(&|_, it, _| it.shut_out && is_active(it.person) && !world.enabled_again.contains(&it.person)),
         ),
         (
-            "a mere reader has a token for viewing",
+            "a mere reader has a ticket of their own",
             any_grant(&|at, it, _| {
-                matches!(it.scope, Scope::ViewerToken(file)
-                    if world.view(at, file).0 == Allow && world.may_grant(it.person, Scope::MaterialToken(file)) == Refuse)
+                let Scope::OwnTicket(file) = it.scope else { return false };
+                let for_others = Scope::Ticket(file, Right::Pixels);
+                world.view(at, file).0 == Allow && world.may_grant(it.person, for_others) == Refuse
             }),
+        ),
+        ("a ticket gives only pixels", has_working_ticket(Right::Pixels)),
+        ("a ticket gives only the label", has_working_ticket(Right::Label)),
+        ("a ticket gives only the original", has_working_ticket(Right::Original)),
+        ("a ticket gives only results", has_working_ticket(Right::Results)),
+        (
+            "a ticket for results meets a run with a further input",
+            any_grant(&|at, it, _| {
+                let Scope::Ticket(own, Right::Results) = it.scope else { return false };
+                let is_shared_result = |file, result: &File| {
+                    result.inputs.len() > 1 && result.inputs.contains(&own) && world.reads(it.person, file) == Allow
+                };
+                world.is_valid(at) && any_file(&is_shared_result)
+            }),
+        ),
+        (
+            "a ticket has ended with its maker's rights",
+            any_grant(&|at, it, _| {
+                let Scope::Ticket(file, _) = it.scope else { return false };
+                is_stored(file) && (!world.is_valid(at) || world.reads(it.person, file) == Refuse)
+            }),
+        ),
+        (
+            "a ticket outlasts its upload",
+            any_grant(
+                &|at, it, _| matches!(it.scope, Scope::UploadTicket(file) if is_stored(file) && world.is_valid(at)),
+            ),
         ),
         (
             "a link shows annotations",
@@ -127,7 +161,7 @@ fn missing_in(world: &World) -> Vec<&'static str> {
             }),
         ),
         (
-            "an anonymous reader has a token for an annotated file",
+            "an anonymous reader has a ticket for an annotated file",
             any_grant(&|at, it, _| {
                 it.person == ANONYMOUS && any_file(&|file, it| it.annotated && world.view(at, file).0 == Allow)
             }),

@@ -9,7 +9,7 @@ use super::{
 pub enum Protocol {
     Rest,
     Tus,
-    /// With tus, but without the bytes until [`Action::FinishUpload`].
+    /// With tus, but without the bytes until [`Action::FinishUpload`]. The ticket in its address is a new credential.
     Unfinished,
     PutByKey,
     Swift,
@@ -149,6 +149,9 @@ impl World {
             Action::Upload(kind, place, protocol) => {
                 let state = if protocol == Protocol::Unfinished { State::Uploading } else { State::Stored };
                 self.files.push(File::new(kind, person, place, state));
+                if protocol == Protocol::Unfinished {
+                    self.add_credential(person, Scope::UploadTicket(self.files.len() - 1), Some(credential));
+                }
             }
             Action::FinishUpload(file) | Action::Restore(file) => self.files[file].own_state = State::Stored,
             Action::Annotate(file) => self.files[file].annotated = true,

@@ -153,14 +153,26 @@ pub enum Target {
     File(usize),
 }
 
+/// What a ticket gives.
+#[derive(Debug, Clone, Copy, PartialEq, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Right {
+    Pixels,
+    Label,
+    Original,
+    Results,
+}
+
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub enum Scope {
     /// A session, a service token, a token without an account, or no token at all.
     Person,
     /// For somebody else.
-    MaterialToken(usize),
-    /// For the maker's own viewer.
-    ViewerToken(usize),
+    Ticket(usize, Right),
+    /// For the maker's own viewer, with pixels and label.
+    OwnTicket(usize),
+    /// From the address of an upload.
+    UploadTicket(usize),
     Redirect(usize),
     /// With `true`, it shows annotations.
     Link(Target, Hide, bool),

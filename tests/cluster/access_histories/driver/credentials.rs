@@ -1,4 +1,4 @@
-//! Obtains tokens, links and key pairs.
+//! Obtains tokens, tickets, links and key pairs.
 
 use super::{Driver, Outcome, PASSWORD, SECRET, space_name};
 use crate::cluster::access_histories::{
@@ -58,11 +58,15 @@ impl Driver {
         let space = |space| Target::Place(Place::Space(space));
         let secret = match scope {
             Scope::Person => unreachable!("people log in"),
-            Scope::MaterialToken(file) => self.material_token(parent, file, Some("share")).await?,
-            Scope::ViewerToken(file) if world.may_grant(person, Scope::MaterialToken(file)) == Verdict::Refuse => {
-                self.material_token(parent, file, None).await?
+            Scope::UploadTicket(_) => unreachable!("an upload's address has it"),
+            Scope::Ticket(file, right) => self.ticket(parent, file, json!({"scope": [right], "user": "guest"})).await?,
+            // For a mere reader, this is the default.
+            Scope::OwnTicket(file)
+                if world.may_grant(person, Scope::Ticket(file, Right::Pixels)) == Verdict::Refuse =>
+            {
+                self.ticket(parent, file, json!({})).await?
             }
-            Scope::ViewerToken(file) => self.material_token(parent, file, Some("view")).await?,
+            Scope::OwnTicket(file) => self.ticket(parent, file, json!({"scope": ["pixels", "label"]})).await?,
             Scope::Redirect(file) => self.redirect_token(parent, file).await?,
             Scope::Link(target, hide, annotations) => {
                 self.share(parent, Some(target), link_terms(hide, annotations)).await?
@@ -86,9 +90,9 @@ impl Driver {
         Ok(Secret::Link { id: created.text("/id"), token: unlocked.text("/key") })
     }
 
-    async fn material_token(&self, parent: &Secret, file: usize, purpose: Option<&str>) -> Outcome<Secret> {
+    async fn ticket(&self, parent: &Secret, file: usize, mut body: Value) -> Outcome<Secret> {
         let path = format!("/v1/materials/{}/tokens", self.files[file]);
-        let body = json!({"expires_in_s": self.unique_lifetime_s(900), "purpose": purpose});
+        body["expires_in_s"] = json!(900);
         Ok(Secret::Token(self.call(parent, Method::POST, &path, body).await?.text("/token")))
     }
 
@@ -96,8 +100,7 @@ impl Driver {
         let request = self.http.request(Method::GET, &format!("/v1/materials/{}/file", self.files[file]), parent);
         let request = request.header("microtome-addresses", "direct").build().unwrap();
         let answer = until_available(|| self.http.send_once(&request)).await;
-        let token = answer.location().and_then(|url| url.split(['?', '&']).find_map(|it| it.strip_prefix("token=")));
-        token.map(|token| Secret::Token(token.to_owned())).ok_or_else(|| Box::new(answer))
+        answer.ticket().ok_or_else(|| Box::new(answer))
     }
 
     async fn share(&self, parent: &Secret, target: Option<Target>, mut body: Value) -> Outcome<Secret> {

@@ -73,10 +73,12 @@ impl Probe<'_> {
             }
             let (subject, requests) = self.requests(method, path);
             let is_main = method == Method::GET && MAIN_ROUTES.contains(&path.as_str());
-            let mut chosen =
-                self.sample(if is_main && self.is(|_| true) { Form::Long } else { form }, turn, requests.clone());
-            // A token's own file matters most when the token has ended.
-            if let Scope::MaterialToken(own) | Scope::ViewerToken(own) | Scope::Redirect(own) = self.scope {
+            let reads_many = self.is(|_| true) || matches!(self.scope, Scope::Ticket(_, Right::Results));
+            let mut chosen = self.sample(if is_main && reads_many { Form::Long } else { form }, turn, requests.clone());
+            // A ticket's own file matters most when the ticket has ended.
+            if let Scope::Ticket(own, _) | Scope::OwnTicket(own) | Scope::UploadTicket(own) | Scope::Redirect(own) =
+                self.scope
+            {
                 let own = requests.into_iter().find(|((path, _), _)| path.contains(&self.driver.files[own]));
                 chosen.extend(own.filter(|own| !chosen.contains(own)));
             }
@@ -168,8 +170,15 @@ impl Probe<'_> {
         let reads = self.view(file).0.and(self.secret.share_id().is_none());
         let sees_state = Either.and(self.is(|person| person == ADMINISTRATOR || world.sees_upload(person, file)));
         let annotations = world.reads_annotations(self.credential, file).and(self.secret.share_id().is_none());
+        let is_valid = world.is_valid(self.credential);
+        let maker = world.credentials[self.credential].person;
         let verdict = match route.trim_start_matches("/v1/materials/{id}") {
-            "/file" | "/files" | "/files.zip" | "/dicom" if matches!(self.scope, Scope::ViewerToken(_)) => Refuse,
+            "/v1/uploads/{id}" if self.scope == Scope::UploadTicket(file) => {
+                let is_there = world.state(file) < State::Trashed && world.sees_upload(maker, file);
+                allow_if(method == Method::HEAD && is_valid).promised_if(is_there)
+            }
+            "/analyses" if self.scope == Scope::Ticket(file, Right::Results) => world.reads(maker, file).and(is_valid),
+            part if !self.covers(part) => Refuse,
             "/file" => return (reads, world.markers_in_bytes(file)),
             "/annotations" | "/annotations/export" if world.files[file].annotated => {
                 return (annotations, vec![Marker(Part::Annotation, file)]);
@@ -195,8 +204,28 @@ impl Probe<'_> {
         (verdict, Vec::new())
     }
 
+    /// The table of scopes in docs/reference/tickets.md. `part` is a route without `/v1/materials/{id}`.
+    fn covers(&self, part: &str) -> bool {
+        let rights: &[Right] = match self.scope {
+            Scope::Ticket(_, Right::Results) => &[Right::Pixels, Right::Label, Right::Original],
+            Scope::Ticket(_, right) => &[right],
+            Scope::OwnTicket(_) => &[Right::Pixels, Right::Label],
+            _ => return true,
+        };
+        let name = part.split(['/', '?']).nth(1).unwrap_or_default();
+        rights.iter().any(|right| match right {
+            Right::Pixels => matches!(name, "tiles" | "dzi" | "iiif" | "regions" | "slide" | "icc" | "shapes"),
+            Right::Label => matches!(name, "" | "associated" | "previews" | "annotations" | "slide"),
+            Right::Original => matches!(name, "" | "file" | "files" | "files.zip" | "dicom"),
+            Right::Results => false,
+        })
+    }
+
     fn run_expectation(&self, route: &str, run: usize) -> (Verdict, Vec<Marker>) {
-        let Some(person) = self.world.acts_as(self.credential) else { return (Refuse, Vec::new()) };
+        let Some(person) = self.world.acts_as(self.credential) else {
+            let is_promised = matches!(route, "/v1/runs/{id}" | "/v1/runs/{id}/outputs");
+            return (self.world.shows_run(self.credential, run).promised_if(is_promised), Vec::new());
+        };
         let (reads, sees_state) = (self.world.reads_run(person, run), allow_if(self.world.has_submitted(person, run)));
         let has_succeeded = self.world.runs[run].succeeded == Some(true);
         let log = Vec::from_iter((has_succeeded && reads == Allow).then_some(Marker(Part::Log, run)));
