@@ -24,9 +24,6 @@ pub enum Operation {
 }
 
 impl Operation {
-    /// All operations.
-    pub const ALL: [Self; 4] = [Self::Cordon, Self::Uncordon, Self::Drain, Self::Remove];
-
     /// Returns the name used in the URL path.
     pub const fn as_str(self) -> &'static str {
         match self {
