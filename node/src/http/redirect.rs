@@ -3,7 +3,7 @@
 //!
 //! A redirect carries a token for the material, because clients drop their own credentials when they follow it.
 
-use super::{detour, passed_nodes::PassedNodes, passing_on::pass_on};
+use super::{detour, passed_nodes::PassedNodes, passing_on::pass_on, pixels::without_name};
 use crate::node::Node;
 use axum::{
     extract::{OriginalUri, Request, State},
@@ -122,6 +122,11 @@ pub(super) async fn authorise_with_coordinator<F: Future<Output = Response>>(
         Some(id) => detour::serve_or_redirect(node, id, &uri, local).await,
         None => local.await,
     };
+    if let Some(id) = &read
+        && caller.hides_names()
+    {
+        response = Box::pin(without_name(response, id)).await;
+    }
     if let Some(id) = needs_token
         && response.status() == StatusCode::TEMPORARY_REDIRECT
         && let Err(problem) = Box::pin(add_token(node, &caller, &id, &mut response)).await

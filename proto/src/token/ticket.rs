@@ -27,8 +27,13 @@ pub enum Right {
 }
 
 impl Right {
-    /// All of the file itself. A ticket without a scope gives this.
+    /// All of the file itself.
     pub const WHOLE_FILE: [Self; 3] = [Self::Pixels, Self::Label, Self::Original];
+
+    /// What a ticket gives if its maker names no scope. Somebody else's user gets nothing that names the patient.
+    pub fn default_scope(user: Option<&str>) -> Vec<Self> {
+        if user.is_some() { vec![Self::Pixels] } else { Self::WHOLE_FILE.into() }
+    }
 
     const fn as_str(self) -> &'static str {
         match self {
@@ -88,6 +93,11 @@ impl Ticket {
     /// Whether its scope has a right.
     pub fn gives(&self, right: Right) -> bool {
         self.scope.contains(&right)
+    }
+
+    /// Whether it gives the file's name, after which the file's results are named too.
+    pub fn gives_name(&self) -> bool {
+        self.gives(Right::Label) || self.gives(Right::Original)
     }
 
     /// Whether servers before protocol 11 may honour it. They give all of the file, and record no user.
@@ -150,7 +160,8 @@ pub(super) mod as_claims {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct CreateToken {
-    /// What it gives. Defaults to `pixels` and `label`, and for those who may make tickets for others also `original`.
+    /// What it gives. With `user`, it defaults to `pixels`. Otherwise it defaults to `pixels` and `label`, and for those
+    /// who may make tickets for others also `original`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1))]
     pub scope: Option<Vec<Right>>,

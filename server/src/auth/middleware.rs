@@ -71,6 +71,11 @@ impl Caller {
         if self.needs_permission_check || ticket.gives(Right::Label) { None } else { Some(&ticket.material) }
     }
 
+    /// Whether the caller's ticket gives no file's name.
+    pub fn hides_names(&self) -> bool {
+        self.ticket().is_some_and(|ticket| !ticket.gives_name())
+    }
+
     /// Returns the token if a redirect can reuse it: it is short-lived already, and a copy would survive its revocation.
     pub fn reusable_ticket(&self) -> Option<&str> {
         if self.bearer()?.role == Role::Ticket && Grantor::of_verified(self.token()?).is_some() {

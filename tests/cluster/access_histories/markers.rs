@@ -88,6 +88,7 @@ impl World {
 
     pub fn allowed_markers(&self, credential: usize) -> BTreeSet<Marker> {
         let person = self.acts_as(credential);
+        let gets_names = !matches!(self.credentials[credential].scope, Scope::Ticket(_, Right::Results));
         let mut allowed = BTreeSet::new();
         for file in 0..self.files.len() {
             let (verdict, hide) = self.view(credential, file);
@@ -96,7 +97,7 @@ impl World {
             let sees_in_trash =
                 self.state(file) == State::Trashed && person.is_some_and(|person| self.changes(person, file));
             let knows_name = knows_name || self.finds_former_key(credential, file);
-            if knows_name || sees_in_trash || verdict != Refuse && hide != Hide::Identifiers {
+            if knows_name || sees_in_trash || verdict != Refuse && hide != Hide::Identifiers && gets_names {
                 allowed.extend(self.markers_in_names(file));
             }
             match hide {
@@ -128,7 +129,9 @@ impl World {
             if self.shows_run(credential, index) != Refuse {
                 allowed.extend([Marker(Log, index), Marker(OutputKey, index)]);
                 allowed.extend(run.inputs.iter().flat_map(|input| self.markers_in_bytes(*input)));
-                allowed.extend(run.inputs.iter().flat_map(|input| self.markers_in_names(*input)));
+                if gets_names {
+                    allowed.extend(run.inputs.iter().flat_map(|input| self.markers_in_names(*input)));
+                }
             }
             // Submitters get back what they wrote themselves.
             if person.is_some_and(|person| self.has_submitted(person, index)) {

@@ -54,7 +54,8 @@ pub(super) async fn slide(
     }
 
     let respond = |info| {
-        let info = if caller.material_without_label().is_some() { without_label::description(info) } else { info };
+        let hides = caller.material_without_label().is_some() || caller.hides_names();
+        let info = if hides { without_label::description(info) } else { info };
         // The response contains the material's name, which can change.
         ([(header::CACHE_CONTROL, "no-cache")], axum::Json(info)).into_response()
     };

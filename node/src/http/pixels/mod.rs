@@ -14,7 +14,7 @@ mod tiles;
 mod without_label;
 
 pub(crate) use fast_path::fast_path;
-pub(crate) use without_label::hide_label;
+pub(crate) use without_label::{hide_label, without_name};
 
 use super::declared_parts::taking;
 use crate::{

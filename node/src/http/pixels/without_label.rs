@@ -8,6 +8,7 @@ use crate::{
 use axum::{
     RequestExt as _,
     extract::{Request, State},
+    http::{HeaderValue, header},
     middleware::Next,
     response::Response,
 };
@@ -56,6 +57,15 @@ async fn require_tissue(node: &Node, id: &MaterialId, selection: &Selection) -> 
         Some(doubt) => refuse(&format!("the picture is not known to be only tissue: {doubt}")),
         None => Ok(()),
     }
+}
+
+/// Takes the file's name out of any answer about it. A result has the name of its input.
+pub(crate) async fn without_name(mut response: Response, id: &MaterialId) -> Response {
+    if let Some(disposition) = response.headers_mut().get_mut(header::CONTENT_DISPOSITION) {
+        let is_inline = disposition.as_bytes().starts_with(b"inline");
+        *disposition = HeaderValue::from_static(if is_inline { "inline" } else { "attachment" });
+    }
+    redacted_errors::rewrite(response, |problem| without_quotes(problem, id)).await
 }
 
 fn without_quotes(problem: Problem, id: &MaterialId) -> Problem {

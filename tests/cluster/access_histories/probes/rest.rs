@@ -207,24 +207,23 @@ impl Probe<'_> {
     /// The table of scopes in docs/reference/tickets.md. `part` is a route without `/v1/materials/{id}`.
     fn covers(&self, part: &str) -> bool {
         let rights: &[Right] = match self.scope {
-            Scope::Ticket(_, Right::Results) => &[Right::Pixels, Right::Label, Right::Original],
             Scope::Ticket(_, right) => &[right],
             Scope::OwnTicket(_) => &[Right::Pixels, Right::Label],
             _ => return true,
         };
         let name = part.split(['/', '?']).nth(1).unwrap_or_default();
+        let is_picture = matches!(name, "tiles" | "dzi" | "iiif" | "regions" | "slide" | "icc" | "shapes");
         rights.iter().any(|right| match right {
-            Right::Pixels => matches!(name, "tiles" | "dzi" | "iiif" | "regions" | "slide" | "icc" | "shapes"),
+            Right::Pixels => is_picture,
             Right::Label => matches!(name, "" | "associated" | "previews" | "annotations" | "slide"),
             Right::Original => matches!(name, "" | "file" | "files" | "files.zip" | "dicom"),
-            Right::Results => false,
+            Right::Results => is_picture || name == "file",
         })
     }
 
     fn run_expectation(&self, route: &str, run: usize) -> (Verdict, Vec<Marker>) {
         let Some(person) = self.world.acts_as(self.credential) else {
-            let is_promised = matches!(route, "/v1/runs/{id}" | "/v1/runs/{id}/outputs");
-            return (self.world.shows_run(self.credential, run).promised_if(is_promised), Vec::new());
+            return (self.world.shows_run(self.credential, run).and(route == "/v1/runs/{id}"), Vec::new());
         };
         let (reads, sees_state) = (self.world.reads_run(person, run), allow_if(self.world.has_submitted(person, run)));
         let has_succeeded = self.world.runs[run].succeeded == Some(true);
