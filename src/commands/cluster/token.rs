@@ -64,12 +64,12 @@ pub(crate) struct TokenArgs {
     /// Make a ticket for this material
     #[arg(long, value_name = "ID", conflicts_with = "space")]
     material: Option<MaterialId>,
-    /// What the ticket gives, separated by commas: pixels, label, original, results [default: all but results]
+    /// What the ticket gives, separated by commas: pixels, label, original, results [default: all but results; with --user, pixels]
     #[arg(long, value_name = "RIGHTS", value_delimiter = ',', requires = "material")]
     scope: Vec<Right>,
     /// Whom the ticket is for; the audit log shows this name beside --name
-    #[arg(long = "for", value_name = "USER", requires = "material")]
-    for_user: Option<String>,
+    #[arg(long, value_name = "NAME", requires = "material")]
+    user: Option<String>,
     /// Token lifetime, such as 90s, 30min, 12h, 7d or 6mo
     #[arg(long, value_name = "TIME", default_value = "12h", value_parser = parse_duration)]
     expires_in: Duration,
@@ -128,8 +128,11 @@ pub(crate) async fn run(context: &Context, options: &TokenArgs) -> anyhow::Resul
     let mut claims = Claims::new(name, role, now_s(), options.expires_in.as_secs());
     claims.space.clone_from(&options.space);
     if let Some(material) = &options.material {
-        let scope = if options.scope.is_empty() { Right::WHOLE_FILE.into() } else { options.scope.clone() };
-        let ticket = new_ticket(material, scope, options.for_user.clone());
+        let mut scope = options.scope.clone();
+        if scope.is_empty() {
+            scope = Right::default_scope(options.user.as_deref());
+        }
+        let ticket = new_ticket(material, scope, options.user.clone());
         claims.ticket = Some(ticket.map_err(|problem| WrongUsage(problem.detail))?);
     }
     let token = match auth.secrets().next() {

@@ -98,6 +98,10 @@ def test_each_scope_gives_its_part_and_pixels_name_nobody(backend: Backend) -> N
     for scope, expected in {"pixels": PIXELS, "label": LABEL, "original": ORIGINAL, "results": RESULTS}.items():
         assert backend.gives(backend.ticket(scope)) == expected, scope
     assert backend.gives(backend.ask().json()["token"]) == PIXELS | LABEL | ORIGINAL
+    assert backend.gives(backend.ask(user="ada").json()["token"]) == PIXELS
+    by_secret = ["cluster", "token", "--material", backend.slide, "--expires-in", "7d"]
+    assert backend.gives(backend.run(*by_secret, "--user", "ada")) == PIXELS
+    assert backend.gives(backend.run(*by_secret, "--scope", "label,original")) == LABEL | ORIGINAL
     for wrong in [{"scope": []}, {"scope": ["upload"]}, {"scope": ["all"]}, {"user": ""}, {"user": "a\nb"}]:
         assert backend.ask(**wrong).status_code == 400, wrong
 
@@ -143,6 +147,15 @@ def test_results_are_those_of_this_file_and_are_honoured_without_a_coordinator(b
             assert backend.get(path, ticket, server).status_code == 403, path
         assert backend.get(f"/v1/runs/{other_run['id']}", ticket, server).status_code == 404
 
+    outputs = f"/v1/runs/{own_run['id']}/outputs"
+    assert PATIENT in backend.get(outputs, backend.ticket("label", "results")).text
+    paths = [outputs, f"/v1/runs/{own_run['id']}"]
+    for made in own_run["outputs"]:
+        paths += [path.replace("ID", made["material"]) for path in PIXELS | LABEL | ORIGINAL]
+    for path in paths:
+        answer = backend.get(path, ticket)
+        assert PATIENT not in f"{answer.headers} {answer.content!r}", path
+
     backend.kill("coordinator")
     # Until the node's last confirmation has lapsed.
     time.sleep(1.1)
@@ -185,3 +198,14 @@ def test_each_user_has_their_own_ticket_and_their_own_entries(backend: Backend) 
     backend.request("/v1/spaces/lab", "PUT", json={"members": {}}).raise_for_status()
     eventually(lambda: not backend.get(tile, second).ok)
     assert backend.gives(second) == set()
+
+
+def test_tickets_cost_no_write_to_the_log(backend: Backend) -> None:
+    def log_length() -> float:
+        return float(backend.request("/metrics").text.split("\nmicrotome_raft_last_applied ")[1].split()[0])
+
+    before = log_length()
+    tickets = {backend.ticket("pixels", user=f"user {number}") for number in range(200)}
+    assert len(tickets) == 200
+    # The cluster's own work adds a few entries meanwhile.
+    assert log_length() - before < 20

@@ -65,7 +65,7 @@ pub(crate) async fn create(
     let knows_scopes = app.group.protocol() >= TICKETS && !is_on_older_node(&app, &material);
     let scope = match wanted.scope {
         Some(scope) => scope,
-        None if may_pass_on || !knows_scopes => Right::WHOLE_FILE.into(),
+        None if may_pass_on || !knows_scopes => Right::default_scope(wanted.user.as_deref()),
         None => vec![Right::Pixels, Right::Label],
     };
     let ticket = new_ticket(&id, scope, wanted.user)?;
