@@ -6,7 +6,7 @@ use crate::{
         access::{Scope, Subject},
         accounts::{
             owners::owner_of,
-            records::{Sessions, UserRecord, Users},
+            records::{Revoked, Sessions, UserRecord, Users},
         },
         state::reader::TableReader as _,
     },
@@ -16,7 +16,7 @@ use microtome_proto::{
     Code, Problem, Timestamp, UserId,
     internal::Reader,
     material::Owner,
-    token::{Grantor, Parent, Pass, Role},
+    token::{Grantor, Parent, Pass, Right, Role},
 };
 use microtome_server::auth::{Caller, with_remedy_for_any_holder};
 
@@ -30,7 +30,10 @@ impl App {
             Some(_) => return Err(forbidden("the pass is for a node")),
             None => {}
         }
-        let Grantor { owner, anonymous, even_in_trash, generation, parent, .. } = caller.grantor();
+        let Grantor { owner, anonymous, even_in_trash, generation, mut parent, .. } = caller.grantor();
+        if caller.ticket().is_some_and(|ticket| ticket.gives(Right::Upload)) && self.has_merely_expired(&parent)? {
+            parent.session = None;
+        }
         let scope = match caller.bearer().map(|bearer| (bearer.role, &bearer.ticket)) {
             Some((Role::Server, _)) => return Ok(Subject::administrator()),
             None | Some((Role::Administrator | Role::User | Role::Member, _)) => Scope::Everything,
@@ -50,6 +53,16 @@ impl App {
             return Err(Problem::new(Code::TokenRevoked, detail));
         }
         Ok(maker.within(scope))
+    }
+
+    /// Whether the parent is a service token that has ended without being revoked. Its uploads go on.
+    fn has_merely_expired(&self, parent: &Parent) -> Result<bool, Problem> {
+        let Some((account, session)) = parent.account.as_ref().zip(parent.session.as_ref()) else { return Ok(false) };
+        self.read_state(|view| {
+            let is_service = view.get_record::<Users>(account)?.is_some_and(|account| account.service);
+            let lasts = view.get_record::<Sessions>(session)?.is_some_and(|record| Timestamp::now() < record.ends_at);
+            Ok(is_service && !lasts && view.get_record::<Revoked>(&session.to_string())?.is_none())
+        })
     }
 
     pub(crate) fn account_record(&self, subject: &Subject) -> Result<Option<UserRecord>, Problem> {

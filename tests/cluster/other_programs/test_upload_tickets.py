@@ -187,6 +187,21 @@ def test_a_ticket_outlasts_its_makers_token_and_the_coordinators_but_not_their_r
         assert patch(paused, 6, b"!") == 204
 
 
+def test_a_ticket_outlasts_the_expiry_of_a_service_token_but_not_its_revocation(tmp_path: Path) -> None:
+    with Application(tmp_path) as app:
+        tokens = [app.run("users", "token", "backend", "--label", label, "--expires-in", "6s") for label in "ab"]
+        ends_at = time.monotonic() + 6
+        lasting, revoked = (app.create(token, space="app", user="ada") for token in tokens)
+        app.run("account", "logout", "--token", tokens[1])
+        # A node keeps a confirmation for another second.
+        time.sleep(max(0, ends_at - time.monotonic()) + 1.5)
+        assert app.request("/v1/me", token=tokens[0]).status_code in {401, 403}
+        assert patch(lasting, 0, b"sli") == 204
+        wait_for_refusal(revoked)
+        app.run("users", "set", "backend", "--disabled", "true")
+        wait_for_refusal(lasting)
+
+
 def test_a_ticket_finishes_its_upload_after_a_drain_and_the_loss_of_a_node(tmp_path: Path) -> None:
     content = os.urandom(200_000)
     with Application(tmp_path, nodes=3) as app:

@@ -19,11 +19,14 @@ use crate::{
 use microtome_proto::{
     Code, SessionId, Timestamp, UserId,
     limits::SESSIONS_MAX,
+    protocol::TICKETS,
     token::{ACCESS_TOKEN_S, LEEWAY_S},
 };
 
 /// Time within which a refresh token may be reused once, in case the client missed the response.
 const REFRESH_RETRY_WINDOW_MS: i64 = 30_000;
+/// Tickets for uploads outlast a service token's expiry, so its revocation must outlast their abandoned uploads.
+const UPLOADS_OUTLAST_MS: u64 = 30 * 86_400_000;
 
 pub(crate) struct LoginParams<'a> {
     pub(crate) expected_password_digest: &'a StoredPasswordHash,
@@ -189,6 +192,7 @@ pub(crate) fn revoke_tokens(
     record: &SessionRecord,
 ) -> Result<(), ApplyError> {
     let until = match record.label {
+        Some(_) if meta(txn)?.protocol() >= TICKETS => record.ends_at.max(at.plus_millis(UPLOADS_OUTLAST_MS)),
         Some(_) => record.ends_at,
         None => record.ends_at.min(at.plus_millis((ACCESS_TOKEN_S + LEEWAY_S) * 1000)),
     };
