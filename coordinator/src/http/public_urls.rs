@@ -114,6 +114,14 @@ impl App {
         }
     }
 
+    /// For addresses that the client hands to somebody else, who cannot go round the proxy as a backend can.
+    pub(super) fn use_public_relay(&self, client: &mut ClientAddresses) {
+        let has_skipped_proxy = client.relay.is_some() && client.contacted.is_none();
+        if has_skipped_proxy && self.config.proxy.public_url.is_some() {
+            client.relay.clone_from(&self.config.proxy.public_url);
+        }
+    }
+
     /// Returns the internal and the client-facing URL of the server that the client contacted.
     pub(super) fn entry_coordinator(&self, headers: &HeaderMap, extensions: &Extensions) -> Option<(String, String)> {
         if let Some(node) = EntryNode::of(headers) {

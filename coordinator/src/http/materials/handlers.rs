@@ -151,7 +151,7 @@ pub(crate) async fn create(
     State(app): Shared,
     Extension(caller): Extension<Caller>,
     Extension(subject): Extension<Subject>,
-    client: ClientAddresses,
+    mut client: ClientAddresses,
     RequestActor(by): RequestActor,
     headers: HeaderMap,
     Json(params): Json<CreateMaterial>,
@@ -168,6 +168,7 @@ pub(crate) async fn create(
     let user = params.user.clone();
     if let Some(user) = &user {
         app.require_upload_for(&subject, user, &terms)?;
+        app.use_public_relay(&mut client);
     }
     // Outputs of runs are created by the cluster and have no actor.
     let by = by.filter(|_| params.origin.is_none()).map(|actor| Actor { user: user.clone(), ..actor });
