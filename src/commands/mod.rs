@@ -227,6 +227,8 @@ pub(crate) struct Context {
     /// The server list as the user gave it. Identifies the cluster in local state.
     pub(crate) servers: Vec<String>,
     destination: Destination,
+    /// Whether a token was given, in place of the saved login.
+    has_token: bool,
     display: Arc<TransferDisplay>,
 }
 
@@ -263,6 +265,7 @@ impl Context {
             client: client.with_deadline(DEADLINE.get()).with_refused_max(REFUSED_MAX),
             servers: Destination::names(&global.server)?,
             destination,
+            has_token,
             display: Arc::default(),
         };
         match credentials {

@@ -166,10 +166,15 @@ pub(crate) async fn register(context: &Context, options: RegisterArgs) -> anyhow
 pub(crate) async fn log_out(context: &Context) -> anyhow::Result<()> {
     let me = context.client.me().await;
     let result = context.client.log_out().await;
-    if let Some(credentials) = Credentials::of_user() {
-        credentials.forget(context.destination.login_servers())?;
+    if context.has_token {
+        // The saved login may be somebody else's.
+        result?;
+    } else {
+        if let Some(credentials) = Credentials::of_user() {
+            credentials.forget(context.destination.login_servers())?;
+        }
+        result.context("the saved login was removed, but the session may still be active on the cluster")?;
     }
-    result.context("the saved login was removed, but the session may still be active on the cluster")?;
     if let Ok(me) = me
         && let Some(user) = me.user
         && user.service
