@@ -1,4 +1,4 @@
-"""Compares two builds with accounts on: a node's tiles with a user's material token, and ranges through a share link.
+"""Compares two builds with accounts on: a node's tiles with a user's ticket, and ranges through a share link.
 
     granted_reads.py MICROTOME OTHER_MICROTOME SLIDE [ROUNDS]
 
@@ -41,7 +41,7 @@ def cluster(program: str, slide: str) -> Iterator[Cluster]:
         token = post(user, f"/v1/materials/{material}/tokens", expires_in_s=900)["token"]
         link = post(user, "/v1/shares", target={"material": material}, hide="nothing", expires_in_s=900)["path"]
         yield [first, second], {
-            "native tile, material token": [f"http://{node}/tiles/{material}/0/4_4.jpg?token={token}"],
+            "native tile, ticket": [f"http://{node}/tiles/{material}/0/4_4.jpg?token={token}"],
             "16 KiB of a file, share link": ["--header", "Range: bytes=0-16383", f"http://{node}{link}{Path(slide).name}"],
         }
 

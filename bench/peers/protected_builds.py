@@ -2,7 +2,8 @@
 
 protected_builds.py MICROTOME BEFORE ROUNDS SLIDE
 
-Nodes get an admission key if their version has them, and otherwise the secret. The slide needs 20 by 20 tiles.
+Nodes get an admission key if their version has them, and otherwise the secret. Tiles are read with a user's ticket for
+pixels, or else with a token for the whole file. The slide needs 20 by 20 tiles.
 """
 
 import json
@@ -77,7 +78,11 @@ def tiles(program: str, folder: Path, is_redirected: bool = False) -> Rounds:
         curl = ["curl", "--silent", "--fail", "--fail-early", "--location"]
         path = f"/tiles/{slide['id']}/0/[0-19]_[0-19].jpg"
         login = ["--oauth2-bearer", cluster.token]
-        viewer = json.loads(output(*curl, *login, "--json", "{}", f"{cluster.url}/v1/materials/{slide['id']}/tokens"))
+        terms = {}
+        if "--scope" in output(program, "cluster", "token", "--help"):
+            terms = {"scope": ["pixels"], "user": "ada"}
+        tickets = f"{cluster.url}/v1/materials/{slide['id']}/tokens"
+        viewer = json.loads(output(*curl, *login, "--json", json.dumps(terms), tickets))
         direct = f"{slide['replicas'][0]['url']}{path}?token={viewer['token']}"
         wanted = [*login, cluster.url + path] if is_redirected else [direct]
         while True:
