@@ -271,7 +271,7 @@ fn http_clients_come_from_the_two_builders() {
         }
     }
     // The relay uses hyper's client, which knows neither proxies nor redirects.
-    let allowed = ["calls/src/clients.rs", "coordinator/src/http/relay/connections.rs"];
+    let allowed = ["calls/src/clients.rs", "server/src/passing/mod.rs"];
     assert_eq!(found, allowed.map(|file| root().join(file)).into());
 }
 

@@ -136,7 +136,7 @@ async fn a_link_works_only_while_its_creator_may_share() {
     assert_eq!(status(&on_node).await, 200);
     run(&cluster, &["users", "set", "ada", "--disabled", "true"]);
     assert_eq!(status(&case).await, 403);
-    eventually("the end of the material token", || async { (saw(status(&on_node).await) == 403).then_some(()) }).await;
+    eventually("the end of the ticket", || async { (saw(status(&on_node).await) == 403).then_some(()) }).await;
     run(&cluster, &["users", "set", "ada", "--disabled", "false"]);
     assert_eq!(status(&case).await, 403, "it has ended for good");
 

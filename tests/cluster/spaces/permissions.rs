@@ -54,7 +54,7 @@ async fn members_read_their_space_and_the_public_one_and_uploaders_read_nothing(
         assert_eq!(outcome(&cluster, Method::GET, url, Some(&uploader)).await, rejection(403, "forbidden"), "{url}");
         assert_eq!(outcome(&cluster, Method::GET, url, None).await, rejection(401, "unauthorized"), "{url}");
     }
-    // A node redirects the request. The caller's URL token must not shadow the material token.
+    // A node redirects the request. The caller's URL token must not shadow the ticket.
     let by_query = format!("{at_node}?token={ada}");
     assert_eq!(status(&cluster, Method::GET, &by_query, None).await, 200);
     assert_eq!(status(&cluster, Method::GET, &of_public, Some(&bob)).await, 200);
