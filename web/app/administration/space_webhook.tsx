@@ -11,7 +11,7 @@ export async function setWebhook(path: string): Promise<void> {
   const url = await openForm({
     title: "Set the webhook",
     text: ["It is told the id of each file that is stored, unreadable or removed."],
-    fields: { url: text("URL", { type: "url", hint: "It must be allowed under [messages] in cluster.toml" }) },
+    fields: { url: text("URL", { type: "url", hint: "The servers' settings must allow this address" }) },
     action: "Save",
     send: async ({ url }) => {
       await api.patch(path, { webhook: url } satisfies PatchSpace);

@@ -20,7 +20,6 @@ import type { TableOptions } from "../ui/table.tsx";
 import { itemLink, itemPath, properties, Section, tableSection } from "./layout.tsx";
 import { SpaceMembers } from "./space_members.tsx";
 import { SpaceSource } from "./space_source.tsx";
-import { removeWebhook, setWebhook } from "./space_webhook.tsx";
 
 const GB = 1e9;
 const READERS: Record<Visibility, string> = {
@@ -78,8 +77,8 @@ export function SpaceDetails({ id: name }: { id: string }): Child {
     (manages || needsLink) && [SHARE_ACTION, () => shareFiles(api, { space: name }, name)],
     (space.hide !== undefined || manages || mayRead) && ["S3 key pair", () => createS3Key(api, name)],
     isAdministrator() && ["Edit", () => editSpace(space)],
-    isAdministrator() && ["Set the webhook", () => setWebhook(apiPath(name))],
-    space.webhook_origin !== undefined && ["Remove the webhook", () => removeWebhook(apiPath(name))],
+    isAdministrator() && ["Set the webhook", async () => (await import("./space_webhook.tsx")).setWebhook(apiPath(name))],
+    space.webhook_origin !== undefined && ["Remove the webhook", async () => (await import("./space_webhook.tsx")).removeWebhook(apiPath(name))],
     isAdministrator() && ["Delete", () => confirm(`Delete ${name}?`, "Only an empty space can be deleted. Its links, key pairs and schedules end with it.", "Delete", remove)],
   ];
   const ifSet = (value: number | undefined, format: (value: number) => string) => (value === undefined ? undefined : format(value));

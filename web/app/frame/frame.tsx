@@ -13,7 +13,6 @@ import { SharedFolders } from "../files/shared_folders.tsx";
 import { dotted } from "../format.ts";
 import { isAdministrator } from "../live/identity.ts";
 import type { Board } from "../router.ts";
-import { BatchesBoard } from "../runs/batches/batches_board.tsx";
 import { RunsBoard } from "../runs/runs_board.tsx";
 import { isGuest, store, visit } from "../services.ts";
 import { Button, type Child, classes, MessageCard, NavLinks } from "../ui/controls.tsx";
@@ -36,6 +35,7 @@ import { showShortcuts } from "./shortcuts_dialog.tsx";
 import { closeDrawers, isSideShown } from "./sidebars.ts";
 import { TopBar } from "./top_bar.tsx";
 
+const BatchesBoard = onDemand(async () => (await import("../runs/batches/batches_board.tsx")).BatchesBoard);
 const PipelinesBoard = onDemand(async () => (await import("../runs/pipelines/pipelines_board.tsx")).PipelinesBoard);
 const SchedulesBoard = onDemand(async () => (await import("../runs/schedules/schedules_board.tsx")).SchedulesBoard);
 const TITLES: Record<Board, string> = { spaces: "Spaces", runs: "Runs", batches: "Batches", pipelines: "Pipelines", schedules: "Schedules", manage: "Manage" };
