@@ -24,6 +24,7 @@ PENDING_INTAKE = b"."
 def add_people_and_rules(site):
     site.found().add_space("study", reader="reader", senior="writer")
     site.request("/v1/spaces/study", "PATCH", json={"hide": "identifiers", "quota_bytes": 10**9}).raise_for_status()
+    site.run("spaces", "set", "stays-empty", "--webhook", f"{site.url}/hook")
     site.run("users", "add", "robot", "--service")
     site.run("users", "token", "robot", "--label", "scanner")
     site.run("teams", "invite", "lab")

@@ -16,6 +16,10 @@ PEOPLE = ["reader", "senior", "outsider"]
 
 
 class Site(ScannerRoom):
+    def __init__(self, folder):
+        super().__init__(folder)
+        self.environment["MICROTOME_MESSAGES_WEBHOOKS"] = f"{self.url}/hook"
+
     def replicate(self, target, words="--all", status=0):
         found, printed = self.says(
             "cluster", "replicate", *words.split(), "--to", target.url, "--to-token", target.token
