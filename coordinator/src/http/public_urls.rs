@@ -116,8 +116,7 @@ impl App {
 
     /// For addresses that the client hands to somebody else, who cannot go round the proxy as a backend can.
     pub(super) fn use_public_relay(&self, client: &mut ClientAddresses) {
-        let has_skipped_proxy = client.relay.is_some() && client.contacted.is_none();
-        if has_skipped_proxy && self.config.proxy.public_url.is_some() {
+        if client.relay.is_some() && self.config.proxy.public_url.is_some() {
             client.relay.clone_from(&self.config.proxy.public_url);
         }
     }

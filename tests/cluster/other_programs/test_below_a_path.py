@@ -147,8 +147,9 @@ def test_the_servers_own_address_goes_on_working(site: Site) -> None:
 
 
 def test_an_upload_for_a_user_gets_the_public_address_although_the_backend_skips_the_proxy(site: Site) -> None:
-    created = site.call("POST", f"{site.url}/v1/materials", json={"name": "c.txt", "size": 1, "user": "ada"})
-    assert created.json()["upload_url"].startswith(f"{site.base}/v1/uploads/")
+    for server in site.url, site.node_urls[0]:
+        created = site.call("POST", f"{server}/v1/materials", json={"name": "c.txt", "size": 1, "user": "ada"})
+        assert created.json()["upload_url"].startswith(f"{site.base}/v1/uploads/")
 
 
 def test_s3_is_refused_below_the_path_and_works_at_the_servers_own_address(site: Site) -> None:
