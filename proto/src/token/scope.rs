@@ -18,9 +18,8 @@ enum PathKind<'a> {
     Material(&'a str),
     /// The list of one material's results.
     Analyses(&'a str),
+    /// A run, or the list of its outputs.
     Run,
-    /// The records of a run's outputs.
-    Outputs,
     /// A space's files and settings.
     Space,
     /// The nodes that an upload could go to.
@@ -165,18 +164,16 @@ impl Ticket {
             PathKind::Material(id) if self.gives(Right::Results) && self.is_other_material(id) => {
                 let is_nameless =
                     rights_for(path).contains(&Right::Pixels) || path == format!("/v1/materials/{id}/file");
-                if is_nameless { Ok(Allowed::DependsOnState) } else { self.may_see_names_of_results() }
+                if !is_nameless && !self.gives_name() {
+                    return Err(Denied::OutsideScope(Right::Label));
+                }
+                Ok(Allowed::DependsOnState)
             }
             PathKind::Run if self.gives(Right::Results) => Ok(Allowed::DependsOnState),
-            PathKind::Outputs if self.gives(Right::Results) => self.may_see_names_of_results(),
-            PathKind::Run | PathKind::Outputs => Err(Denied::OutsideScope(Right::Results)),
+            PathKind::Run => Err(Denied::OutsideScope(Right::Results)),
             PathKind::Material(_) | PathKind::Analyses(_) => Err(Denied::OtherMaterial),
             _ => Err(Denied::ReadsOnly),
         }
-    }
-
-    fn may_see_names_of_results(&self) -> Result<Allowed, Denied> {
-        if self.gives_name() { Ok(Allowed::DependsOnState) } else { Err(Denied::OutsideScope(Right::Label)) }
     }
 
     fn is_other_material(&self, id: &str) -> bool {
@@ -208,11 +205,7 @@ impl<'a> PathKind<'a> {
                 (id, "analyses") => Self::Analyses(id),
                 _ => Self::Other,
             },
-            ("v1", "runs") if !next().is_empty() => match next() {
-                "" => Self::Run,
-                "outputs" => Self::Outputs,
-                _ => Self::Other,
-            },
+            ("v1", "runs") if !next().is_empty() && matches!(next(), "" | "outputs") => Self::Run,
             ("v1", "spaces") if !next().is_empty() => Self::Space,
             ("v1", "nodes") if next() == "candidates" => Self::Candidates,
             _ => Self::Other,

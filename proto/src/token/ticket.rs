@@ -1,7 +1,7 @@
 //! A ticket passes on one right to one file. `docs/reference/tickets.md` has the rules.
 
 use super::{Role, TICKET_S_MAX, TokenError, role_mapping::is_name};
-use crate::{Code, MaterialId, Problem, Timestamp, limits::NAME_LEN_MAX};
+use crate::{Code, MaterialId, Problem, Timestamp, limits::NAME_LEN_MAX, material::deserialize_present};
 use jsonwebtoken::dangerous::insecure_decode_claims;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize, Serializer, de::Error as _};
@@ -30,9 +30,9 @@ impl Right {
     /// All of the file itself.
     pub const WHOLE_FILE: [Self; 3] = [Self::Pixels, Self::Label, Self::Original];
 
-    /// What a ticket gives if its maker names no scope. Somebody else's user gets nothing that names the patient.
-    pub fn default_scope(user: Option<&str>) -> Vec<Self> {
-        if user.is_some() { vec![Self::Pixels] } else { Self::WHOLE_FILE.into() }
+    /// What a ticket gives if its maker names no scope. An application's user gets nothing that names the patient.
+    pub fn default_scope(is_for_user: bool) -> Vec<Self> {
+        if is_for_user { vec![Self::Pixels] } else { Self::WHOLE_FILE.into() }
     }
 
     const fn as_str(self) -> &'static str {
@@ -160,16 +160,16 @@ pub(super) mod as_claims {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct CreateToken {
-    /// What it gives. With `user`, it defaults to `pixels`. Otherwise it defaults to `pixels` and `label`, and for those
-    /// who may make tickets for others also `original`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    /// What it gives. Defaults to `pixels`. A request that has neither this field nor `user` gets `label` too, and for
+    /// those who may make tickets for others also `original`.
+    #[serde(default, deserialize_with = "deserialize_present", skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1))]
-    pub scope: Option<Vec<Right>>,
+    pub scope: Option<Option<Vec<Right>>>,
     /// The application's user whom it is for. The audit log shows this name beside the maker's. Only for service
     /// accounts, and for those who may share the material.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(default, deserialize_with = "deserialize_present", skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = NAME_LEN_MAX))]
-    pub user: Option<String>,
+    pub user: Option<Option<String>>,
     /// Lifetime in seconds, 1 to 900. Defaults to 300.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = TICKET_S_MAX))]

@@ -37,7 +37,7 @@ use microtome_proto::{
     internal::SecretsInUse,
     token::{
         Allowed, Bearer, Claims, Denied, Grantor, InvalidKey, LEEWAY_S, Link, PASS_PREFIX, Purpose, Role,
-        SERVER_LEEWAY_S, Settings, Signer, admits_wrong_clocks, may_be_anonymous, now_s,
+        SERVER_LEEWAY_S, Settings, Signer, TokenError, admits_wrong_clocks, may_be_anonymous, now_s,
     },
 };
 use request_token::{method_override, token};
@@ -310,6 +310,14 @@ impl Auth {
     /// `conflict` if tokens are not checked, or the reason for rejecting the token.
     pub async fn bearer(&self, token: &str) -> Result<Arc<Bearer>, Problem> {
         Ok(self.state()?.keys.verify(token, LEEWAY_S).await?)
+    }
+
+    /// Returns the bearer of a token whose only fault is that it has expired.
+    pub fn expired_bearer(&self, token: &str) -> Option<Bearer> {
+        let checker = self.state().ok()?.keys.current_checker();
+        let now_s = now_s();
+        let Err(TokenError::Expired(ago_s)) = checker.ring().check(token, now_s) else { return None };
+        checker.ring().check(token, now_s.saturating_sub(ago_s)).ok()
     }
 
     /// Replaces the set of revoked [`token_hash`]es and session ids, if `version` is newer.

@@ -130,7 +130,7 @@ pub(crate) async fn run(context: &Context, options: &TokenArgs) -> anyhow::Resul
     if let Some(material) = &options.material {
         let mut scope = options.scope.clone();
         if scope.is_empty() {
-            scope = Right::default_scope(options.user.as_deref());
+            scope = Right::default_scope(options.user.is_some());
         }
         let ticket = new_ticket(material, scope, options.user.clone());
         claims.ticket = Some(ticket.map_err(|problem| WrongUsage(problem.detail))?);

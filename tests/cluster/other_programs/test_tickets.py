@@ -98,7 +98,8 @@ def test_each_scope_gives_its_part_and_pixels_name_nobody(backend: Backend) -> N
     for scope, expected in {"pixels": PIXELS, "label": LABEL, "original": ORIGINAL, "results": RESULTS}.items():
         assert backend.gives(backend.ticket(scope)) == expected, scope
     assert backend.gives(backend.ask().json()["token"]) == PIXELS | LABEL | ORIGINAL
-    assert backend.gives(backend.ask(user="ada").json()["token"]) == PIXELS
+    for unscoped in [{"user": "ada"}, {"user": None}, {"scope": None}]:
+        assert backend.gives(backend.ask(**unscoped).json()["token"]) == PIXELS, unscoped
     by_secret = ["cluster", "token", "--material", backend.slide, "--expires-in", "7d"]
     assert backend.gives(backend.run(*by_secret, "--user", "ada")) == PIXELS
     assert backend.gives(backend.run(*by_secret, "--scope", "label,original")) == LABEL | ORIGINAL
@@ -147,9 +148,8 @@ def test_results_are_those_of_this_file_and_are_honoured_without_a_coordinator(b
             assert backend.get(path, ticket, server).status_code == 403, path
         assert backend.get(f"/v1/runs/{other_run['id']}", ticket, server).status_code == 404
 
-    outputs = f"/v1/runs/{own_run['id']}/outputs"
-    assert PATIENT in backend.get(outputs, backend.ticket("label", "results")).text
-    paths = [outputs, f"/v1/runs/{own_run['id']}"]
+    assert PATIENT in backend.get(output.removesuffix("/file"), backend.ticket("label", "results")).json()["name"]
+    paths = [f"/v1/runs/{own_run['id']}{part}" for part in ["", "/outputs"]]
     for made in own_run["outputs"]:
         paths += [path.replace("ID", made["material"]) for path in PIXELS | LABEL | ORIGINAL]
     for path in paths:

@@ -170,7 +170,9 @@ def test_a_ticket_ends_with_its_revocation_or_a_logout(app: Application) -> None
 
 def test_a_ticket_outlasts_its_makers_token_and_the_coordinators_but_not_their_rights(tmp_path: Path) -> None:
     with Application(tmp_path) as app:
-        uploader = app.uploader(6)
+        leaked = app.uploader(5)
+        of_leaked = app.create(leaked)
+        uploader = app.uploader(7)
         created = tus("POST", f"{app.url}/v1/uploads?token={uploader}", BYTES | {"Upload-Length": "9"}, b"sli")
         assert created.headers["Upload-Offset"] == "3"
         paused = created.headers["Location"]
@@ -182,6 +184,8 @@ def test_a_ticket_outlasts_its_makers_token_and_the_coordinators_but_not_their_r
 
         wait_for_refusal(paused.replace(ticket(paused), uploader))
         assert patch(paused, 3, b"des", bearer(uploader)) == 204
+        app.request("/v1/tokens/revoke", "POST", json={"token": leaked}).raise_for_status()
+        wait_for_refusal(of_leaked)
         app.kill("coordinator")
         time.sleep(1.5)  # Until the node has forgotten the last confirmation.
         assert patch(paused, 6, b"!") == 204

@@ -377,8 +377,8 @@ export interface CreateSchedule {
 }
 export interface CreateToken {
   expires_in_s?: number;
-  scope?: TicketRight[];
-  user?: string;
+  scope?: TicketRight[] | null;
+  user?: string | null;
 }
 export interface ForgottenPassword {
   user: string;

@@ -30,6 +30,7 @@ use microtome_server::{
     auth::{Caller, maker_of, new_ticket, time_of, token_hash},
     extract::{Json, Path},
 };
+use std::sync::Arc;
 
 /// `POST /v1/materials/{id}/tokens`. An empty body selects the defaults.
 pub(crate) async fn create(
@@ -41,6 +42,10 @@ pub(crate) async fn create(
 ) -> Result<Response, Problem> {
     let wanted = body.map(|Json(wanted)| wanted).unwrap_or_default();
     check(&wanted)?;
+    // A backend's unset variable arrives as null, and must not widen the ticket.
+    let names_terms = wanted.scope.is_some() || wanted.user.is_some();
+    let wanted_scope = wanted.scope.flatten();
+    let user = wanted.user.flatten();
     let material = app.material(&id).await?;
     let is_service = app.account_record(&subject)?.is_some_and(|account| account.service);
     let may_pass_on = match app.require_on(&subject, Action::Share, &id) {
@@ -48,13 +53,13 @@ pub(crate) async fn create(
         Err(problem) if problem.code == Code::Forbidden => is_service,
         Err(problem) => return Err(problem),
     };
-    if wanted.user.is_some() && !may_pass_on {
+    if user.is_some() && !may_pass_on {
         return Err(forbidden(&format!(
             "only a service account, or whoever may share {id}, makes a ticket for somebody else: leave out 'user'"
         )));
     }
     let mut by = caller.grantor();
-    if may_pass_on && (wanted.user.is_some() || wanted.scope.is_none()) {
+    if may_pass_on && (user.is_some() || !names_terms) {
         by = app.grantor_for_others(&caller, &subject)?;
     } else if by.parent.session.is_some() {
         // It ends with the session, which outlasts its access tokens.
@@ -63,12 +68,12 @@ pub(crate) async fn create(
     // The list of the trash shows thumbnails.
     by.even_in_trash = material.trashed_until.is_some();
     let knows_scopes = app.group.protocol() >= TICKETS && !is_on_older_node(&app, &material);
-    let scope = match wanted.scope {
+    let scope = match wanted_scope {
         Some(scope) => scope,
-        None if may_pass_on || !knows_scopes => Right::default_scope(wanted.user.as_deref()),
+        None if names_terms || may_pass_on || !knows_scopes => Right::default_scope(names_terms),
         None => vec![Right::Pixels, Right::Label],
     };
-    let ticket = new_ticket(&id, scope, wanted.user)?;
+    let ticket = new_ticket(&id, scope, user)?;
     if !knows_scopes && (!ticket.suits_older_servers() || ticket.gives(Right::Results)) {
         let detail = "servers of the previous version know no scopes and users of tickets: finish the upgrade, or ask \
                       without 'scope' and 'user'";
@@ -97,7 +102,7 @@ fn check(wanted: &CreateToken) -> Result<(), Problem> {
             "expires_in_s is {seconds}: it must be 1 to {TICKET_S_MAX} seconds ({minutes} minutes)"
         )));
     }
-    match &wanted.scope {
+    match wanted.scope.as_ref().and_then(Option::as_ref) {
         Some(scope) if scope.is_empty() => {
             Err(bad_request("'scope' is empty: name pixels, label, original or results"))
         }
@@ -120,6 +125,11 @@ pub(crate) async fn revoke(
     let token = &params.token.0;
     let bearer = match app.auth.bearer(token).await {
         Ok(bearer) => bearer,
+        // The tickets of its uploads outlast it.
+        Err(problem) if problem.code == Code::TokenExpired => match app.auth.expired_bearer(token) {
+            Some(bearer) if app.may_have_upload_tickets(&bearer)? => Arc::new(bearer),
+            _ => return Ok(StatusCode::NO_CONTENT),
+        },
         Err(problem) if ALREADY_INVALID.contains(&problem.code) => return Ok(StatusCode::NO_CONTENT),
         Err(problem) if problem.code == Code::Unauthorized => {
             return Err(bad_request(format!("the token is not valid for this cluster: {}", problem.detail)));
@@ -155,7 +165,7 @@ pub(crate) async fn revoke(
 }
 
 /// Error codes of tokens that need no revocation.
-const ALREADY_INVALID: [Code; 3] = [Code::TokenExpired, Code::MaterialTokenExpired, Code::TokenRevoked];
+const ALREADY_INVALID: [Code; 2] = [Code::MaterialTokenExpired, Code::TokenRevoked];
 
 /// Whether `other` is the caller's own token: one of the same kind, or a ticket that they made.
 fn is_same(own: &Bearer, other: &Bearer) -> bool {

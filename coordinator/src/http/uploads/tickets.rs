@@ -96,11 +96,16 @@ impl App {
             let is_unfinished = record.is_some_and(|record| record.uploaded_to().is_some());
             return Ok(if is_unfinished { usual_s } else { now_s() + TICKET_S_MAX });
         }
-        let may_upload = !matches!(revoked.role, Role::Ticket | Role::Metrics);
-        if may_upload && self.read_state(|view| has_unfinished_upload(view, revoked.owner().as_ref()))? {
+        if self.may_have_upload_tickets(revoked)? {
             return Ok(usual_s.max(now_s() + UPLOAD_TICKET_S));
         }
         Ok(usual_s)
+    }
+
+    /// Whether a token's owner has an unfinished upload, which that token may have created.
+    pub(crate) fn may_have_upload_tickets(&self, maker: &Bearer) -> Result<bool, Problem> {
+        let may_upload = !matches!(maker.role, Role::Ticket | Role::Metrics);
+        Ok(may_upload && self.read_state(|view| has_unfinished_upload(view, maker.owner().as_ref()))?)
     }
 }
 

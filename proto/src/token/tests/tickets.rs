@@ -34,7 +34,7 @@ fn each_right_gives_its_own_paths() {
         (&[Label], &["~/associated/label", "~/associated/thumbnail", "~/previews/overview", "~/annotations/export"]),
         (&[Label, Original], &["~", "~/"]),
         (&[Original], &["~/file", "~/file/", "~/files", "~/files/a/Index.dat", "~/files.zip", "~/dicom/1.2.3"]),
-        (&[Results], &["~/analyses", "/v1/runs/run-1", "/v1/materials/m-2/slide", "/v1/materials/m-2/file"]),
+        (&[Results], &["~/analyses", "/v1/runs/run-1", "/v1/runs/run-1/outputs", "/v1/materials/m-2/file"]),
         (&[], &["~/%66ile", "/v1/materials/m%2D1/file", "/v1/materials/m-2/analyses", "~/notes", "~/intake"]),
         (&[], &["/v1/runs", "/v1/runs/run-1/provenance", "/v1/uploads/m-1", "/v1/spaces/lab/files/a"]),
     ];
@@ -59,7 +59,7 @@ fn only_a_coordinator_knows_what_is_a_result() {
 
 #[test]
 fn the_names_of_results_take_a_right_that_gives_the_name_of_their_input() {
-    for path in ["/v1/runs/run-1/outputs", "/v1/materials/m-2", "/v1/materials/m-2/files.zip"] {
+    for path in ["/v1/materials/m-2", "/v1/materials/m-2/files.zip"] {
         let allows = |scope: &[Right]| check(&ticket(scope, None), NOW).unwrap().may(&Method::GET, path).is_ok();
         assert!(!allows(&[Pixels, Results]), "{path}");
         assert!(allows(&[Label, Results]) && allows(&[Original, Results]), "{path}");

@@ -223,7 +223,8 @@ impl Probe<'_> {
 
     fn run_expectation(&self, route: &str, run: usize) -> (Verdict, Vec<Marker>) {
         let Some(person) = self.world.acts_as(self.credential) else {
-            return (self.world.shows_run(self.credential, run).and(route == "/v1/runs/{id}"), Vec::new());
+            let is_covered = matches!(route, "/v1/runs/{id}" | "/v1/runs/{id}/outputs");
+            return (self.world.shows_run(self.credential, run).and(is_covered), Vec::new());
         };
         let (reads, sees_state) = (self.world.reads_run(person, run), allow_if(self.world.has_submitted(person, run)));
         let has_succeeded = self.world.runs[run].succeeded == Some(true);
