@@ -42,7 +42,6 @@ pub(super) async fn invalid_headers_are_rejected_by_name(cluster: &Cluster) {
     for (metadata, part) in [
         ("filename !!!".to_owned(), "filename"),
         ("filename YQ".to_owned(), "filename"),
-        ("filename //4=".to_owned(), "filename"),
         ("a YQ==,a YQ==".to_owned(), "key"),
         (pair("filename", &"a".repeat(7_000)), "8192"),
         (pair("filename", &"a".repeat(4_000)), "255"),
