@@ -125,12 +125,13 @@ def test_a_resumed_stream_follows_the_present_rights_and_a_gap_is_told(office: O
         office.run("spaces", "set", space, "--member", f"{reader}=reader")
     last_id = first_event(office)["id"]
     hidden = office.scan("a.svs", "closed")
-    # Files are told in the order of their last changes, and the inspection is this one's.
-    eventually(lambda: office.request(f"/v1/materials/{hidden}").json().get("content"))
     office.run("spaces", "set", "closed", "--no-member", reader)
     shown = office.scan("b.svs", "open")
-    assert hidden in str(events_up_to(office, last_id, shown))
-    assert hidden not in str(events_up_to(office, last_id, shown, office.tokens["reader"]))
+    # Files are told in the order of their last changes, and a stored file still changes in the background.
+    assert events_up_to(office, last_id, hidden)[-1]["event"] == "material"
+    assert events_up_to(office, last_id, shown, office.tokens["reader"])[-1]["event"] == "material"
+    later = office.scan("c.svs", "open")
+    assert hidden not in str(events_up_to(office, last_id, later, office.tokens["reader"]))
 
     history, _, position = last_id.partition("-")
     for unknown in "nonsense", f"{history}-99999999-0", f"0123456789ab-{position}":
