@@ -135,7 +135,8 @@ fn describe(txn: &StateTransaction<'_>, id: &RunId, run: &RunRecord) -> Result<(
         Some(owner) => user_of(txn, owner)?.map_or_else(|| owner.name.clone(), |user| user.to_string()),
         None => "(administrator)".to_owned(),
     };
-    let (mut by, mut detail) = (Actor { name, user: None, address: String::new() }, run.pipeline.clone());
+    let mut by = Actor { name, user: None, address: String::new() };
+    let mut detail = run.pipeline.clone();
     for (kind, id) in origins {
         by = txn.get_record::<Submitters>(&id)?.filter(|_| run.owner.is_none()).unwrap_or(by);
         detail += &format!(", {kind} {id}");

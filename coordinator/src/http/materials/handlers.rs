@@ -171,7 +171,8 @@ pub(crate) async fn create(
         app.use_public_relay(&mut client);
     }
     // Outputs of runs are created by the cluster and have no actor.
-    let by = by.filter(|_| params.origin.is_none()).map(|actor| Actor { user: user.clone(), ..actor });
+    let by = if params.origin.is_some() { None } else { by };
+    let by = by.map(|actor| Actor { user: user.clone(), ..actor });
     let notify = app.notification_address(&caller);
     let mut details = UploadDetails { owner, terms, notify, by, ..UploadDetails::default() };
     if let Some(actor) = &details.by
