@@ -8,7 +8,7 @@ use crate::{
     tls,
     ways::Ways,
 };
-use microtome_calls::{
+use microtome_outgoing_http::{
     CallLog,
     clients::{self, Caller},
     diagnose, end_forgotten_connections, proxies,

@@ -1,7 +1,7 @@
 //! Client errors. Each message names the server or file and suggests a remedy.
 
 use crate::{server_addresses::port_hint, upload_source::WrongHash};
-use microtome_calls::{diagnose, proxies::NOTE_START, root_cause};
+use microtome_outgoing_http::{diagnose, proxies::NOTE_START, root_cause};
 use microtome_proto::{Code, Problem, internal::calls::CallFailure};
 use std::{io, path::Path};
 

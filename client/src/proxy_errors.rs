@@ -1,6 +1,6 @@
 //! Recognises error responses from a reverse proxy and names the proxy setting that fixes them.
 
-use microtome_calls::redirects::is_from_cluster;
+use microtome_outgoing_http::redirects::is_from_cluster;
 use microtome_proto::{Code, Problem};
 use reqwest::{
     StatusCode,

@@ -1,7 +1,7 @@
 //! TLS settings: the trusted certificate authorities, and whether TLS is required.
 
 use crate::{ClientError, error};
-use microtome_calls::clients::Caller;
+use microtome_outgoing_http::clients::Caller;
 use rustls::{
     CertificateError, ClientConfig, DigitallySignedStruct, Error, OtherError, RootCertStore, SignatureScheme,
     client::{

@@ -10,7 +10,7 @@ use crate::{
 };
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
-use microtome_calls::{diagnose, names::LookupFailed, redirects::stays_in_cluster, retry_delay, root_cause};
+use microtome_outgoing_http::{diagnose, names::LookupFailed, redirects::stays_in_cluster, retry_delay, root_cause};
 use microtome_proto::{
     Code, Problem,
     internal::calls::CallFailure,

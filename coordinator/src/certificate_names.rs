@@ -2,7 +2,7 @@
 
 use crate::Config;
 use dns_lookup::AddrInfoHints;
-use microtome_server::Tls;
+use microtome_incoming_http::Tls;
 use std::{collections::BTreeMap, thread, time::Duration};
 use tokio_util::sync::CancellationToken;
 

@@ -5,12 +5,13 @@ use crate::{
     control::notifications::NotificationSender, core::sources::roots::SourceRoot, login::AccountSettings,
     raft::RaftGroup,
 };
+use microtome_data_folders::mount_check::RequireMount;
+use microtome_incoming_http::{Auth, Reloadable, Tls, traces::TraceSettings};
 use microtome_proto::{
     CoordinatorId,
     limits::{AUDIT_MAX, COORDINATORS_MAX, NAME_LEN_MAX, PASSWORD_LEN_MAX, PASSWORD_LEN_MIN, POPULATION_MAX},
     proxy, tls, token,
 };
-use microtome_server::{Auth, Reloadable, Tls, mount_check::RequireMount, traces::TraceSettings};
 use std::{
     collections::BTreeMap,
     net::{SocketAddr, ToSocketAddrs as _},

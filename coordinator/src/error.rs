@@ -1,8 +1,8 @@
 //! Fatal coordinator errors. Each message says how to fix the problem.
 
 use crate::store::StoreError;
+use microtome_incoming_http::ListenError;
 use microtome_proto::CoordinatorId;
-use microtome_server::ListenError;
 
 /// An error that prevents a coordinator from starting, or stops it.
 #[derive(Debug, thiserror::Error)]

@@ -40,12 +40,12 @@ pub use error::CoordinatorError;
 pub use login::{AccountSettings, UnusedAccountPolicy, openid_connect::LoginProvider};
 pub use microtome_core as core;
 pub use microtome_core::sources::roots::SourceRoot;
-pub use microtome_server::tls::{check_own_certificate, host_of};
-pub use microtome_server::{
+pub use microtome_data_folders::private_folders::set_private_umask;
+pub use microtome_incoming_http::tls::{check_own_certificate, host_of};
+pub use microtome_incoming_http::{
     Reloadable, Tls,
     auth::{new_ticket, time_of},
     join,
-    private_folders::set_private_umask,
     tls::{Peer, authority_pem},
     traces::{SPANS, TraceSettings, trace_layer},
 };

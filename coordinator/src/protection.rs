@@ -5,7 +5,7 @@ use crate::{
     core::admission::{evidence::Protection, views::was_protected},
     raft::RaftGroup,
 };
-use microtome_server::durable_fs;
+use microtome_data_folders::durable_fs;
 
 const MARKER: &str = "protected";
 

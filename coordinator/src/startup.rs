@@ -13,11 +13,8 @@ use crate::{
 };
 use axum::Router;
 use futures_util::future::BoxFuture;
-use microtome_server::{
-    Auth, Metrics, OwnerOnly, Proxies, Tls,
-    mount_check::{RequireMount, missing_mount},
-    traces::Tracer,
-};
+use microtome_data_folders::mount_check::{RequireMount, missing_mount};
+use microtome_incoming_http::{Auth, Metrics, OwnerOnly, Proxies, Tls, traces::Tracer};
 use std::{net::SocketAddr, path::Path, sync::Arc};
 use tokio::sync::oneshot;
 use tokio_util::sync::CancellationToken;
@@ -53,7 +50,7 @@ async fn run_unboxed(
     config.check()?;
     let auth = Auth::new(&config.auth).map_err(|error| CoordinatorError::Config(error.to_string()))?;
     let auth = auth.with_cluster_state();
-    let listener = microtome_server::listen(&config.listen).await?;
+    let listener = microtome_incoming_http::listen(&config.listen).await?;
     let bound = listener.local_addr().map_err(|error| CoordinatorError::Stopped(error.to_string()))?;
     auth.check_address(bound.ip()).map_err(CoordinatorError::Unprotected)?;
     let members = config.members(bound)?;
@@ -105,7 +102,7 @@ async fn run_unboxed(
     let (serving, leading) = (CancellationToken::new(), CancellationToken::new());
     keep_search_index_current(&control, serving.clone());
     let acceptor = tls.acceptor().map(|acceptor| acceptor.with_stream_window(STREAM_WINDOW));
-    let serve = microtome_server::serve(listener, acceptor, proxies, owner_only, None, router, serving.clone());
+    let serve = microtome_incoming_http::serve(listener, acceptor, proxies, owner_only, None, router, serving.clone());
     let server = tokio::spawn(serve);
     let exporter = tokio::spawn(tracer.export(serving.clone()));
     let leader = tokio::spawn(Arc::clone(&control).run(leading.clone()));

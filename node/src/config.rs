@@ -8,12 +8,13 @@ use crate::{
     storage::{identity::has_credential, roll_call::ask_each},
     transfers::upload_check::CheckConfig,
 };
+use microtome_data_folders::mount_check::RequireMount;
+use microtome_incoming_http::{Auth, Tls, health::machine_id, traces::TraceSettings};
 use microtome_proto::{
     limits::{LABELS_MAX, NAME_LEN_MAX},
     node::{FILE_SYSTEM_LABEL, MACHINE_LABEL, UPLOAD_CHECK_LABEL},
     proxy, tls, token,
 };
-use microtome_server::{Auth, Tls, health::machine_id, mount_check::RequireMount, traces::TraceSettings};
 use std::{
     collections::BTreeMap,
     fmt,

@@ -4,10 +4,10 @@ use base64::prelude::{BASE64_STANDARD, Engine as _};
 use dicom_core::dictionary::DataDictionary as _;
 use dicom_dictionary_std::StandardDataDictionary;
 use dicom_encoding::text::{SpecificCharacterSet, TextCodec as _};
-use microtome_proto::internal::DicomSeries;
-use microtome_server::dicom::{
+use microtome_incoming_http::dicom::{
     Dataset, SERIES_ATTRIBUTES, STUDY_ATTRIBUTES, attributes as tag, attributes::Attribute, is_uid,
 };
+use microtome_proto::internal::DicomSeries;
 use microtome_slide::{
     ReadAt, Slide, SlideError,
     dicom::{self, Element, ElementReader, Instance, Tag},

@@ -1,7 +1,8 @@
 //! Fatal node errors.
 
+use microtome_data_folders::mount_check::MissingMount;
+use microtome_incoming_http::ListenError;
 use microtome_proto::Problem;
-use microtome_server::{ListenError, mount_check::MissingMount};
 use std::{io, path::PathBuf};
 
 /// An error that prevents the node from starting or forces it to stop.

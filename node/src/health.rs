@@ -5,11 +5,11 @@ use crate::{
     storage::disk_set::Disk,
     transfers::Transfers,
 };
-use microtome_proto::internal::{Aged, HealthReport, ReplicaHealth};
-use microtome_server::{
+use microtome_incoming_http::{
     Tls,
     health::{self, FolderCheck, Probe},
 };
+use microtome_proto::internal::{Aged, HealthReport, ReplicaHealth};
 use std::sync::Arc;
 
 /// On a large node, the search for missing files takes 2 % of the time.

@@ -49,7 +49,7 @@ pub use archive::{ArchiveConfig, age};
 pub use config::{Config, FolderOptions};
 pub use dicom_receiver::{DicomConfig, DicomSender};
 pub use error::NodeError;
-pub use microtome_server::mount_check::{RequireMount, missing_mount, resolve as resolve_folder};
+pub use microtome_data_folders::mount_check::{RequireMount, missing_mount, resolve as resolve_folder};
 pub use runs::{Grant, ProgramResources, ProgramSettings};
 pub use sources::SourcesConfig;
 pub use start::run;

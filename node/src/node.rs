@@ -11,12 +11,12 @@ use crate::{
     storage::read_activity::ReadActivity,
     transfers::Transfers,
 };
-use microtome_calls::CallLog;
+use microtome_incoming_http::{Auth, CallCombiner, Metrics, Tls, cors::AllowedOrigins, passing::Connections};
+use microtome_outgoing_http::CallLog;
 use microtome_proto::{
     Problem,
     internal::{S3Call, S3Refusal, S3Upload, node_credentials::Standing},
 };
-use microtome_server::{Auth, CallCombiner, Metrics, Tls, cors::AllowedOrigins, passing::Connections};
 use parking_lot::Mutex;
 use std::{
     sync::{

@@ -38,10 +38,8 @@ use crate::{
     transfers::{Transfers, clone::Clones, upload::Uploads, upload_check::UploadChecker},
 };
 use futures_util::future::{BoxFuture, join_all};
-use microtome_calls::CallLog;
 use microtome_client::{BandwidthLimit, Client, TlsConfig};
-use microtome_proto::internal::node_credentials::UNPROTECTED_LABEL;
-use microtome_server::{
+use microtome_incoming_http::{
     Auth, CallCombiner, Metrics, OwnerOnly, Proxies, Tls,
     cors::AllowedOrigins,
     listen,
@@ -50,6 +48,8 @@ use microtome_server::{
     tls::Peer,
     traces::{Tracer, trace_parent},
 };
+use microtome_outgoing_http::CallLog;
+use microtome_proto::internal::node_credentials::UNPROTECTED_LABEL;
 use parking_lot::Mutex;
 use std::{
     io,

@@ -10,7 +10,7 @@ const SECRET: &str = "a secret for tests of the description";
 /// Pages of the web console, which are not part of the API.
 const PAGES: [&str; 2] = ["/", "/view/{id}"];
 /// Source folders that define routes.
-const SOURCES: [&str; 3] = ["coordinator/src/http", "node/src/http", "server/src"];
+const SOURCES: [&str; 3] = ["coordinator/src/http", "node/src/http", "libs/incoming_http/src"];
 
 /// Fills the path parameters with their examples.
 fn example_path(path: &str, operations: &Value) -> String {

@@ -301,7 +301,7 @@ async fn a_ticket_reads_only_its_material_and_expires() {
 /// URLs end up in server and proxy logs, and in excerpts that people copy.
 #[tokio::test(flavor = "multi_thread")]
 async fn tokens_never_appear_in_logs_or_responses() {
-    let verbose = "debug,microtome=trace,microtome_server=trace,microtome_node=trace,microtome_coordinator=trace,hyper=trace,\
+    let verbose = "debug,microtome=trace,microtome_incoming_http=trace,microtome_node=trace,microtome_coordinator=trace,hyper=trace,\
                 hyper_util=trace,reqwest=trace,openraft=warn,sled=warn";
     let chatty =
         |spec: ServerSpec| ServerSpec { environment: vec![("MICROTOME_LOG".to_owned(), verbose.to_owned())], ..spec };

@@ -14,24 +14,26 @@ const MAY_USE: &[(&str, &[&str])] = &[
     ("microtome-text", &[]),
     ("microtome-slide", &["microtome-text"]),
     ("microtome-web", &[]),
+    ("microtome-data-folders", &[]),
     ("microtome-annotation", &["microtome-proto", "microtome-text"]),
     ("microtome-sheet", &["microtome-proto", "microtome-text"]),
-    ("microtome-scan", &["microtome-proto"]),
+    ("microtome-source-changes", &["microtome-proto"]),
     ("microtome-analysis", &["microtome-annotation", "microtome-slide"]),
     ("microtome-wasm", &["microtome-proto"]),
     ("microtome-pipeline", &["microtome-proto", "microtome-wasm"]),
-    ("microtome-calls", &["microtome-proto"]),
-    ("microtome-client", &["microtome-calls", "microtome-proto", "microtome-slide"]),
-    ("microtome-server", &["microtome-calls", "microtome-proto"]),
+    ("microtome-outgoing-http", &["microtome-proto"]),
+    ("microtome-client", &["microtome-outgoing-http", "microtome-proto", "microtome-slide"]),
+    ("microtome-incoming-http", &["microtome-outgoing-http", "microtome-proto"]),
     ("microtome-core", &["microtome-annotation", "microtome-proto"]),
     (
         "microtome-coordinator",
         &[
             "microtome-annotation",
-            "microtome-calls",
+            "microtome-outgoing-http",
             "microtome-core",
             "microtome-proto",
-            "microtome-server",
+            "microtome-data-folders",
+            "microtome-incoming-http",
             "microtome-sheet",
         ],
     ),
@@ -39,14 +41,15 @@ const MAY_USE: &[(&str, &[&str])] = &[
         "microtome-node",
         &[
             "microtome-proto",
-            "microtome-calls",
+            "microtome-outgoing-http",
             "microtome-client",
-            "microtome-server",
+            "microtome-data-folders",
+            "microtome-incoming-http",
             "microtome-slide",
             "microtome-analysis",
             "microtome-annotation",
             "microtome-pipeline",
-            "microtome-scan",
+            "microtome-source-changes",
         ],
     ),
     ("microtome-bench", &["microtome-proto", "microtome-client", "microtome-coordinator", "microtome-slide"]),
@@ -54,7 +57,7 @@ const MAY_USE: &[(&str, &[&str])] = &[
         "microtome",
         &[
             "microtome-proto",
-            "microtome-calls",
+            "microtome-outgoing-http",
             "microtome-slide",
             "microtome-client",
             "microtome-coordinator",
@@ -230,9 +233,15 @@ fn only_the_replay_of_the_log_asks_for_an_older_protocol() {
     let old_data = fs::read_to_string(core.join("old_data/mod.rs")).unwrap();
     assert!(old_data.contains("pub(crate) mod since;"), "other crates can ask for an older protocol");
 
-    for folder in
-        ["client/src", "coordinator/core/src", "coordinator/src", "node/src", "proto/src", "server/src", "src"]
-    {
+    for folder in [
+        "client/src",
+        "coordinator/core/src",
+        "coordinator/src",
+        "node/src",
+        "proto/src",
+        "libs/incoming_http/src",
+        "src",
+    ] {
         for path in files(&root().join(folder), "rs") {
             let text = fs::read_to_string(&path).unwrap();
             let service = text.split("#[cfg(test)]\nmod tests {").next().unwrap_or_default();
@@ -261,7 +270,15 @@ fn http_clients_come_from_the_two_builders() {
         "redirect::Policy",
     ];
     let mut found = BTreeSet::new();
-    for folder in ["calls/src", "client/src", "coordinator/src", "node/src", "pipeline/src", "server/src", "src"] {
+    for folder in [
+        "libs/outgoing_http/src",
+        "client/src",
+        "coordinator/src",
+        "node/src",
+        "node/pipeline/src",
+        "libs/incoming_http/src",
+        "src",
+    ] {
         for path in files(&root().join(folder), "rs") {
             let text = fs::read_to_string(&path).unwrap();
             let product = text.split("#[cfg(test)]\nmod tests {").next().unwrap();
@@ -271,7 +288,7 @@ fn http_clients_come_from_the_two_builders() {
         }
     }
     // The relay uses hyper's client, which knows neither proxies nor redirects.
-    let allowed = ["calls/src/clients.rs", "server/src/passing/mod.rs"];
+    let allowed = ["libs/outgoing_http/src/clients.rs", "libs/incoming_http/src/passing/mod.rs"];
     assert_eq!(found, allowed.map(|file| root().join(file)).into());
 }
 

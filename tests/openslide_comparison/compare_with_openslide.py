@@ -53,7 +53,7 @@ VENDOR_FILES = {
 
 
 class Ours:
-    """The reader under test: slide/examples/stdin_region_server.rs, one process per slide."""
+    """The reader under test: libs/slide/examples/stdin_region_server.rs, one process per slide."""
 
     def __init__(self, program, path):
         self.process = subprocess.Popen([program, path], stdin=subprocess.PIPE, stdout=subprocess.PIPE)

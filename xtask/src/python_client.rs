@@ -43,7 +43,7 @@ pub fn lint() -> Outcome {
     let format = || step("Python client: format", tool("ruff")?.args(["format", "--diff"]));
     let lints = || step("Python client: lints", tool("ruff")?.arg("check"));
     let types = || step("Python client: types", tool("mypy")?.arg("--strict"));
-    let embed = root().join("pipeline/src/templates/embed");
+    let embed = root().join("node/pipeline/src/templates/embed");
     let embed_types = || step("embed: types", tool("mypy")?.args(MYPY_ELSEWHERE).arg(".").current_dir(&embed));
     run_all(&[&format, &lints, &types, &embed_types])
 }

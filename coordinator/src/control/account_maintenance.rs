@@ -28,8 +28,9 @@ use crate::{
     raft::RaftGroup,
     store::folder::DataFolder,
 };
+use microtome_data_folders::durable_fs;
+use microtome_incoming_http::{Auth, auth::ISSUED_BEFORE};
 use microtome_proto::{Timestamp, UserId, limits::PASSWORD_LEN_MIN, protocol::ENDED_LINKS_GO, token::Secret};
-use microtome_server::{Auth, auth::ISSUED_BEFORE, durable_fs};
 use std::{fs, io, path::Path, sync::Arc, time::Duration};
 use tokio::time::{MissedTickBehavior, interval, sleep};
 use tokio_util::sync::CancellationToken;

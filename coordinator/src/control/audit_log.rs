@@ -20,7 +20,7 @@ use crate::core::{
     placement::node_preference::NodePreference,
     state::reader::{StateError, StateReader, TableReader as _},
 };
-use microtome_calls::retry_delay;
+use microtome_outgoing_http::retry_delay;
 use microtome_proto::{Code, MaterialId, Problem, audit::ChainedEntry, material::StorageOptions, node::Lifecycle, tus};
 use reqwest::{Method, header};
 use std::{

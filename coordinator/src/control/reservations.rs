@@ -2,14 +2,14 @@
 
 use super::{Control, placement::UploadAssignment};
 use axum::http::{HeaderValue, StatusCode};
-use microtome_calls::diagnose;
+use microtome_incoming_http::CallCombiner;
+use microtome_outgoing_http::diagnose;
 use microtome_proto::{
     Code, MaterialId, NodeId, Problem,
     internal::{CombinedCalls, Reserve},
     limits::SMALL_UPLOAD_MAX,
     tus,
 };
-use microtome_server::CallCombiner;
 use parking_lot::Mutex;
 use serde::Serialize;
 use std::{collections::BTreeMap, sync::Arc, time::Duration};

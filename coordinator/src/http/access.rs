@@ -20,8 +20,8 @@ use axum::{
     middleware::Next,
     response::Response,
 };
+use microtome_incoming_http::auth::Caller;
 use microtome_proto::{Code, MaterialId, Problem, Timestamp, internal::ASKED_BY, token::Role};
-use microtome_server::auth::Caller;
 use std::{fmt::Display, str::FromStr, sync::Arc};
 
 /// The action that a route does, and the kind of resource that its path names.

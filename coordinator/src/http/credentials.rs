@@ -12,13 +12,13 @@ use crate::{
     },
     http::access::forbidden,
 };
+use microtome_incoming_http::auth::{Caller, with_remedy_for_any_holder};
 use microtome_proto::{
     Code, Problem, Timestamp, UserId,
     internal::Reader,
     material::Owner,
     token::{Grantor, Parent, Pass, Right, Role},
 };
-use microtome_server::auth::{Caller, with_remedy_for_any_holder};
 
 impl App {
     /// Returns whom a request speaks for. Fails if its credential has ended.

@@ -26,8 +26,8 @@ use axum::{
         sse::{self, KeepAlive, Sse},
     },
 };
+use microtome_incoming_http::{ClientAddresses, auth::Caller};
 use microtome_proto::{Problem, event::Event, protocol::HEARD_CHANGES};
-use microtome_server::{ClientAddresses, auth::Caller};
 use std::{collections::VecDeque, convert::Infallible, fmt::Display, sync::Arc, time::Duration};
 use tokio::{
     sync::watch,

@@ -10,12 +10,12 @@ use axum::{
     response::{IntoResponse as _, Response},
 };
 use bytes::Bytes;
-use microtome_proto::{Code, Problem, internal::relay::COORDINATORS, token::Role};
-use microtome_server::{
+use microtome_incoming_http::{
     ClientIp, Scheme, extract,
     original_client::{FORWARDED, PEER, SCHEME, VOUCHER},
     tls::Peer,
 };
+use microtome_proto::{Code, Problem, internal::relay::COORDINATORS, token::Role};
 use std::time::Duration;
 use tokio::time::Instant;
 

@@ -8,13 +8,13 @@ use crate::core::{
     state::reader::StateError,
     view_context::ClusterSnapshot,
 };
+use microtome_incoming_http::{Gauges, Metrics};
 use microtome_proto::{
     Problem, Timestamp,
     cluster::Healing,
     evidence::{Evidence, is_all_well},
     placement::PlacementStatus,
 };
-use microtome_server::{Gauges, Metrics};
 use std::sync::Arc;
 
 pub(super) fn register(metrics: &Metrics, app: &Arc<App>) {

@@ -71,8 +71,8 @@ use crate::{
 };
 use accounts::registration;
 use materials::idempotency_locks;
+use microtome_incoming_http::{Auth, Tls, tls::TlsError};
 use microtome_proto::{Code, Problem, internal::RecentAccesses};
-use microtome_server::{Auth, Tls, tls::TlsError};
 use parking_lot::Mutex;
 use std::sync::Arc;
 use users::activity_and_provider_accounts;

@@ -6,17 +6,17 @@ use axum::{
     extract::Request,
     http::{Extensions, HeaderMap, HeaderValue, header},
 };
+use microtome_incoming_http::{
+    ClientAddresses, Proxied, Scheme,
+    auth::Caller,
+    forwarded_headers::is_plain_host,
+    original_client::{EntryNode, relay_base},
+};
 use microtome_proto::{
     NodeId, Problem,
     internal::{node_credentials::ServerUrls, relay::COORDINATORS},
     node::Lifecycle,
     proxy,
-};
-use microtome_server::{
-    ClientAddresses, Proxied, Scheme,
-    auth::Caller,
-    forwarded_headers::is_plain_host,
-    original_client::{EntryNode, relay_base},
 };
 use parking_lot::Mutex;
 use std::{

@@ -9,8 +9,8 @@ use crate::core::{
     idempotency::{RecentRequest, recent_request},
 };
 use axum::http::HeaderMap;
+use microtome_incoming_http::auth::Caller;
 use microtome_proto::{Code, Problem, Timestamp};
-use microtome_server::auth::Caller;
 use serde_json::{Value, json};
 
 pub(crate) struct RepeatableRequest {

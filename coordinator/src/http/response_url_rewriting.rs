@@ -1,6 +1,7 @@
 //! Rewrites server URLs in responses so that the client can use them. Public URLs are preferred, and a client that
 //! connected over TLS gets TLS URLs, to avoid mixed content.
 
+use microtome_incoming_http::ClientAddresses;
 use microtome_proto::{
     cluster::{Cluster, Coordinator},
     material::Material,
@@ -9,7 +10,6 @@ use microtome_proto::{
     search::{FoundCase, FoundMaterial, SearchPage},
     worklist::MaterialsWithProgress,
 };
-use microtome_server::ClientAddresses;
 use std::borrow::Cow;
 
 /// A response that contains server URLs.

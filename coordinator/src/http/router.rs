@@ -24,13 +24,13 @@ use axum::{
     response::Response,
     routing::{MethodRouter, get, post},
 };
-use microtome_proto::internal::{SHARE_ROUTE, relay::CHECK_PATH};
-use microtome_server::{
+use microtome_incoming_http::{
     Metrics, declared_parts,
     middleware::{from_fn, from_fn_with_state},
     routes::{Routes, assemble},
     traces::Tracer,
 };
+use microtome_proto::internal::{SHARE_ROUTE, relay::CHECK_PATH};
 use std::{collections::BTreeSet, sync::Arc};
 
 pub(crate) fn router(app: &Arc<App>, metrics: &Metrics, tracer: &Tracer, console: Router) -> Router {
@@ -38,7 +38,7 @@ pub(crate) fn router(app: &Arc<App>, metrics: &Metrics, tracer: &Tracer, console
     let admission = with_forwarding(app, post(internal::admission::admit), Forwarding::Buffered);
     open = open.route(
         "/internal/v1/admissions",
-        admission.route_layer(from_fn_with_state(app.tls.clone(), microtome_server::tls::require_tls)),
+        admission.route_layer(from_fn_with_state(app.tls.clone(), microtome_incoming_http::tls::require_tls)),
     );
     open = open.route(CHECK_PATH, get(relay::check_mark));
     let mut routed = BTreeSet::new();
@@ -72,7 +72,7 @@ pub(crate) fn router(app: &Arc<App>, metrics: &Metrics, tracer: &Tracer, console
         links.route_layer(from_fn_with_state(Arc::clone(app), shares::follower_redirects::redirect)),
     );
     let [users, open] = [users, open].map(|routes| routes.layer(from_fn(no_store)).with_state(Arc::clone(app)));
-    let console = console.layer(from_fn_with_state(app.tls.clone(), microtome_server::tls::redirect_page));
+    let console = console.layer(from_fn_with_state(app.tls.clone(), microtome_incoming_http::tls::redirect_page));
     let open = open.merge(console).merge(openapi::routes(app.auth.is_on(), app.config.proxy.base_path()));
     metrics::register(metrics, app);
     let (ready_app, fallback_app) = (Arc::clone(app), Arc::clone(app));

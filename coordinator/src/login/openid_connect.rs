@@ -3,12 +3,12 @@
 use super::provider_requests::{self, Answer, Credentials, ProviderError, Refusal, call, failing, unfit};
 use base64::{Engine as _, prelude::BASE64_URL_SAFE_NO_PAD};
 use jsonwebtoken::{Algorithm, DecodingKey, Validation, jwk::Jwk};
+use microtome_incoming_http::external_requests::Payload;
 use microtome_proto::{
     account::Confidential,
     provider_login::{BrowserLogin, DeviceLogin},
     token::{KeysAt, LEEWAY_S, Secret, find_claim},
 };
-use microtome_server::external_requests::Payload;
 use serde::{Deserialize, de::DeserializeOwned};
 use serde_json::{Map, Value};
 use sha2::{Digest as _, Sha256};

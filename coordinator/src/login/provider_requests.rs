@@ -1,7 +1,7 @@
 //! Requests to an identity provider, and the ways in which they fail.
 
+use microtome_incoming_http::external_requests::{self, Payload};
 use microtome_proto::{Code, Problem, token::KeysAt};
-use microtome_server::external_requests::{self, Payload};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 use std::{fmt::Display, time::Duration};

@@ -131,15 +131,15 @@ async fn open_with_retries(request: impl Fn() -> reqwest::RequestBuilder) -> App
 mod tests {
     use super::*;
     use axum::{Router, routing::post};
-    use microtome_server::Proxies;
+    use microtome_incoming_http::Proxies;
 
     /// Doubles numbers other than 0.
     async fn start(stopped: CancellationToken) -> impl Fn(&str) -> reqwest::RequestBuilder {
-        let listener = microtome_server::listen("127.0.0.1:0").await.unwrap();
+        let listener = microtome_incoming_http::listen("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
         let double = |number: u32| async move { (number != 0).then_some(2 * number) };
         let router = Router::new().route("/stream", post(move |body| async move { serve(body, stopped, double) }));
-        tokio::spawn(microtome_server::serve(
+        tokio::spawn(microtome_incoming_http::serve(
             listener,
             None,
             Proxies::default(),

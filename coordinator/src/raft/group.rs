@@ -29,8 +29,8 @@ use crate::{
     },
 };
 use futures_util::StreamExt as _;
+use microtome_incoming_http::{metrics::duration_histogram, traces::SPANS};
 use microtome_proto::{Code, CoordinatorId, Problem, Timestamp};
-use microtome_server::{metrics::duration_histogram, traces::SPANS};
 use openraft::{
     LinearizerOption, ReadPolicy,
     async_runtime::watch::WatchReceiver as _,

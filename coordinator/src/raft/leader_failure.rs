@@ -8,7 +8,7 @@ use super::{
     Leader, RaftGroup,
     silence_detector::{SILENT_TICKS_MIN, TICK},
 };
-use microtome_calls::{Outage, names};
+use microtome_outgoing_http::{Outage, names};
 use microtome_proto::CoordinatorId;
 use openraft::{async_runtime::watch::WatchReceiver as _, raft::TransferLeaderRequest};
 use std::{convert::Infallible, io::ErrorKind, time::Duration};

@@ -7,7 +7,7 @@
 //! A coordinator is removed only while a majority of the others responds. Otherwise the change would stay half done.
 
 use super::{RaftGroup, bootstrap::RaftStatus, types::TypeConfig};
-use microtome_calls::{diagnose, names};
+use microtome_outgoing_http::{diagnose, names};
 use microtome_proto::{
     Code, CoordinatorId, Problem, cluster::Coordinator, internal::calls::CallFailure, limits::COORDINATORS_MAX,
     protocol,

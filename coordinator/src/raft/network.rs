@@ -10,13 +10,13 @@ use super::{
 use crate::store::snapshot_format::Snapshot;
 use bytes::Bytes;
 use futures_util::{Stream, StreamExt as _, future::BoxFuture, stream::BoxStream};
-use microtome_calls::{
+use microtome_incoming_http::{Auth, Tls, tls::Peer};
+use microtome_outgoing_http::{
     CallLog,
     clients::{self, Caller},
     end_forgotten_connections, test_caller,
 };
 use microtome_proto::{ClusterId, CoordinatorId};
-use microtome_server::{Auth, Tls, tls::Peer};
 use openraft::{
     BasicNode, OptionalSend,
     alias::SnapshotOf,
@@ -191,7 +191,7 @@ impl Peers {
 
     fn traced(&self, http: &reqwest::Client, method: reqwest::Method, url: &str) -> reqwest::RequestBuilder {
         let request = http.request(method, &*self.tls.request_url(url));
-        match microtome_server::traces::trace_parent() {
+        match microtome_incoming_http::traces::trace_parent() {
             Some(parent) => request.header(microtome_proto::proxy::TRACE_PARENT, parent),
             None => request,
         }

@@ -12,7 +12,7 @@ use futures_util::{
     StreamExt as _,
     stream::{FuturesOrdered, FuturesUnordered},
 };
-use microtome_calls::{Outage, diagnose};
+use microtome_outgoing_http::{Outage, diagnose};
 use microtome_proto::{CoordinatorId, internal::calls::CallFailure, protocol};
 use openraft::async_runtime::watch::WatchReceiver as _;
 use std::{

@@ -13,8 +13,8 @@
 
 use super::{StoreError, log::Log, log_segments::SegmentWriter};
 use crate::old_data::redb_log;
+use microtome_data_folders::{durable_fs, private_folders};
 use microtome_proto::{ClusterId, CoordinatorId};
-use microtome_server::{durable_fs, private_folders};
 use parking_lot::{RwLock, RwLockUpgradableReadGuard};
 use serde::{Deserialize, Serialize};
 use std::{

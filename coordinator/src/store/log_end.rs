@@ -8,7 +8,7 @@ use super::{
     StoreError,
     log_record::{self, LogPosition, LogRecord},
 };
-use microtome_server::durable_fs;
+use microtome_data_folders::durable_fs;
 use std::{
     fs::{self, File},
     io,

@@ -10,7 +10,7 @@ use super::{
     log_end::LogEnd,
     log_record::{self, LogPosition, LogRecord, RecordKind},
 };
-use microtome_server::durable_fs;
+use microtome_data_folders::durable_fs;
 use parking_lot::Mutex;
 use std::{
     collections::VecDeque,

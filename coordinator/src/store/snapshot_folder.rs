@@ -4,7 +4,7 @@ use super::{
     StoreError, gradual_removal,
     snapshot_format::{self, Record, Snapshot, SnapshotHeader, VERSION},
 };
-use microtome_server::durable_fs;
+use microtome_data_folders::durable_fs;
 use parking_lot::Mutex;
 use std::{
     fs::{self, File},

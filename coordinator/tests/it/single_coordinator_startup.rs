@@ -2,12 +2,12 @@
 
 use crate::common::{FakeNode, Server, alone, code, created_on, http, small};
 use microtome_coordinator::{Config, CoordinatorError, StoreError};
+use microtome_data_folders::mount_check::RequireMount;
 use microtome_proto::{
     cluster::Cluster,
     material::Material,
     token::{Claims, Role, Settings, now_s},
 };
-use microtome_server::mount_check::RequireMount;
 use reqwest::StatusCode;
 use std::fs;
 

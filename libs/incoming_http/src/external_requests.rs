@@ -6,7 +6,7 @@
 use crate::tls::files::machine_roots;
 use axum::http::{StatusCode, Uri, header};
 use http_body_util::{BodyExt as _, Limited};
-use microtome_calls::{clients, proxies, root_cause};
+use microtome_outgoing_http::{clients, proxies, root_cause};
 use microtome_proto::token::{JWKS_LEN_MAX, KeysAt};
 use reqwest::{Client, Url};
 use rustls::{ClientConfig, RootCertStore, crypto::aws_lc_rs};

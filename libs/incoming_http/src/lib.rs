@@ -1,5 +1,5 @@
-//! Code shared by coordinators and nodes: HTTP serving, TLS, problem+json errors, authentication, metrics,
-//! traces and crash-safe writes.
+//! What coordinators and nodes need to answer requests: listening, TLS, problem+json errors, authentication, metrics
+//! and traces.
 //!
 //! This crate defines no API routes and does not handle materials.
 
@@ -17,7 +17,6 @@ pub mod cors;
 pub mod declared_parts;
 pub mod dicom;
 mod direct_body;
-pub mod durable_fs;
 pub mod external_requests;
 pub mod extract;
 pub mod folder_index;
@@ -32,18 +31,15 @@ mod linger;
 pub mod listen;
 pub mod metrics;
 pub mod middleware;
-pub mod mount_check;
 mod open_file_limit;
 pub mod original_client;
 mod owner_only;
 pub mod passing;
-pub mod private_folders;
 pub mod redacted_errors;
 mod reloadable;
 pub mod routes;
 pub mod s3_detection;
 mod scheme;
-pub mod storage_pool;
 pub mod tls;
 pub mod traces;
 mod unread_body;

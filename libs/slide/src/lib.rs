@@ -11,7 +11,7 @@
 //! share one process-wide `decoded_piece_cache` of images that are expensive to decode.
 //!
 //! Files are untrusted. Every count, offset and length is checked against the file size or a limit (see `limits`)
-//! before it sizes an allocation. `slide/.fuzz` tests this, and `cargo xtask agree` compares pixels, levels and
+//! before it sizes an allocation. `libs/slide/.fuzz` tests this, and `cargo xtask agree` compares pixels, levels and
 //! properties with OpenSlide.
 #![warn(missing_docs)]
 #![cfg_attr(test, allow(clippy::unwrap_used, clippy::expect_used, clippy::panic))]

@@ -2,11 +2,11 @@
 //!
 //! Each line is a report. A line that a crash has cut off was not synced, so its reads were not served.
 
+use microtome_data_folders::durable_fs;
 use microtome_proto::{
     Timestamp,
     internal::{DetailedAccess, DetailedAccessReport},
 };
-use microtome_server::durable_fs;
 use std::{
     collections::BTreeSet,
     fs::{self, File},

@@ -6,11 +6,11 @@
 use super::access_journal::{self, AccessJournal};
 use crate::{replicas::store::ReplicaStore, spawn_helpers::blocking};
 use futures_util::{FutureExt as _, future::select_ok};
+use microtome_incoming_http::auth::Caller;
 use microtome_proto::{
     Code, Problem, Timestamp,
     internal::{ACCESSES_PER_REPORT_MAX, AccessKind, DetailedAccess, DetailedAccessReport, RecentAccesses},
 };
-use microtome_server::auth::Caller;
 use parking_lot::{Mutex, RwLock};
 use std::{
     fs, io, mem,

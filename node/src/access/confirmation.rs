@@ -1,8 +1,8 @@
 //! Has a coordinator check the tokens that others have signed with the secret.
 
 use crate::replicas::store::ReplicaStore;
+use microtome_incoming_http::auth::Confirmer;
 use microtome_proto::{Code, Problem};
-use microtome_server::auth::Confirmer;
 use std::{sync::Arc, time::Duration};
 
 const TIMEOUT: Duration = Duration::from_secs(3);

@@ -3,13 +3,13 @@
 use super::removed_files::RemovedFiles;
 use futures_util::FutureExt as _;
 use microtome_client::Client;
+use microtome_incoming_http::auth::Caller;
 use microtome_proto::{
     Code, MaterialId, Problem, Timestamp,
     account::Confidential,
     internal::{Reader, SharedMaterial, SharedPath, TokenPurpose, TokenUse},
     token::{Bearer, Role, TICKET_S_MAX, now_s},
 };
-use microtome_server::auth::Caller;
 use moka::future::Cache;
 use parking_lot::Mutex;
 use std::{

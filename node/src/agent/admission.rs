@@ -5,6 +5,10 @@ use crate::{
     config::Config, error::NodeError, node::Node, spawn_helpers::blocking, storage::identity::StoredCredential,
 };
 use microtome_client::{Client, ClientError, TlsConfig};
+use microtome_incoming_http::{
+    join::{AUTHORITIES_PATH, JoinToken},
+    tls::{CertificateKey, Peer},
+};
 use microtome_proto::{
     Code, NodeId, Problem,
     account::Confidential,
@@ -14,10 +18,6 @@ use microtome_proto::{
     },
     protocol::STOP_ALL_SERVERS,
     text,
-};
-use microtome_server::{
-    join::{AUTHORITIES_PATH, JoinToken},
-    tls::{CertificateKey, Peer},
 };
 use std::{
     collections::BTreeSet,

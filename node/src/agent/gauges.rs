@@ -2,8 +2,8 @@
 //! replicas. docs/reference/metrics.md lists every metric.
 
 use crate::node::Node;
+use microtome_incoming_http::Gauges;
 use microtome_proto::{disk::Disk, node::NodeReport};
-use microtome_server::Gauges;
 use parking_lot::Mutex;
 use std::sync::{Arc, atomic::Ordering};
 

@@ -49,7 +49,7 @@ impl StatsReporter {
         let mut news =
             NodeNews { has_sick_disk: disks.iter().any(|disk| disk.layout.latency.is_sick()), ..NodeNews::default() };
         news.has_lost_its_disks = disks.iter().all(|disk| disk.has_vanished.load(Ordering::Relaxed));
-        news.connection_limit = microtome_server::reached_connection_limit();
+        news.connection_limit = microtome_incoming_http::reached_connection_limit();
         news.failed_calls = self.node.calls.failed_calls();
         news.room_lacking = disks.iter().map(|disk| disk.space.lacking()).fold(0, u64::saturating_add);
         if disks.len() > 1 {

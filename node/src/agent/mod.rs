@@ -21,8 +21,8 @@ mod restore_witness;
 
 use crate::{error::NodeError, node::Node, spawn_helpers::blocking};
 use heartbeat_stats::StatsReporter;
-use microtome_calls::{CallLog, retry_delay};
 use microtome_client::ClientError;
+use microtome_outgoing_http::{CallLog, retry_delay};
 use microtome_proto::{
     Code, Generation, MaterialId, NodeId, Problem, Timestamp,
     internal::{Heartbeat, HeartbeatResponse, Register, Registered, node_credentials::Standing},

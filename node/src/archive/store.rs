@@ -20,12 +20,12 @@ use futures_util::{
     stream::{self, BoxStream},
 };
 use microtome_client::transfer::import::s3::S3Credentials;
+use microtome_data_folders::mount_check::missing_mount;
 use microtome_proto::{
     MaterialId,
     archive::{ArchiveListing, Preview},
     internal::{ARCHIVE_SOURCE_PREFIX, ArchiveDeletion, ExpectedArchive, VersionedManifest},
 };
-use microtome_server::mount_check::missing_mount;
 use object_store::{local::LocalFileSystem, prefix::PrefixStore};
 use parking_lot::Mutex;
 use std::{

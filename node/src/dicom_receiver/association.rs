@@ -10,7 +10,7 @@ use super::{
 use crate::dicom_json;
 use anyhow::{Context as _, bail};
 use dicom_ul::pdu::Pdu;
-use microtome_server::{
+use microtome_incoming_http::{
     Tls,
     dicom::{Dataset, attributes as tag, file_header},
 };

@@ -16,7 +16,7 @@ use anyhow::{bail, ensure};
 use dicom_ul::pdu::{
     AssociationRQ, Pdu, PresentationContextProposed, PresentationContextResultReason, RequestorRoles, UserVariableItem,
 };
-use microtome_server::{
+use microtome_incoming_http::{
     Tls,
     dicom::{Dataset, attributes as tag, is_uid},
 };
@@ -169,8 +169,9 @@ impl Commitment {
         let stream = timeout(HANDSHAKE_TIMEOUT, TcpStream::connect(address)).await??;
         let mut connection = if self.sender.tls {
             let host = address.rsplit_once(':').unwrap_or_default().0.trim_matches(['[', ']']).to_owned();
-            let encrypted = TlsConnector::from(Arc::new(tls.client_config(microtome_server::tls::Peer::Server)?))
-                .connect(host.try_into()?, stream);
+            let encrypted =
+                TlsConnector::from(Arc::new(tls.client_config(microtome_incoming_http::tls::Peer::Server)?))
+                    .connect(host.try_into()?, stream);
             Connection::new(Box::new(timeout(HANDSHAKE_TIMEOUT, encrypted).await??))
         } else {
             Connection::new(Box::new(stream))

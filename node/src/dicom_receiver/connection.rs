@@ -5,7 +5,7 @@
 use crate::dicom_json;
 use anyhow::{Context as _, bail, ensure};
 use dicom_ul::pdu::{PDataValue, PDataValueType, Pdu, UserVariableItem, read_pdu, write_pdu};
-use microtome_server::dicom::{
+use microtome_incoming_http::dicom::{
     Dataset, IMPLEMENTATION_CLASS,
     attributes::{self as tag, Attribute},
 };

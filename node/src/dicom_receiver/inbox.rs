@@ -8,8 +8,8 @@
 
 use super::config::DicomConfig;
 use crate::replicas::store::ReplicaStore;
+use microtome_data_folders::durable_fs;
 use microtome_proto::internal::DicomBacklog;
-use microtome_server::durable_fs;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use std::{

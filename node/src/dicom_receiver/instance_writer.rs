@@ -9,7 +9,7 @@ use crate::{
     spawn_helpers::blocking,
     storage::disk::{BulkWriter, SpaceReservation},
 };
-use microtome_server::dicom::{attributes as tag, is_uid};
+use microtome_incoming_http::dicom::{attributes as tag, is_uid};
 use microtome_slide::{
     FileSource, SlideError,
     dicom::{self, Instance, SLIDE_CLASS},

@@ -13,7 +13,7 @@ use dicom_ul::pdu::{
     AssociationRJSource, Pdu, PresentationContextProposed, PresentationContextResult,
     PresentationContextResultReason as Verdict, RequestorRoles, UserVariableItem,
 };
-use microtome_server::{OwnerOnly, Tls, tls::AcceptedStream};
+use microtome_incoming_http::{OwnerOnly, Tls, tls::AcceptedStream};
 use microtome_slide::dicom::{self, EXPLICIT_SYNTAX, IMPLICIT_SYNTAX, SLIDE_CLASS};
 use std::{collections::BTreeMap, net::IpAddr, sync::Arc, time::Duration};
 use tokio::{

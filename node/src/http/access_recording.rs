@@ -7,12 +7,12 @@ use axum::{
     middleware::Next,
     response::{IntoResponse as _, Response},
 };
+use microtome_incoming_http::{ClientIp, auth::Caller};
 use microtome_proto::{
     MaterialId, Timestamp,
     internal::{AccessKind, DetailedAccess, MaterialAccess, SlidePart},
     token::{Role, material_read},
 };
-use microtome_server::{ClientIp, auth::Caller};
 use microtome_slide::{Selection, iiif};
 use percent_encoding::percent_decode_str;
 use std::sync::Arc;

@@ -11,13 +11,13 @@ use axum::{
     routing::{get, put},
 };
 use bytes::Bytes;
+use microtome_incoming_http::extract::{Json, Path, Query};
 use microtome_proto::{
     Code, MaterialId, Problem,
     archive::{ArchiveListing, Preview},
     internal::{ArchiveDeletion, ArchiveJob, ArchiveJobState, ArchiveProbe, ExpectedArchive, VersionedManifest},
     recovery::PageAfter,
 };
-use microtome_server::extract::{Json, Path, Query};
 use std::sync::Arc;
 
 type ArchiveState = (Arc<Archives>, Arc<ArchiveJobs>);

@@ -13,8 +13,8 @@ use axum::{
     response::{IntoResponse as _, Response},
 };
 use futures_util::{StreamExt as _, stream};
+use microtome_incoming_http::extract::{Path, Query};
 use microtome_proto::{Code, MaterialId, Problem, internal::ArrivingRange};
-use microtome_server::extract::{Path, Query};
 use std::{io, ops::Range, sync::Arc};
 
 /// See [`ArrivingRange`].

@@ -2,7 +2,7 @@
 
 use crate::node::Node;
 use axum::routing::MethodRouter;
-use microtome_server::{
+use microtome_incoming_http::{
     declared_parts::{DeclaredBody, DeclaredParts, refuse_others},
     middleware::from_fn_with_state,
 };

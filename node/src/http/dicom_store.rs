@@ -12,8 +12,8 @@ use axum::{
     response::Response,
 };
 use futures_util::{StreamExt as _, stream};
+use microtome_incoming_http::{ClientIp, Scheme, dicom::INSTANCE_TYPE, extract::Path};
 use microtome_proto::{Code, Problem, token::Role};
-use microtome_server::{ClientIp, Scheme, dicom::INSTANCE_TYPE, extract::Path};
 use multer::Multipart;
 use serde::Deserialize;
 use std::{

@@ -8,11 +8,11 @@ use axum::{
 };
 use dicom_core::DataDictionary as _;
 use dicom_dictionary_std::StandardDataDictionary;
-use microtome_proto::{Code, Problem};
-use microtome_server::{
+use microtome_incoming_http::{
     accept::Accept,
     dicom::{Dataset, JSON_HEADERS, attributes as tag},
 };
+use microtome_proto::{Code, Problem};
 use serde_json::{Map, Value};
 
 const XML: &str = "application/dicom+xml";

@@ -19,8 +19,8 @@ use axum::{
     http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, Uri, header},
     response::{IntoResponse as _, Response},
 };
+use microtome_incoming_http::extract::Path;
 use microtome_proto::{Code, MaterialId, Problem};
-use microtome_server::extract::Path;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use std::{io, ops::Range, sync::Arc};
 use tokio::io::AsyncReadExt as _;

@@ -40,8 +40,14 @@ use axum::{
     routing::{any, get, post},
 };
 use declared_parts::{taking, taking_bytes};
-use microtome_calls::names;
+use microtome_outgoing_http::names;
 
+use microtome_incoming_http::{
+    ClientAddresses, ClientIp, Scheme,
+    account_token::AskedAddress,
+    middleware, original_client,
+    routes::{Ready, Routes, assemble, not_found},
+};
 use microtome_proto::{
     Problem,
     internal::{
@@ -50,12 +56,6 @@ use microtome_proto::{
         relay,
     },
     proxy,
-};
-use microtome_server::{
-    ClientAddresses, ClientIp, Scheme,
-    account_token::AskedAddress,
-    middleware, original_client,
-    routes::{Ready, Routes, assemble, not_found},
 };
 use std::sync::{Arc, atomic::AtomicU32};
 

@@ -10,13 +10,13 @@ use axum::{
     http::{StatusCode, request::Parts},
     response::{IntoResponse as _, Response},
 };
-use microtome_proto::{Code, Problem, internal::relay::is_node_route, proxy};
-use microtome_server::{
+use microtome_incoming_http::{
     Scheme, cors,
     original_client::{EntryNode, RELAY},
     passing::{KeptBody, PassedRequest, Unanswered, cannot_be_redirected, let_upload_resume, path_of},
     traces::trace_parent,
 };
+use microtome_proto::{Code, Problem, internal::relay::is_node_route, proxy};
 use std::sync::Arc;
 
 /// Handles the routes that only coordinators serve.

@@ -2,8 +2,8 @@
 
 use crate::node::Node;
 use axum::extract::State;
+use microtome_incoming_http::extract::Query;
 use microtome_proto::recovery::{PageAfter, UnknownCopies};
-use microtome_server::extract::Query;
 use std::sync::Arc;
 
 /// `GET /internal/v1/copies/unknown`.

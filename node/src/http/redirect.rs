@@ -10,8 +10,8 @@ use axum::{
     http::{HeaderValue, StatusCode, Uri, header},
     response::{IntoResponse as _, Response},
 };
+use microtome_incoming_http::{account_token::AskedAddress, auth::Caller, iiif_address::names_service};
 use microtome_proto::{Code, MaterialId, Problem, token::material_read};
-use microtome_server::{account_token::AskedAddress, auth::Caller, iiif_address::names_service};
 use std::{pin::pin, sync::Arc};
 
 /// Redirects with 307 to another node that has the material.
@@ -157,7 +157,7 @@ async fn add_token(node: &Node, caller: &Caller, id: &MaterialId, response: &mut
     if caller.reusable_ticket().is_some() {
         return node.auth.add_redirect_token(caller, id, response);
     }
-    microtome_server::auth::set_redirect_token(&node.grants.redirect_token(caller, id).await?, response)
+    microtome_incoming_http::auth::set_redirect_token(&node.grants.redirect_token(caller, id).await?, response)
 }
 
 /// 307 to the same path and query at another server.

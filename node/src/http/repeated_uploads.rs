@@ -9,12 +9,12 @@ use crate::{
     transfers::delete::delete_incomplete,
 };
 use axum::extract::State;
+use microtome_incoming_http::extract::{Json, Path};
 use microtome_proto::{
     Code, Generation, MaterialId, Problem,
     internal::{InventoryEntry, LostMaterial, ReplicaContents},
     media_type::is_slide_archive,
 };
-use microtome_server::extract::{Json, Path};
 use microtome_slide::{ReadAt, Slide, SlideArchive, SlideError};
 use std::{io, sync::Arc};
 

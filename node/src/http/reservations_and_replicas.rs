@@ -19,12 +19,12 @@ use axum::{
     response::{IntoResponse as _, Response},
 };
 use futures_util::{StreamExt as _, future::join_all, stream};
+use microtome_incoming_http::extract::{Json, Path, Query};
 use microtome_proto::{
     Code, MaterialId, Problem, Timestamp,
     intake::ScanReport,
     internal::{CombinedCalls, Inspection, Reserve},
 };
-use microtome_server::extract::{Json, Path, Query};
 use std::sync::Arc;
 
 /// Leaves per body chunk (1 MiB).

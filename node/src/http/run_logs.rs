@@ -2,8 +2,8 @@
 
 use crate::runs::RunExecutor;
 use axum::{body::Body, extract::State};
+use microtome_incoming_http::extract::{Path, Query};
 use microtome_proto::{Code, Generation, Problem, RunId, run::LogStream};
-use microtome_server::extract::{Path, Query};
 use serde::Deserialize;
 use std::sync::Arc;
 

@@ -7,12 +7,12 @@ use axum::{
     http::{HeaderValue, header, request::Parts},
     response::{IntoResponse as _, Response},
 };
+use microtome_incoming_http::{extract::Path, folder_index, redacted_errors::redact_response};
 use microtome_proto::{
     Code, Problem,
     internal::{Representation, SharedMaterial, SharedPath},
     media_type,
 };
-use microtome_server::{extract::Path, folder_index, redacted_errors::redact_response};
 use std::{collections::BTreeSet, pin::pin, sync::Arc};
 
 pub(super) async fn serve(

@@ -12,12 +12,12 @@ use axum::{
     response::Response,
 };
 use futures_util::{StreamExt as _, stream};
+use microtome_incoming_http::{ClientIp, extract::Path};
 use microtome_proto::{
     Code, MaterialId, Problem, Timestamp,
     internal::{AccessKind, DetailedAccess, MaterialAccess, SharedMaterial, SharedPath, SlidePart, timer::Timer},
     redaction::Redaction,
 };
-use microtome_server::{ClientIp, extract::Path};
 use std::{ops::Range, sync::Arc};
 
 /// How often a running download checks that its share still works.

@@ -17,11 +17,11 @@ use axum::{
     http::{HeaderMap, HeaderValue, Method, Uri, header},
     response::{IntoResponse as _, Response},
 };
+use microtome_incoming_http::extract::Path;
 use microtome_proto::{
     Code, MaterialId, Problem, media_type,
     slide::{SlideFile, SlideFileList},
 };
-use microtome_server::extract::Path;
 use microtome_slide::{ReadAt, SlideArchive};
 use std::{io, ops::Range, sync::Arc};
 

@@ -20,11 +20,11 @@ use axum::{
     http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, Uri, header},
     response::{IntoResponse as _, Response},
 };
+use microtome_incoming_http::{auth::Caller, extract::Path};
 use microtome_proto::{
     Code, Generation, MaterialId, Problem, Timestamp,
     tus::{self, InvalidChecksum},
 };
-use microtome_server::{auth::Caller, extract::Path};
 use std::{
     sync::Arc,
     time::{Duration, Instant},

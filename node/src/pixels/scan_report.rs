@@ -12,11 +12,11 @@ use crate::{
     storage::blobs::Blob,
 };
 use microtome_analysis::{CalibrationMemo, ScanCheck, check_scan, label_barcodes};
+use microtome_incoming_http::dicom::attributes as tag;
 use microtome_proto::{
     Problem,
     intake::{DefectKind, NumberSource, ScanDefect, ScanReport, Verdict},
 };
-use microtome_server::dicom::attributes as tag;
 use microtome_slide::{ReadAt, Selection, Slide, SlideError};
 use std::{
     io,

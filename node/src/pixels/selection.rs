@@ -2,8 +2,8 @@
 
 use super::request_params::bad_request;
 use axum::{extract::FromRequestParts, http::request::Parts};
+use microtome_incoming_http::extract::Query;
 use microtome_proto::Problem;
-use microtome_server::extract::Query;
 use microtome_slide::Selection;
 use serde::Deserialize;
 use std::fmt;

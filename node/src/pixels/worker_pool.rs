@@ -4,8 +4,8 @@
 //! starts. Work for a disk that lags gives up its place in the pool, so that the other disks are not kept waiting.
 
 use crate::storage::disk::latency::{DiskLatency, POLL_INTERVAL};
+use microtome_incoming_http::traces::SPANS;
 use microtome_proto::{Code, Problem};
-use microtome_server::traces::SPANS;
 use parking_lot::Mutex;
 use std::{
     pin::pin,

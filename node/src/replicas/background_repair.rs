@@ -9,8 +9,8 @@ use crate::{
     spawn_helpers::blocking,
     storage::blobs::{Blob, RepairPiece, RepairSource},
 };
-use microtome_calls::retry_delay;
 use microtome_client::{ByteStream, ClientError};
+use microtome_outgoing_http::retry_delay;
 use microtome_proto::{MaterialId, token::Transfer};
 use rustix::io::Errno;
 use std::{

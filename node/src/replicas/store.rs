@@ -12,8 +12,8 @@ use crate::{
     },
 };
 use microtome_client::{BandwidthLimit, Client, ClientError};
+use microtome_incoming_http::CallCombiner;
 use microtome_proto::{MaterialId, NodeId, Problem, internal::ReplicaReport};
-use microtome_server::CallCombiner;
 use parking_lot::Mutex;
 use std::{
     collections::HashSet,

@@ -2,10 +2,10 @@
 
 use crate::replicas::store::ReplicaStore;
 use microtome_client::{Client, ClientError};
+use microtome_incoming_http::Auth;
 use microtome_proto::{
     MaterialId, Problem, account::Confidential, internal::node_credentials::TicketRequest, token::Transfer,
 };
-use microtome_server::Auth;
 use moka::future::Cache;
 use std::{sync::Arc, time::Duration};
 

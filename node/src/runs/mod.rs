@@ -45,6 +45,7 @@ pub use capacity::ProgramResources;
 use futures_util::Stream;
 pub use granted_hosts_and_secrets::Grant;
 use logs::RunLogs;
+use microtome_incoming_http::traces::SPANS;
 use microtome_pipeline::{Sandbox, SandboxSettings, remove_tree};
 use microtome_proto::{
     Generation, MaterialId, RunId,
@@ -54,7 +55,6 @@ use microtome_proto::{
     pipeline::Kind,
     run::LogStream,
 };
-use microtome_server::traces::SPANS;
 use package_cache::PackageCache;
 use parking_lot::Mutex;
 use std::{

@@ -3,9 +3,9 @@
 use super::{RunExecutor, attempt_state::AttemptHandle, error::AttemptError};
 use crate::spawn_helpers::blocking;
 use axum::{body::Body, extract::State};
+use microtome_incoming_http::extract::{Path, Query};
 use microtome_pipeline::remove_tree;
 use microtome_proto::{Code, MaterialId, PipelineId, Problem, internal};
-use microtome_server::extract::{Path, Query};
 use serde::Deserialize;
 use std::sync::Arc;
 use tokio_util::io::ReaderStream;

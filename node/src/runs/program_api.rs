@@ -22,9 +22,9 @@ use axum::{
     serve::Listener,
 };
 use bytes::Bytes;
+use microtome_incoming_http::extract::{Json, Path, Query};
 use microtome_pipeline::{Pixels, PixelsError, Region};
 use microtome_proto::{Code, Problem, slide::SlideDescription};
-use microtome_server::extract::{Json, Path, Query};
 use microtome_slide::{Selection, Slide, SlideError};
 use parking_lot::Mutex;
 use serde::Deserialize;

@@ -9,7 +9,7 @@ use crate::{
     spawn_helpers::blocking,
     storage::blobs::Blob,
 };
-use microtome_calls::retry_delay;
+use microtome_outgoing_http::retry_delay;
 use microtome_proto::{
     Problem,
     internal::sources::{CheckPosition, CheckedFile, FileTask, ListedItem, SourceCall, SourceMaterial, Upkeep},

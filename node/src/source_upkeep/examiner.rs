@@ -17,8 +17,8 @@ use microtome_proto::{
     limits::MATERIAL_SIZE_MAX,
     source_findings::FindingKind::{LeftOut, Overlooked, Unreadable, Waiting},
 };
-use microtome_scan::Files;
 use microtome_slide::{Slide, SlideError, is_tiff_complete};
+use microtome_source_changes::Files;
 use std::{
     collections::HashSet,
     ffi::{OsStr, OsString},

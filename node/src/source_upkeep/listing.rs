@@ -14,8 +14,8 @@ use microtome_proto::{
     limits::{SLIDE_PARTS_MAX, SOURCE_FILES_MAX},
     source_findings::FindingKind::{LeftOut, Overlooked, Ungrouped, Unreadable},
 };
-use microtome_scan::Notes;
 use microtome_slide::{ReadAt, dicom::is_slide_image};
+use microtome_source_changes::Notes;
 use parking_lot::Mutex;
 use std::{
     collections::{BTreeMap, BTreeSet},

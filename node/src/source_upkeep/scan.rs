@@ -9,7 +9,7 @@ use microtome_proto::{
     limits::CONTROL_BODY_LEN_MAX,
     source::{SourceFileState, SourceScan},
 };
-use microtome_scan::{Comparison, NOT_MOUNTED};
+use microtome_source_changes::{Comparison, NOT_MOUNTED};
 use serde::de::DeserializeOwned;
 use std::{
     collections::{BTreeMap, BTreeSet, HashSet},
@@ -172,8 +172,8 @@ impl Scanner {
             report,
         };
         let is_settled = comparison.run(listed).map_err(|error| match error {
-            microtome_scan::ScanError::NotMounted => io::Error::other(NOT_MOUNTED).into(),
-            microtome_scan::ScanError::Recording(error) => error,
+            microtome_source_changes::ScanError::NotMounted => io::Error::other(NOT_MOUNTED).into(),
+            microtome_source_changes::ScanError::Recording(error) => error,
         })?;
         recorder.send()?;
         watch.samples_due.notify_one();

@@ -2,7 +2,7 @@
 
 use super::rules::Rules;
 use microtome_client::transfer::folder_reading::{FileVersion, FolderEntry, IgnoreList, Objection, scan_with};
-use microtome_server::mount_check::missing_mount;
+use microtome_data_folders::mount_check::missing_mount;
 use rustix::fs::{CWD, Mode, OFlags, fstatfs, openat};
 use std::{
     fs::File,

@@ -25,11 +25,11 @@ use crate::{
 use block_cache::BlockCache;
 use hashes::Hashes;
 use microtome_client::{Client, ClientError};
+use microtome_incoming_http::Reloadable;
 use microtome_proto::{
     Code, MaterialId, NodeId, Problem,
     internal::sources::{OpenOrder, SourceCall, SourceMaterial},
 };
-use microtome_server::Reloadable;
 use moka::policy::EvictionPolicy;
 use open_file::SourceFile;
 use parking_lot::RwLock;

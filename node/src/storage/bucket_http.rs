@@ -1,7 +1,7 @@
 //! Gives object_store our client for outside the cluster. Its own has other rules for proxies and redirects.
 
 use async_trait::async_trait;
-use microtome_calls::{clients, proxies, redirects::Redirects, root_cause};
+use microtome_outgoing_http::{clients, proxies, redirects::Redirects, root_cause};
 use object_store::{
     ClientOptions,
     client::{HttpClient, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpResponse, HttpService},

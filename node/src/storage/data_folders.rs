@@ -11,11 +11,11 @@ use super::{
     roll_call::{RollCall, SILENT},
 };
 use crate::error::NodeError;
-use microtome_server::{
+use microtome_data_folders::{
     durable_fs,
-    health::FolderCheck,
     mount_check::{RequireMount, missing_mount},
 };
+use microtome_incoming_http::health::FolderCheck;
 use parking_lot::Mutex;
 use std::{
     cmp::Reverse,

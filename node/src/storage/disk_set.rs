@@ -10,10 +10,10 @@ use super::{
     incoming::IncomingReplica,
     new_transfer::PATIENCE,
 };
+use microtome_incoming_http::health::{FolderCheck, Probe};
 use microtome_proto::{
     Generation, MaterialId, internal::InventoryEntry, placement::room_less_load, recovery::VersionedDescription,
 };
-use microtome_server::health::{FolderCheck, Probe};
 use parking_lot::{Mutex, RwLock};
 use std::{
     cmp::Reverse,

@@ -245,7 +245,7 @@ pub(super) fn disk_id(path: &Path) -> Option<String> {
     match std::fs::read_to_string(path) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => {
             let id = random_id();
-            microtome_server::durable_fs::write_private(path, id.as_bytes()).ok().map(|()| id)
+            microtome_data_folders::durable_fs::write_private(path, id.as_bytes()).ok().map(|()| id)
         }
         stored => stored.ok(),
     }
@@ -285,7 +285,10 @@ fn read(bytes: &[u8]) -> Result<IdentityFile, String> {
 }
 
 fn store(path: &Path, stored: &IdentityFile) -> io::Result<()> {
-    microtome_server::durable_fs::write_private(path, &serde_json::to_vec_pretty(stored).map_err(io::Error::other)?)
+    microtome_data_folders::durable_fs::write_private(
+        path,
+        &serde_json::to_vec_pretty(stored).map_err(io::Error::other)?,
+    )
 }
 
 #[cfg(test)]

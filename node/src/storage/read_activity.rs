@@ -8,12 +8,12 @@ use super::{
     blobs::ReadTracker,
     disk::{self, DataLayout},
 };
+use microtome_data_folders::durable_fs;
 use microtome_proto::{
     MaterialId, Timestamp,
     internal::{Read, ReadsReport},
     limits::USES_MAX,
 };
-use microtome_server::durable_fs;
 use serde::{Deserialize, Serialize};
 use std::{
     collections::BTreeMap,

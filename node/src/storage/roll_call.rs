@@ -4,7 +4,8 @@ use super::{
     blobs::FILE,
     disk::{DataLayout, direct, latency::HANG},
 };
-use microtome_server::{health::write_probe, mount_check::resolve};
+use microtome_data_folders::mount_check::resolve;
+use microtome_incoming_http::health::write_probe;
 use std::{
     collections::BTreeMap,
     fs, iter,

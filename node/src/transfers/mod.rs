@@ -8,8 +8,8 @@ pub(crate) mod upload_check;
 
 use crate::{archive::Archives, replicas::store::ReplicaStore, storage::blobs::Blob};
 use clone::Clones;
+use microtome_incoming_http::Auth;
 use microtome_proto::MaterialId;
-use microtome_server::Auth;
 use std::sync::{Arc, atomic::AtomicBool};
 use upload::Uploads;
 use upload_check::UploadChecker;

@@ -4,7 +4,7 @@
 
 mod support;
 #[allow(dead_code)]
-#[path = "../../../analysis/src/test_slides.rs"]
+#[path = "../../analysis/src/test_slides.rs"]
 mod tiff_builder;
 
 mod checksums;

@@ -2,7 +2,7 @@
 
 use crate::progress::Progress;
 use anyhow::{Context as _, bail, ensure};
-use microtome_calls::{clients, requests::follow};
+use microtome_outgoing_http::{clients, requests::follow};
 use reqwest::StatusCode;
 use serde_json::Value;
 use std::{collections::BTreeSet, env, fs, io::Write as _, path::Path, time::Duration};

@@ -3,8 +3,8 @@
 use super::settings::Settings;
 use crate::{commands::cluster::setup::local_url, terminal::note};
 use anyhow::bail;
-use microtome_calls::clients::{self, Caller};
 use microtome_client::{Client, TlsConfig, fetch_all_pages};
+use microtome_outgoing_http::clients::{self, Caller};
 use microtome_proto::{
     Code,
     source::AttachSource,

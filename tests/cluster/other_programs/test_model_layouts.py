@@ -23,7 +23,7 @@ from torchvision import transforms
 
 pytestmark = pytest.mark.needs("bwrap")
 
-TEMPLATES = Path(__file__).parents[3] / "pipeline/src/templates"
+TEMPLATES = Path(__file__).parents[3] / "node/pipeline/src/templates"
 IMAGENET = ([0.485, 0.456, 0.406], [0.229, 0.224, 0.225])
 BICUBIC = transforms.InterpolationMode.BICUBIC
 COMMON = {"img_size": 224, "init_values": 1e-5, "num_classes": 0, "dynamic_img_size": True}

@@ -15,7 +15,7 @@ from PIL import Image
 
 pytestmark = pytest.mark.needs("bwrap")
 
-HELPERS = Path(__file__).parents[3] / "pipeline/src/templates/microtome.py"
+HELPERS = Path(__file__).parents[3] / "node/pipeline/src/templates/microtome.py"
 MEAN_COLOUR = """
 class Encoder:
     batch_pixels = 3 * 224**2

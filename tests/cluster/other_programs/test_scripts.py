@@ -16,7 +16,7 @@ import tifffile
 from borrowed_python import cluster_with_this_python
 from slide_writing import picture
 
-RUNNER = Path(__file__).parents[3] / "pipeline/src/script/run_script.py"
+RUNNER = Path(__file__).parents[3] / "node/pipeline/src/script/run_script.py"
 SCORE = """\
 # /// script
 # requires-python = ">=3.9"

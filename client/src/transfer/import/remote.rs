@@ -2,7 +2,7 @@
 
 use anyhow::Context as _;
 use futures_util::future::BoxFuture;
-use microtome_calls::{
+use microtome_outgoing_http::{
     clients,
     requests::{RequestError, follow},
     retry_delay,

@@ -8,7 +8,7 @@ use super::{
 use crate::transfer::failure::WrongUsage;
 use anyhow::{Context as _, bail};
 use futures_util::{Stream, future::BoxFuture, stream};
-use microtome_calls::requests::follow;
+use microtome_outgoing_http::requests::follow;
 use reqwest::{
     Client, Request, RequestBuilder, Response, Url,
     header::{HeaderMap, HeaderValue},

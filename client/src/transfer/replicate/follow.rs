@@ -2,7 +2,7 @@
 
 use super::{Replication, comparison::Sides, site_reports::Verdict};
 use crate::transfer::{Context, failure::FailureKind};
-use microtome_calls::retry_delay;
+use microtome_outgoing_http::retry_delay;
 use microtome_proto::site::RoundResult;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};

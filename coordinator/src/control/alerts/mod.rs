@@ -28,11 +28,11 @@ use crate::{
         state::reader::{StateError, TableReader as _},
     },
 };
-use microtome_proto::{Problem, Timestamp, alert::Alerts, evidence::Evidence};
-use microtome_server::{
+use microtome_incoming_http::{
     Auth,
     health::{FolderCheck, latency::DiskLatency},
 };
+use microtome_proto::{Problem, Timestamp, alert::Alerts, evidence::Evidence};
 use parking_lot::Mutex;
 use std::{
     collections::BTreeMap,

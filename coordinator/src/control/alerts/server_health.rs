@@ -9,12 +9,12 @@ use crate::{
     },
 };
 use futures_util::{StreamExt as _, stream};
+use microtome_incoming_http::{Auth, Tls, health, health::latency::Access, tls::Peer};
 use microtome_proto::{
     NodeId, Problem, Timestamp,
     internal::{Aged, DiskHealth, HealthReport},
     node::Availability,
 };
-use microtome_server::{Auth, Tls, health, health::latency::Access, tls::Peer};
 use std::{
     sync::Arc,
     time::{Duration, Instant},

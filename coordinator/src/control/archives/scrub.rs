@@ -14,7 +14,7 @@ use crate::{
         state::reader::TableReader as _,
     },
 };
-use microtome_calls::retry_delay;
+use microtome_outgoing_http::retry_delay;
 use microtome_proto::{Code, MaterialId, Problem, Timestamp, internal::ArchiveJobKind};
 use std::time::Duration;
 use tokio::time::{Instant, sleep, sleep_until};

@@ -16,7 +16,7 @@ use crate::{
     },
 };
 use futures_util::{StreamExt as _, stream::FuturesUnordered};
-use microtome_calls::retry_delay;
+use microtome_outgoing_http::retry_delay;
 use microtome_proto::{
     Code, MaterialId, Problem, Timestamp,
     internal::{ArchiveDeletion, ArchiveJobKind},

@@ -16,7 +16,7 @@ use crate::{
         notifications::{NotificationRecord, NotificationSubject},
     },
 };
-use microtome_calls::{clients, requests, retry_delay, root_cause};
+use microtome_outgoing_http::{clients, requests, retry_delay, root_cause};
 use microtome_proto::{Timestamp, internal::timer::Timer, token::Secret};
 use reqwest::{Response, StatusCode, Url, header::RETRY_AFTER};
 use std::{collections::BTreeMap, fmt::Display, sync::Arc, time::Duration};

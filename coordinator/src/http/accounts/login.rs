@@ -17,13 +17,13 @@ use crate::{
     login::{REFRESH_S, RefreshToken, password_digest},
 };
 use axum::{extract::State, http::request::Parts};
+use microtome_incoming_http::extract::Json;
 use microtome_proto::{
     Code, Problem, SessionId, Timestamp, UserId,
     account::{Confidential, LoggedIn, Login, Refresh},
     limits::PASSWORD_LEN_MAX,
     token::ACCESS_TOKEN_S,
 };
-use microtome_server::extract::Json;
 
 pub(crate) async fn login(
     State(app): Shared,

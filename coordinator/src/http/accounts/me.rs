@@ -11,14 +11,14 @@ use crate::{
     login::password_digest,
 };
 use axum::{Extension, extract::State, http::StatusCode};
+use microtome_incoming_http::{
+    auth::{Caller, time_of},
+    extract::Json,
+};
 use microtome_proto::{
     Code, Problem, SessionId, UserId,
     account::{ChangePassword, Me, PatchMe, User},
     token::Role,
-};
-use microtome_server::{
-    auth::{Caller, time_of},
-    extract::Json,
 };
 
 pub(crate) async fn show(

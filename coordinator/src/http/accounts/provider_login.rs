@@ -23,13 +23,13 @@ use crate::{
     },
 };
 use axum::{extract::State, http::request::Parts};
+use microtome_incoming_http::extract::Json;
 use microtome_proto::{
     Code, Problem, SessionId, Timestamp, UserId,
     account::LoggedIn,
     provider_login::{BrowserLogin, DeviceLogin, FinishLogin, LoginOptions},
     token::find_claim,
 };
-use microtome_server::extract::Json;
 use serde_json::json;
 use std::{sync::Arc, time::Duration};
 

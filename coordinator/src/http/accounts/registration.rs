@@ -31,6 +31,7 @@ use axum::{
     http::{StatusCode, header, request::Parts},
     response::{IntoResponse as _, Response},
 };
+use microtome_incoming_http::extract::Json;
 use microtome_proto::{
     Code, Problem, Timestamp, UserId,
     account::{
@@ -39,7 +40,6 @@ use microtome_proto::{
     token::{Link, Purpose, now_s},
     wording,
 };
-use microtome_server::extract::Json;
 use parking_lot::Mutex;
 
 /// How long a link to register is valid, in seconds.

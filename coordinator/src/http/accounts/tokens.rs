@@ -19,16 +19,16 @@ use axum::{
     http::StatusCode,
     response::{IntoResponse as _, Response},
 };
+use microtome_incoming_http::{
+    auth::{Caller, maker_of, new_ticket, time_of, token_hash},
+    extract::{Json, Path},
+};
 use microtome_proto::{
     Code, MaterialId, Problem,
     account::Revoke,
     material::Material,
     protocol::TICKETS,
     token::{Bearer, CreateToken, LEEWAY_S, Right, Role, TICKET_S, TICKET_S_MAX},
-};
-use microtome_server::{
-    auth::{Caller, maker_of, new_ticket, time_of, token_hash},
-    extract::{Json, Path},
 };
 use std::sync::Arc;
 

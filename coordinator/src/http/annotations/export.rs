@@ -13,11 +13,11 @@ use axum::{
 };
 use futures_util::stream;
 use microtome_annotation::prepare_for_export;
+use microtome_incoming_http::extract::{Path, Query};
 use microtome_proto::{
     Code, MaterialId, Problem,
     annotation_files::{AnnotationOrigin, BOUNDS_OFFSET_HEADER},
 };
-use microtome_server::extract::{Path, Query};
 use schemars::JsonSchema;
 use serde::Deserialize;
 use serde_json::Value;

@@ -25,16 +25,16 @@ use crate::{
 };
 use axum::{Extension, extract::State};
 use microtome_annotation::repair_stored;
+use microtome_incoming_http::{
+    auth::Caller,
+    extract::{Json, Path, Query},
+};
 use microtome_proto::{
     Code, MaterialId, Problem,
     annotation::{
         AnnotationChange, AnnotationPage, AnnotationQuery, ChangeAnnotations, ChangedAnnotations, check_feature,
     },
     limits::ANNOTATION_CHANGES_MAX,
-};
-use microtome_server::{
-    auth::Caller,
-    extract::{Json, Path, Query},
 };
 use schemars::JsonSchema;
 use serde::Deserialize;

@@ -23,14 +23,14 @@ use crate::{
 };
 use axum::{Extension, body::Body, extract::State, response::Response};
 use microtome_annotation::{ImportPlan, PlannedEdit, StoredAnnotation, plan_import};
+use microtome_incoming_http::{
+    auth::Caller,
+    extract::{Path, Query},
+};
 use microtome_proto::{
     MaterialId, Problem,
     annotation_files::{ImportOptions, ImportReport},
     limits::{ANNOTATION_CHANGES_MAX, CONTROL_BODY_LEN_MAX},
-};
-use microtome_server::{
-    auth::Caller,
-    extract::{Path, Query},
 };
 use std::{io::BufReader, sync::Arc};
 use tokio::sync::watch;

@@ -18,16 +18,16 @@ use axum::{
     http::header,
     response::{IntoResponse as _, Response},
 };
+use microtome_incoming_http::{
+    ClientAddresses,
+    extract::{Json, Path},
+};
 use microtome_proto::{
     Code, MaterialId, Problem,
     archive::{ArchiveState, ArchiveStatus, Preview},
     hold::PatchHold,
     internal::SlidePart,
     material::Material,
-};
-use microtome_server::{
-    ClientAddresses,
-    extract::{Json, Path},
 };
 
 /// Seconds after which a client should ask again for a material that is being restored.

@@ -5,13 +5,13 @@ use crate::{
     http::{App, Shared, access::RequestActor, validate},
 };
 use axum::extract::State;
+use microtome_incoming_http::extract::{Json, Path, Query};
 use microtome_proto::{
     Code, Problem,
     archive::{ArchiveListing, ArchiveRecovery, RecoverFromArchive},
     limits::ARCHIVE_RECOVERY_BATCH_MAX,
     recovery::PageAfter,
 };
-use microtome_server::extract::{Json, Path, Query};
 
 pub(super) async fn list(
     State(app): Shared,

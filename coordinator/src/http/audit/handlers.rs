@@ -20,13 +20,13 @@ use axum::{
     response::{IntoResponse as _, Response},
 };
 use futures_util::{StreamExt as _, stream};
+use microtome_incoming_http::extract::{Json, Path, Query};
 use microtome_proto::{
     Code, MaterialId, NodeId, Problem, Timestamp,
     audit::{AuditFilter, AuditFormat, AuditHead, AuditPage, ChainedEntry, ExportWriter},
     internal::{ACCESSES_PER_REPORT_MAX, AccessKind, DetailedAccess, DetailedAccessReport, MaterialAccess, SlidePart},
     page::{Page, PageQuery},
 };
-use microtome_server::extract::{Json, Path, Query};
 use std::sync::Arc;
 
 pub(super) async fn list(

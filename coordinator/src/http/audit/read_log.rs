@@ -19,8 +19,8 @@ use axum::{
     middleware::Next,
     response::Response,
 };
+use microtome_incoming_http::extract::Json;
 use microtome_proto::{Code, Problem, Timestamp, internal::ACCESS_WINDOW_MS};
-use microtome_server::extract::Json;
 use parking_lot::Mutex;
 use std::{
     cell::Cell,

@@ -24,16 +24,16 @@ use crate::{
     },
 };
 use axum::{Extension, extract::State, http::HeaderMap};
+use microtome_incoming_http::{
+    auth::Caller,
+    extract::{Json, Path, Query},
+};
 use microtome_proto::{
     BatchId, Code, Problem,
     batch::{Batch, CreateBatch, RetryQuery},
     limits::FILE_KEY_LEN_MAX,
     page::{Page, PageQuery},
     run::Run,
-};
-use microtome_server::{
-    auth::Caller,
-    extract::{Json, Path, Query},
 };
 use std::{collections::BTreeSet, iter};
 

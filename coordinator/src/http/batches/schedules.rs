@@ -26,16 +26,16 @@ use axum::{
     extract::State,
     http::{HeaderMap, StatusCode, header},
 };
+use microtome_incoming_http::{
+    auth::Caller,
+    extract::{Json, Path},
+};
 use microtome_proto::{
     Code, MaterialId, Problem, ScheduleId, Timestamp,
     batch::{CreateSchedule, PatchSchedule, Schedule},
     limits::BATCH_INPUTS_MAX,
     page::Page,
     selection::Selection,
-};
-use microtome_server::{
-    auth::Caller,
-    extract::{Json, Path},
 };
 use serde_json::json;
 

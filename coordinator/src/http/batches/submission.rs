@@ -15,12 +15,12 @@ use crate::{
     },
 };
 use axum::http::{HeaderMap, StatusCode, header};
+use microtome_incoming_http::auth::Caller;
 use microtome_proto::{
     Code, Problem,
     batch::{Batch, CreateBatch},
     search::MaterialKind,
 };
-use microtome_server::auth::Caller;
 
 pub(super) enum Attempt {
     First,

@@ -12,11 +12,11 @@ use axum::{
     response::{IntoResponse as _, Response},
 };
 use bytes::Bytes;
+use microtome_incoming_http::extract::Json;
 use microtome_proto::{
     Code, Problem,
     backup::{BACKUP_CAUSE_LEN_MAX, BackupCheck},
 };
-use microtome_server::extract::Json;
 use std::{
     io::{self, BufWriter, Write},
     sync::Arc,

@@ -11,6 +11,10 @@ use crate::{
     http::{App, Shared, access::RequestActor, response_url_rewriting::json_for, validate},
 };
 use axum::{extract::State, http::StatusCode};
+use microtome_incoming_http::{
+    ClientAddresses,
+    extract::{Json, Path, Query},
+};
 use microtome_proto::{
     Code, CoordinatorId, Problem, Timestamp,
     alert::Alerts,
@@ -18,10 +22,6 @@ use microtome_proto::{
     evidence::Evidence,
     node_operation::{OperationOptions, RebalanceResult},
     trend::Trends,
-};
-use microtome_server::{
-    ClientAddresses,
-    extract::{Json, Path, Query},
 };
 use schemars::JsonSchema;
 use serde::Deserialize;

@@ -9,15 +9,15 @@ use crate::{
 };
 use axum::{Extension, extract::State};
 use futures_util::future::try_join_all;
+use microtome_incoming_http::{
+    auth::Caller,
+    extract::{Json, Path, Query},
+};
 use microtome_proto::{
     Code, MaterialId, Problem, Timestamp,
     limits::PAGE_ITEMS_MAX,
     node_operation::OperationOptions,
     placement::{PlacementExplanation, PlacementStatus, PopulationChange, SetPopulation},
-};
-use microtome_server::{
-    auth::Caller,
-    extract::{Json, Path, Query},
 };
 
 pub(crate) async fn status(State(app): Shared) -> Result<axum::Json<PlacementStatus>, Problem> {

@@ -11,12 +11,12 @@ use crate::{
     http::{App, Shared, access::RequestActor, list_problem, validate::bad_request},
 };
 use axum::extract::State;
+use microtome_incoming_http::extract::Json;
 use microtome_proto::{
     CaseId, Code, MaterialId, NodeId, Problem, Timestamp,
     erasure::{ERASED_MAX, Erase, Erasure},
     node::Availability,
 };
-use microtome_server::extract::Json;
 use std::{
     collections::BTreeSet,
     sync::Arc,

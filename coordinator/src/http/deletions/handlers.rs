@@ -25,17 +25,17 @@ use axum::{
     http::StatusCode,
     response::{IntoResponse as _, Response},
 };
+use microtome_incoming_http::{
+    ClientAddresses,
+    auth::Caller,
+    extract::{Json, Path, Query},
+};
 use microtome_proto::{
     CaseId, Code, DeletionId, MaterialId, Problem, Timestamp,
     deletion::{DELETION_HEADER, DeleteOptions, Deletion, DeletionStep, DeletionsQuery, RestoreMaterials, Trash},
     limits::PAGE_ITEMS_MAX,
     material::Material,
     page::{Page, PageQuery},
-};
-use microtome_server::{
-    ClientAddresses,
-    auth::Caller,
-    extract::{Json, Path, Query},
 };
 use std::slice;
 

@@ -18,12 +18,12 @@ use crate::{
     http::{App, Shared, access::RequestActor, compute, validate::bad_request},
 };
 use axum::{Extension, extract::State};
+use microtome_incoming_http::extract::{Json, Query};
 use microtome_proto::{
     Code, MaterialId, NodeId, Problem, Timestamp,
     deletion::{DeleteMaterials, DeleteOptions, DeletedMaterial},
     limits::PAGE_ITEMS_MAX,
 };
-use microtome_server::extract::{Json, Query};
 use std::{collections::BTreeSet, sync::Arc};
 
 /// Other writes wait for so many.

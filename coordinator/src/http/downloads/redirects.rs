@@ -9,8 +9,8 @@ use axum::{
     http::{StatusCode, Uri, header},
     response::{IntoResponse as _, Response},
 };
+use microtome_incoming_http::extract::Path;
 use microtome_proto::{Code, MaterialId, Problem, internal::Located};
-use microtome_server::extract::Path;
 
 /// `/v1/materials/{id}/file`, `/v1/materials/{id}/slide`, `/v1/materials/{id}/icc`, `/regions/{id}`.
 pub(crate) async fn material(

@@ -11,12 +11,12 @@ use crate::{
     http::{Shared, access::RequestActor, shares},
 };
 use axum::{Extension, extract::State, http::StatusCode};
+use microtome_incoming_http::extract::Path;
 use microtome_proto::{
     Code, Problem, Timestamp, UserId,
     grant::{Grant, Leftover},
     page::Page,
 };
-use microtome_server::extract::Path;
 
 pub(super) async fn list(
     State(app): Shared,

@@ -17,15 +17,15 @@ use crate::{
     },
 };
 use axum::{Extension, extract::State};
+use microtome_incoming_http::{
+    auth::Caller,
+    extract::{Json, Path},
+};
 use microtome_proto::{
     CaseId, Code, Problem, TeamId,
     announcement::{AnnouncedCase, Announcement},
     case_number::number_key,
     intake::{NEEDS_A_CASE, SLIDES_MAX},
-};
-use microtome_server::{
-    auth::Caller,
-    extract::{Json, Path},
 };
 use std::collections::BTreeSet;
 

@@ -22,15 +22,15 @@ use crate::{
     http::{App, Shared, access::RequestActor, search::handlers::with_index, validate},
 };
 use axum::{Extension, extract::State, http::StatusCode};
+use microtome_incoming_http::{
+    auth::Caller,
+    extract::{Json, Path, Query},
+};
 use microtome_proto::{
     CaseId, MaterialId, Problem, TeamId,
     intake::{FileSlide, LookupMatch, LookupQuery, Mismatch, MismatchQuery, SLIDES_MAX, SlideIntake},
     limits::SEARCH_WORDS_MAX,
     search::{MaterialKind, MaterialSearch},
-};
-use microtome_server::{
-    auth::Caller,
-    extract::{Json, Path, Query},
 };
 use std::{collections::BTreeSet, sync::Arc};
 

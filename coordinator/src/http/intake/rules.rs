@@ -20,13 +20,13 @@ use crate::{
     http::{App, Shared, access::RequestActor, search::handlers::with_index, validate},
 };
 use axum::{Extension, extract::State, http::StatusCode};
+use microtome_incoming_http::{
+    auth::Caller,
+    extract::{Json, Path},
+};
 use microtome_proto::{
     Code, Problem, TeamId,
     intake::{ApplyRule, IntakeRule, PlannedFiling, RULE_ITEMS_MAX},
-};
-use microtome_server::{
-    auth::Caller,
-    extract::{Json, Path},
 };
 use std::sync::Arc;
 

@@ -6,11 +6,11 @@ use crate::{
     http::{Shared, access::Requires, audit::clinical_data::Gives, openapi::route_declaration::Operation, validate},
 };
 use axum::extract::State;
+use microtome_incoming_http::extract::Json;
 use microtome_proto::{
     Code, Problem,
     webhook::{WebhookAddress, WebhookSecret},
 };
-use microtome_server::extract::Json;
 use serde_json::json;
 
 pub(super) fn route() -> Operation {

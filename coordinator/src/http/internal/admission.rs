@@ -6,12 +6,12 @@ use crate::{
     http::{App, Shared, validate},
 };
 use axum::extract::State;
+use microtome_incoming_http::extract::Json;
 use microtome_proto::{
     Code, Problem,
     admission::{AdmissionKey, Admits},
     internal::node_credentials::{AdmissionRequest, Admitted, key_hash},
 };
-use microtome_server::extract::Json;
 use std::collections::BTreeSet;
 
 pub(in crate::http) async fn admit(

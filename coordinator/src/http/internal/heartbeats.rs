@@ -20,12 +20,12 @@ use crate::{
     http::{App, Shared},
 };
 use axum::extract::State;
+use microtome_incoming_http::extract::{Json, Path};
 use microtome_proto::{
     Code, Generation, NodeId, Problem, Timestamp,
     internal::{ChangeMark, Heartbeat, HeartbeatResponse, RevokedTokens},
     limits::ORDERS_MAX,
 };
-use microtome_server::extract::{Json, Path};
 
 /// Maximum number of incoming materials per heartbeat for which progress events are sent.
 const INCOMING_EVENTS_MAX: usize = 100;

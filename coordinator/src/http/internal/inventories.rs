@@ -10,12 +10,12 @@ use crate::{
     http::{App, Shared, validate},
 };
 use axum::extract::State;
+use microtome_incoming_http::extract::{Json, Path};
 use microtome_proto::{
     Code, NodeId, Problem, Timestamp,
     internal::{Inventory, InventoryResponse, InventoryTicket},
     limits::INVENTORY_PAGE_MAX,
 };
-use microtome_server::extract::{Json, Path};
 
 /// Replicas that are compared in one read of the state, for which writes wait.
 const PART_LEN: usize = 250;

@@ -19,11 +19,11 @@ use axum::{
     extract::State,
     routing::{get, post},
 };
+use microtome_incoming_http::{ClientIp, Scheme, extract::Json};
 use microtome_proto::{
     Code, Problem,
     admission::{Admits, CreateAdmissionKey},
 };
-use microtome_server::{ClientIp, Scheme, extract::Json};
 use serde::{Deserialize, Serialize};
 use std::{sync::Arc, time::Duration};
 

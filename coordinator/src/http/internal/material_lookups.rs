@@ -9,11 +9,11 @@ use crate::{
     http::Shared,
 };
 use axum::{extract::State, http::StatusCode};
+use microtome_incoming_http::extract::{Json, Path, Query};
 use microtome_proto::{
     Code, MaterialId, Problem, Timestamp,
     internal::{LocateQuery, Located, Reader, TokenPurpose, TokenUse},
 };
-use microtome_server::extract::{Json, Path, Query};
 
 /// `GET /internal/v1/materials/{id}`.
 pub(in crate::http) async fn locate(

@@ -22,9 +22,9 @@ use crate::{
     },
 };
 use axum::extract::State;
-use microtome_calls::names;
+use microtome_incoming_http::extract::Query;
+use microtome_outgoing_http::names;
 use microtome_proto::{Code, NodeId, Problem, internal::HealthReport, node::Lifecycle};
-use microtome_server::extract::Query;
 use serde::Deserialize;
 
 /// Longest reason that a node may give, in bytes.

@@ -16,16 +16,16 @@ use axum::{
     response::Response,
 };
 use microtome_core::state::reader::TableReader as _;
+use microtome_incoming_http::{
+    auth::Caller,
+    extract::{Json, Path},
+};
 use microtome_proto::{
     Code, MaterialId, NodeId, Problem, RunId,
     account::Confidential,
     internal::node_credentials::{CredentialRequest, NodeCredential, TicketRequest, key_hash},
     material::CreateMaterial,
     token::{Bearer, Pass, Transfer},
-};
-use microtome_server::{
-    auth::Caller,
-    extract::{Json, Path},
 };
 use std::{collections::BTreeMap, sync::Arc};
 

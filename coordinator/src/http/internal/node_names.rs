@@ -1,8 +1,8 @@
 //! The further names in a node's certificate. The node's own word is not enough, or it could pose as another server.
 
 use crate::{core::nodes::records::NodeRecord, http::App};
+use microtome_incoming_http::tls::host_of;
 use microtome_proto::proxy::PUBLIC_URL_LABEL;
-use microtome_server::tls::host_of;
 use std::time::Duration;
 
 /// The node waits for its credential meanwhile.

@@ -17,8 +17,8 @@ use axum::{
     routing::{get, post},
 };
 use futures_util::StreamExt as _;
+use microtome_incoming_http::extract::Query;
 use microtome_proto::{Code, CoordinatorId, Problem, protocol};
-use microtome_server::extract::Query;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use std::{
     io::{self, Write as _},

@@ -17,6 +17,7 @@ use crate::{
 };
 use axum::extract::State;
 use microtome_core::state::reader::TableReader as _;
+use microtome_incoming_http::extract::Json;
 use microtome_proto::{
     ClusterId, Code, NodeId, Problem, Timestamp,
     internal::{Register, Registered},
@@ -24,7 +25,6 @@ use microtome_proto::{
     node::NodeReport,
     protocol,
 };
-use microtome_server::extract::Json;
 
 /// `POST /internal/v1/nodes`, for clusters without authentication.
 pub(in crate::http) async fn register(

@@ -12,7 +12,8 @@ use crate::{
     },
     http::App,
 };
-use microtome_calls::diagnose;
+use microtome_incoming_http::tls::Peer;
+use microtome_outgoing_http::diagnose;
 use microtome_proto::{
     Code, NodeId, Problem,
     internal::{
@@ -22,7 +23,6 @@ use microtome_proto::{
     },
     node::{Availability, Lifecycle},
 };
-use microtome_server::tls::Peer;
 use std::time::Duration;
 
 /// Probe timeout. The node abandons its registration after 5 s.

@@ -12,12 +12,12 @@ use crate::{
 };
 use axum::{extract::State, http::StatusCode};
 use futures_util::future::join_all;
+use microtome_incoming_http::extract::{Json, Path};
 use microtome_proto::{
     Code, Generation, MaterialId, NodeId, Problem, Timestamp,
     internal::{CombinedCalls, ReplicaReport},
     material::{CheckResult, ReplicaState},
 };
-use microtome_server::extract::{Json, Path};
 
 /// Maximum number of checker names per file: one program and one service.
 const CHECKED_BY_MAX: usize = 2;

@@ -12,6 +12,7 @@ use crate::{
     http::{App, Shared, runs::handlers::check_sized, validate},
 };
 use axum::{Extension, extract::State, http::StatusCode};
+use microtome_incoming_http::extract::{Json, Path};
 use microtome_proto::{
     NodeId, Problem, RunId, Timestamp,
     internal::RunReport,
@@ -19,7 +20,6 @@ use microtome_proto::{
     pipeline::{INSTALL, PIPELINE_TEXT_LEN_MAX},
     run::{Output, Tails},
 };
-use microtome_server::extract::{Json, Path};
 
 /// `POST /internal/v1/nodes/{id}/runs/{run}`.
 pub(in crate::http) async fn run(

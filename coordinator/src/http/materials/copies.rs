@@ -19,11 +19,11 @@ use crate::{
     },
 };
 use axum::{Extension, extract::State, http::StatusCode};
-use microtome_proto::{Code, LastingId, MaterialId, Problem, arrival::FollowOriginal, material::Material, page::Page};
-use microtome_server::{
+use microtome_incoming_http::{
     ClientAddresses,
     extract::{Json, Path, Query},
 };
+use microtome_proto::{Code, LastingId, MaterialId, Problem, arrival::FollowOriginal, material::Material, page::Page};
 use schemars::JsonSchema;
 use serde::Deserialize;
 use serde_json::json;

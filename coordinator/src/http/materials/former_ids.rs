@@ -11,8 +11,8 @@ use axum::{
     middleware::Next,
     response::{IntoResponse as _, Redirect, Response},
 };
+use microtome_incoming_http::auth::{new_ticket, token_hash};
 use microtome_proto::{Code, MaterialId, Problem, account::Confidential, token::now_s};
-use microtome_server::auth::{new_ticket, token_hash};
 
 /// Opening the link again begins another visit.
 const GUEST_VISIT_S: u64 = 3_600;

@@ -32,6 +32,12 @@ use axum::{
     http::{HeaderMap, StatusCode, header},
     response::{IntoResponse as _, Response},
 };
+use microtome_incoming_http::{
+    ClientAddresses,
+    auth::Caller,
+    extract::{Json, Path, Query},
+    original_client::EntryNode,
+};
 use microtome_proto::{
     Code, MaterialId, Problem,
     internal::S3Checksums,
@@ -40,12 +46,6 @@ use microtome_proto::{
     media_type,
     page::{Page, PageQuery},
     selection::Selection,
-};
-use microtome_server::{
-    ClientAddresses,
-    auth::Caller,
-    extract::{Json, Path, Query},
-    original_client::EntryNode,
 };
 use serde::Deserialize;
 use std::collections::BTreeSet;

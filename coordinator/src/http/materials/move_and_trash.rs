@@ -17,14 +17,14 @@ use crate::{
     },
 };
 use axum::{Extension, extract::State};
+use microtome_incoming_http::{
+    ClientAddresses,
+    extract::{Json, Path},
+};
 use microtome_proto::{
     Code, MaterialId, Problem, Timestamp,
     material::{Material, MaterialState, MoveMaterial},
     run::ResultCounts,
-};
-use microtome_server::{
-    ClientAddresses,
-    extract::{Json, Path},
 };
 
 pub(super) async fn move_to_case(

@@ -17,12 +17,12 @@ use crate::{
     },
 };
 use axum::http::HeaderMap;
+use microtome_incoming_http::auth::Caller;
 use microtome_proto::{
     Code, Problem, Timestamp,
     material::{Condition, CreateMaterial, Origin, Owner, StorageOptions},
     space::PUBLIC,
 };
-use microtome_server::auth::Caller;
 use std::collections::BTreeMap;
 
 impl App {

@@ -26,16 +26,16 @@ use crate::{
 };
 use axum::{Extension, extract::State, http::StatusCode};
 use microtome_core::state::reader::TableReader as _;
+use microtome_incoming_http::{
+    auth::{Caller, time_of},
+    extract::{Json, Path},
+};
 use microtome_proto::{
     Code, Problem, Timestamp,
     account::Confidential,
     admission::{ADMISSION_KEY_S_MAX, AdmissionKey, Admits, CreateAdmissionKey},
     page::Page,
     token::{Secret, Settings, now_s},
-};
-use microtome_server::{
-    auth::{Caller, time_of},
-    extract::{Json, Path},
 };
 use serde_json::json;
 use std::sync::Arc;

@@ -5,15 +5,15 @@ use crate::{
     http::{Shared, access::RequestActor, response_url_rewriting::json_for, validate},
 };
 use axum::extract::State;
+use microtome_incoming_http::{
+    ClientAddresses,
+    extract::{Path, Query},
+};
 use microtome_proto::{
     Code, NodeId, Problem, Timestamp,
     node::{Candidate, Node},
     node_operation::{NodeOperationResult, Operation, OperationOptions},
     page::{Page, PageQuery},
-};
-use microtome_server::{
-    ClientAddresses,
-    extract::{Path, Query},
 };
 use serde::Deserialize;
 

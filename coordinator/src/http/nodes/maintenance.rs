@@ -14,13 +14,13 @@ use crate::{
     http::{App, Shared, access::RequestActor, validate},
 };
 use axum::extract::State;
+use microtome_incoming_http::extract::{Json, Path, Query};
 use microtome_proto::{
     Code, NodeId, Problem, Timestamp,
     limits::MAINTENANCE_S_MAX,
     node::Lifecycle,
     node_operation::{Amount, BeginMaintenance, MaintenanceResult, OperationOptions},
 };
-use microtome_server::extract::{Json, Path, Query};
 use std::time::Duration;
 use tokio::time::{Instant, timeout_at};
 

@@ -12,11 +12,11 @@ use axum::{
     http::{HeaderMap, HeaderName, StatusCode, request::Parts},
     response::Response,
 };
-use microtome_proto::Problem;
-use microtome_server::{
+use microtome_incoming_http::{
     ClientAddresses,
     extract::{Json, Path, Query},
 };
+use microtome_proto::Problem;
 use schemars::{JsonSchema, Schema, SchemaGenerator};
 use serde_json::Value;
 

@@ -9,8 +9,8 @@ use axum::{
     handler::Handler,
     routing::{self, MethodRouter},
 };
+use microtome_incoming_http::declared_parts::{DeclaredBody, DeclaredParts};
 use microtome_proto::Code;
-use microtome_server::declared_parts::{DeclaredBody, DeclaredParts};
 use schemars::{JsonSchema, SchemaGenerator, generate::SchemaSettings};
 use serde_json::Value;
 use std::sync::Arc;

@@ -30,6 +30,7 @@ use axum::{
     response::{IntoResponse as _, Response},
 };
 use base64::{Engine as _, prelude::BASE64_STANDARD};
+use microtome_incoming_http::{auth::Caller, extract::Path, tls::Peer};
 use microtome_proto::{
     Code, MaterialId, Problem,
     internal::SINGLE_REQUEST,
@@ -38,7 +39,6 @@ use microtome_proto::{
     pipeline::{InstallPipeline, Pipeline, installed_id},
     proxy, tus,
 };
-use microtome_server::{auth::Caller, extract::Path, tls::Peer};
 use std::{sync::Arc, time::Duration};
 use tracing::Instrument as _;
 

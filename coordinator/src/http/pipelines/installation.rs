@@ -25,11 +25,11 @@ use axum::{
     extract::State,
     http::{HeaderMap, StatusCode, header},
 };
+use microtome_incoming_http::{auth::Caller, extract::Json};
 use microtome_proto::{
     Code, MaterialId, Problem,
     pipeline::{CheckPipeline, NewPipeline, Pipeline, PipelineCheck, SOURCE_HASH_LEN_MAX},
 };
-use microtome_server::{auth::Caller, extract::Json};
 
 pub(crate) async fn check(
     State(app): Shared,

@@ -13,6 +13,7 @@ use crate::{
     http::{App, Shared, access::RequestActor, validate},
 };
 use axum::{Extension, extract::State};
+use microtome_incoming_http::extract::{Json, Path, Query};
 use microtome_proto::{
     Code, MaterialId, NodeId, Problem, Timestamp,
     node::NodeReport,
@@ -22,7 +23,6 @@ use microtome_proto::{
     },
     review::{EndReview, RestoreState, Review, ReviewSection},
 };
-use microtome_server::extract::{Json, Path, Query};
 
 pub(crate) async fn list(
     State(app): Shared,

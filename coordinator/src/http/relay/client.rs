@@ -8,13 +8,13 @@ use axum::{
     extract::Request,
     http::{HeaderMap, HeaderValue, header, request::Parts},
 };
-use microtome_proto::token::origin;
-use microtome_server::{
+use microtome_incoming_http::{
     ClientIp, Proxied, Scheme,
     forwarded_headers::is_plain_host,
     original_client::{EntryNode, PEER, RELAY, SCHEME, VOUCHER},
     tls::Peer,
 };
+use microtome_proto::token::origin;
 
 /// The client on whose behalf a coordinator calls a node.
 #[derive(Clone)]

@@ -7,8 +7,8 @@ use axum::{
     http::{HeaderName, HeaderValue, header, request::Parts},
     response::Response,
 };
+use microtome_incoming_http::passing::{PassedRequest, while_alive};
 use microtome_proto::proxy;
-use microtome_server::passing::{PassedRequest, while_alive};
 
 /// Relayed responses have the origin of the web page, whose login they must not reach. Browsers apply this in addition to
 /// the node's own policy.

@@ -9,12 +9,12 @@ use axum::{
     middleware::Next,
     response::{IntoResponse as _, Redirect, Response},
 };
-use microtome_proto::{Code, Problem, internal::relay::is_node_route};
-use microtome_server::{
+use microtome_incoming_http::{
     cors,
     original_client::relay_base,
     passing::{let_upload_resume, path_of},
 };
+use microtome_proto::{Code, Problem, internal::relay::is_node_route};
 use std::sync::Arc;
 
 /// Calls of nodes for one request, with those that nodes have redirected.

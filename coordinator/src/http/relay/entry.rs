@@ -9,12 +9,12 @@ use axum::{
     middleware::Next,
     response::{IntoResponse as _, Response},
 };
-use microtome_proto::protocol::TICKETS;
-use microtome_server::{
+use microtome_incoming_http::{
     account_token::AskedAddress,
     auth::Caller,
     original_client::{ENTRY_NODE, adopt_from_node},
 };
+use microtome_proto::protocol::TICKETS;
 use std::sync::Arc;
 
 pub(in crate::http) async fn middleware(State(app): Shared, request: Request, next: Next) -> Response {

@@ -5,8 +5,8 @@ use crate::{
     http::{App, Shared},
 };
 use axum::{extract::State, http::StatusCode};
+use microtome_incoming_http::extract::Query;
 use microtome_proto::{Code, Problem, internal::relay::MARK_PATH, node::Lifecycle, proxy, token::origin};
-use microtome_server::extract::Query;
 use parking_lot::Mutex;
 use serde::Deserialize;
 use std::{

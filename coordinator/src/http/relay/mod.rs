@@ -26,11 +26,7 @@ use axum::{
     middleware::Next,
     response::Response,
 };
-use microtome_proto::{
-    internal::relay::{DIRECT, PREFIX, is_node_route},
-    proxy,
-};
-use microtome_server::{
+use microtome_incoming_http::{
     Tls,
     cors::AllowedOrigins,
     iiif_address,
@@ -38,6 +34,10 @@ use microtome_server::{
     passing::{Connections, cannot_be_redirected},
     s3_detection::is_s3,
     tls::{Peer, TlsError},
+};
+use microtome_proto::{
+    internal::relay::{DIRECT, PREFIX, is_node_route},
+    proxy,
 };
 use std::sync::Arc;
 

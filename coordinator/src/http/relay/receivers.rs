@@ -12,8 +12,8 @@ use axum::{
     response::{IntoResponse as _, Response},
 };
 use futures_util::{StreamExt as _, stream::FuturesUnordered};
+use microtome_incoming_http::passing::path_of;
 use microtome_proto::{Code, Problem, node::Lifecycle};
-use microtome_server::passing::path_of;
 use parking_lot::Mutex;
 use rand::seq::SliceRandom as _;
 use std::time::{Duration, Instant};

@@ -8,16 +8,16 @@ use crate::{
     http::{Shared, access::RequestActor, audit::clinical_data::Reader, response_url_rewriting::json_for, validate},
 };
 use axum::{Extension, extract::State};
+use microtome_incoming_http::{
+    ClientAddresses,
+    auth::Caller,
+    extract::{Json, Query},
+};
 use microtome_proto::{
     Problem, Timestamp,
     hold::{ChangePlaceHold, PlaceHold},
     material::Material,
     page::{Page, PageQuery},
-};
-use microtome_server::{
-    ClientAddresses,
-    auth::Caller,
-    extract::{Json, Query},
 };
 
 pub(super) async fn places(

@@ -7,8 +7,8 @@ use crate::{
     core::spaces::records::CaseOrSpace,
     http::{App, validate},
 };
+use microtome_incoming_http::auth::Caller;
 use microtome_proto::{CaseId, Problem};
-use microtome_server::auth::Caller;
 
 impl App {
     fn place_named(&self, caller: &Caller, case: Option<&CaseId>, space: Option<&str>) -> Result<CaseOrSpace, Problem> {

@@ -13,12 +13,12 @@ use crate::{
         validate::{bad_request, file_key, space_name},
     },
 };
+use microtome_incoming_http::auth::Caller;
 use microtome_proto::{
     MaterialId, Problem, RunId,
     material::{CreateMaterial, StorageOptions},
     run::{Destination, PLACEHOLDERS},
 };
-use microtome_server::auth::Caller;
 use std::collections::BTreeMap;
 
 /// Whether the key template differs between runs.

@@ -30,6 +30,10 @@ use axum::{
     extract::State,
     http::{HeaderMap, StatusCode, header},
 };
+use microtome_incoming_http::{
+    auth::Caller,
+    extract::{Json, Path, Query},
+};
 use microtome_proto::{
     Code, MaterialId, Problem, RunId,
     limits::{
@@ -40,10 +44,6 @@ use microtome_proto::{
     pipeline::Inputs,
     provenance::Provenance,
     run::{CreateRun, Output, Run, SlideResult},
-};
-use microtome_server::{
-    auth::Caller,
-    extract::{Json, Path, Query},
 };
 use std::collections::BTreeSet;
 

@@ -20,11 +20,11 @@ use axum::{
     response::{IntoResponse as _, Response},
 };
 use futures_util::{StreamExt as _, future};
-use microtome_proto::{Code, Problem, RunId, run::LogStream};
-use microtome_server::{
+use microtome_incoming_http::{
     auth::Caller,
     extract::{Path, Query},
 };
+use microtome_proto::{Code, Problem, RunId, run::LogStream};
 use serde::Deserialize;
 use std::time::Duration;
 

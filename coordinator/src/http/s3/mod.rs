@@ -19,13 +19,13 @@ use crate::{
 };
 use axum::{Extension, extract::State};
 use futures_util::future::join_all;
+use microtome_incoming_http::extract;
 use microtome_proto::{
     Code, MaterialId, NodeId, Problem, Timestamp,
     account::Confidential,
     internal::{CombinedCalls, S3Call, S3Operation, S3Refusal, S3Upload},
     token::{Pass, Transfer},
 };
-use microtome_server::extract;
 use serde::Serialize;
 use serde_json::Value;
 

@@ -22,6 +22,7 @@ use crate::{
     },
 };
 use axum::http::HeaderMap;
+use microtome_incoming_http::redacted_errors;
 use microtome_proto::{
     Code, MaterialId, NodeId, Problem, Timestamp,
     internal::{S3Checksums, S3Condition, S3File, S3Listing, S3Object, S3Refusal, S3Upload},
@@ -29,7 +30,6 @@ use microtome_proto::{
     redaction::Redaction,
     share::S3Access,
 };
-use microtome_server::redacted_errors;
 use std::time::Duration;
 
 /// How long one request waits for an upload to be complete.

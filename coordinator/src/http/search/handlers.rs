@@ -13,13 +13,13 @@ use crate::{
     http::{App, Shared, audit::clinical_data::Reader, list_problem, response_url_rewriting::json_for, validate},
 };
 use axum::{Extension, extract::State};
+use microtome_incoming_http::{ClientAddresses, auth::Caller, extract::Query};
 use microtome_proto::{
     Problem,
     search::{CaseSearch, FoundCase, MaterialKind, MaterialSearch, SearchPage},
     selection::Selection,
     worklist::{MaterialsWithProgress, VerdictQuery, WorklistQuery},
 };
-use microtome_server::{ClientAddresses, auth::Caller, extract::Query};
 use std::sync::Arc;
 
 pub(super) async fn materials(

@@ -10,8 +10,8 @@ use crate::http::{
     openapi::route_declaration::Operation,
 };
 use axum::{extract::State, http::request::Parts};
+use microtome_incoming_http::extract::Json;
 use microtome_proto::{Code, Problem, account::Confidential, annotation::AnnotationPage, internal::SharedPath};
-use microtome_server::extract::Json;
 use schemars::JsonSchema;
 use serde::Deserialize;
 use serde_json::json;

@@ -48,6 +48,10 @@ use axum::{
     extract::State,
     http::{HeaderMap, StatusCode, request::Parts},
 };
+use microtome_incoming_http::{
+    auth::Caller,
+    extract::{Json, Path},
+};
 use microtome_proto::{
     CaseId, Code, MaterialId, Problem, ShareId, Timestamp,
     account::Confidential,
@@ -60,10 +64,6 @@ use microtome_proto::{
     limits::PASSWORD_LEN_MAX,
     link_contents::HIDDEN_BY_DEFAULT,
     share::ShareTarget,
-};
-use microtome_server::{
-    auth::Caller,
-    extract::{Json, Path},
 };
 use serde_json::json;
 use std::sync::Arc;

@@ -20,12 +20,12 @@ use crate::{
     },
 };
 use axum::{Extension, extract::State};
+use microtome_incoming_http::{auth::Caller, extract::Json};
 use microtome_proto::{
     Code, MaterialId, Problem, ShareId, Timestamp,
     link_contents::{HIDDEN_BY_DEFAULT, INCLUDED_PICTURES_MAX, LeftOutReason, LinkContents, PreviewLink},
     share::ShareTarget,
 };
-use microtome_server::{auth::Caller, extract::Json};
 use serde_json::json;
 
 /// Files that a refusal names.

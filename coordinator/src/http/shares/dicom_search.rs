@@ -21,15 +21,15 @@ use axum::{
 };
 use bytes::Bytes;
 use futures_util::{StreamExt as _, TryStreamExt as _, future, stream};
+use microtome_incoming_http::{
+    Scheme,
+    dicom::{self, Dataset, INSTANCE_TYPE, Multipart, Search, attributes as tag, object},
+    redacted_errors,
+};
 use microtome_proto::{
     Code, Problem,
     internal::{Alias, SharedMaterial, SharedPath},
     limits::DICOM_SERIES_PER_REQUEST_MAX,
-};
-use microtome_server::{
-    Scheme,
-    dicom::{self, Dataset, INSTANCE_TYPE, Multipart, Search, attributes as tag, object},
-    redacted_errors,
 };
 use std::{collections::HashMap, sync::Arc, time::Duration};
 

@@ -12,8 +12,8 @@ use axum::{
     middleware::Next,
     response::{IntoResponse as _, Response},
 };
+use microtome_incoming_http::{Scheme, extract::Path, original_client::RELAY};
 use microtome_proto::{MaterialId, ShareId, internal::SharedPath, proxy};
-use microtome_server::{Scheme, extract::Path, original_client::RELAY};
 use parking_lot::Mutex;
 use std::{
     collections::HashMap,

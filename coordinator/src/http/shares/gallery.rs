@@ -12,6 +12,7 @@ use axum::{
     http::{StatusCode, header, request::Parts},
     response::{IntoResponse as _, Response},
 };
+use microtome_incoming_http::extract::Json;
 use microtome_proto::{
     Code, MaterialId, Problem,
     account::Confidential,
@@ -19,7 +20,6 @@ use microtome_proto::{
     limits::{FILE_KEY_LEN_MAX, PAGE_ITEMS_MAX},
     text::percent_encoded,
 };
-use microtome_server::extract::Json;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::json;

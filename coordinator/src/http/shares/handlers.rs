@@ -24,6 +24,10 @@ use axum::{
     extract::State,
     http::{HeaderMap, StatusCode},
 };
+use microtome_incoming_http::{
+    auth::Caller,
+    extract::{Json, Path},
+};
 use microtome_proto::{
     Code, Problem, ShareId, Timestamp,
     account::Confidential,
@@ -31,10 +35,6 @@ use microtome_proto::{
     page::Page,
     redaction::Redaction,
     share::{CreateShare, CreatedShare, S3Access, Share, ShareTarget},
-};
-use microtome_server::{
-    auth::Caller,
-    extract::{Json, Path},
 };
 use serde_json::json;
 

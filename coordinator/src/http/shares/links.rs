@@ -21,16 +21,16 @@ use axum::{
     http::{Method, Uri, header, request::Parts},
     response::{IntoResponse as _, Response},
 };
+use microtome_incoming_http::{
+    dicom,
+    extract::{Json, Path},
+    folder_index, redacted_errors,
+};
 use microtome_proto::{
     Code, MaterialId, Problem, Timestamp,
     internal::{Representation, SharedMaterial, SharedPath},
     limits::{FILE_KEY_LEN_MAX, SHARED_FOLDER_ENTRIES_MAX},
     media_type,
-};
-use microtome_server::{
-    dicom,
-    extract::{Json, Path},
-    folder_index, redacted_errors,
 };
 use std::{
     collections::{BTreeMap, BTreeSet},

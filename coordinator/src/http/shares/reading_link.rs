@@ -22,10 +22,10 @@ use crate::{
     },
 };
 use axum::{Extension, extract::State};
+use microtome_incoming_http::{auth::Caller, extract::Json};
 use microtome_proto::{
     Code, MaterialId, Problem, ShareId, Timestamp, account::Confidential, redaction::Redaction, share::ShareTarget,
 };
-use microtome_server::{auth::Caller, extract::Json};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};

@@ -19,16 +19,16 @@ use crate::{
     },
 };
 use axum::{Extension, extract::State, http::StatusCode};
+use microtome_incoming_http::{
+    ClientAddresses,
+    auth::Caller,
+    extract::{Json, Query},
+};
 use microtome_proto::{
     Code, Problem,
     copies::{COPIED_ITEMS_MAX, ChangesQuery, CopiedItem, CopiedRun, CopiedWork, ScopeChanges},
     limits::{RUN_INPUTS_MAX, RUN_OUTPUTS_MAX, RUN_PARAMETERS_DEPTH_MAX},
     site::SiteScope,
-};
-use microtome_server::{
-    ClientAddresses,
-    auth::Caller,
-    extract::{Json, Query},
 };
 
 /// For the JSON of a tie with the most notes, and for the text of a conflict.

@@ -14,16 +14,16 @@ use crate::{
     http::{App, Shared, access::RequestActor, users::handlers::unexpected, validate},
 };
 use axum::{Extension, extract::State, http::StatusCode};
+use microtome_incoming_http::{
+    auth::Caller,
+    extract::{Json, Path},
+};
 use microtome_proto::{
     Problem,
     limits::PAGE_ITEMS_MAX,
     page::Page,
     site::{Site, SiteLink, SiteReport, SiteScope, SiteSettings},
     standby::{Conflict, WHOLE_CLUSTER},
-};
-use microtome_server::{
-    auth::Caller,
-    extract::{Json, Path},
 };
 use serde_json::json;
 

@@ -5,15 +5,15 @@ use crate::{
     http::{Shared, access::RequestActor, validate},
 };
 use axum::{Extension, extract::State};
+use microtome_incoming_http::{
+    auth::Caller,
+    extract::{Json, Path, Query},
+};
 use microtome_proto::{
     Problem,
     limits::{PAGE_ITEMS_DEFAULT, PAGE_ITEMS_MAX, SOURCE_ANSWERS_MAX},
     page::{Page, PageQuery},
     source_findings::{AnswerFindings, AnsweredFindings, Finding},
-};
-use microtome_server::{
-    auth::Caller,
-    extract::{Json, Path, Query},
 };
 use std::collections::BTreeSet;
 

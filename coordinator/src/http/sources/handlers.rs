@@ -14,14 +14,14 @@ use crate::{
     http::{App, Shared, access::RequestActor, validate},
 };
 use axum::{Extension, extract::State};
+use microtome_incoming_http::{
+    auth::Caller,
+    extract::{Json, Path},
+};
 use microtome_proto::{
     Code, Problem,
     limits::{FILE_KEY_LEN_MAX, POPULATION_MAX, SOURCE_PATTERNS_MAX},
     source::{AttachSource, RequestScan, Source},
-};
-use microtome_server::{
-    auth::Caller,
-    extract::{Json, Path},
 };
 
 type Shown = Result<axum::Json<Source>, Problem>;

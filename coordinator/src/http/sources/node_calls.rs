@@ -18,13 +18,13 @@ use axum::{
     extract::State,
     response::{IntoResponse as _, Response},
 };
+use microtome_incoming_http::extract::{Json, Path};
 use microtome_proto::{
     Code, MaterialId, NodeId, Problem, Timestamp,
     account::Confidential,
     internal::sources::{FileChange, FileTask, NewFile, OpenOrder, Reach, SourceCall, SourceOrder, Upkeep},
     token::{Pass, Transfer},
 };
-use microtome_server::extract::{Json, Path};
 use std::collections::BTreeMap;
 
 /// Of the cause of a failed read.

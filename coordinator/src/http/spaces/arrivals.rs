@@ -21,15 +21,15 @@ use crate::{
     },
 };
 use axum::{Extension, extract::State, http::StatusCode};
+use microtome_incoming_http::{
+    auth::Caller,
+    extract::{Json, Path, Query},
+};
 use microtome_proto::{
     Code, Problem,
     arrival::{ArrivedFiles, RenameFile, SentMaterials},
     limits::{FILE_KEY_LEN_MAX, PAGE_ITEMS_MAX},
     space::FilesQuery,
-};
-use microtome_server::{
-    auth::Caller,
-    extract::{Json, Path, Query},
 };
 use serde_json::json;
 

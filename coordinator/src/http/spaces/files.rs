@@ -18,15 +18,15 @@ use axum::{
     http::{HeaderMap, StatusCode, Uri},
     response::Response,
 };
+use microtome_incoming_http::{
+    auth::Caller,
+    extract::{Path, Query},
+};
 use microtome_proto::{
     Code, MaterialId, Problem,
     material::Condition,
     space::{FilesQuery, SpaceFiles},
     text::percent_encoded,
-};
-use microtome_server::{
-    auth::Caller,
-    extract::{Path, Query},
 };
 
 /// Maximum attempts to delete a file that is being overwritten concurrently.

@@ -30,15 +30,15 @@ use axum::{
     http::{HeaderMap, StatusCode},
     response::{IntoResponse as _, Response},
 };
+use microtome_incoming_http::{
+    ClientAddresses,
+    auth::Caller,
+    extract::{Json, Path, Query},
+};
 use microtome_proto::{
     Code, Problem,
     page::{Page, PageQuery},
     space::{ArrivalNotice, PatchSpace, Space},
-};
-use microtome_server::{
-    ClientAddresses,
-    auth::Caller,
-    extract::{Json, Path, Query},
 };
 use serde_json::json;
 

@@ -8,12 +8,12 @@ use axum::{
     http::{Method, StatusCode, Uri, header},
     response::{IntoResponse as _, Response},
 };
+use microtome_incoming_http::routes::not_found;
 use microtome_proto::{
     Code, Problem,
     limits::{FORMER_ADDRESS_LEN_MAX, FORMER_ADDRESSES_MAX},
     text::percent_encoded,
 };
-use microtome_server::routes::not_found;
 use std::sync::Arc;
 
 /// Fallback handler. Redirects a legacy URL and returns 404 for anything else.

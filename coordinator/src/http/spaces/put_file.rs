@@ -20,15 +20,15 @@ use axum::{
     middleware::Next,
     response::{IntoResponse as _, Response},
 };
+use microtome_incoming_http::{
+    auth::Caller,
+    extract::{Path, Query},
+};
 use microtome_proto::{
     Code, MaterialId, Problem,
     limits::{LIFE_S_MAX, NAME_LEN_MAX},
     material::CreateMaterial,
     proxy, tus,
-};
-use microtome_server::{
-    auth::Caller,
-    extract::{Path, Query},
 };
 use serde::Deserialize;
 use serde_json::json;

@@ -10,8 +10,8 @@ use crate::{
     },
     http::App,
 };
+use microtome_incoming_http::auth::Caller;
 use microtome_proto::{Problem, material::CreateMaterial};
-use microtome_server::auth::Caller;
 use unicode_normalization::{UnicodeNormalization as _, is_nfc};
 
 pub(crate) fn nfc(text: &str) -> String {

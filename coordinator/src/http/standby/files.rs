@@ -2,11 +2,11 @@
 
 use crate::http::{Shared, response_url_rewriting::json_for};
 use axum::extract::State;
-use microtome_proto::{MaterialId, Problem, material::Material, standby::MissingFiles};
-use microtome_server::{
+use microtome_incoming_http::{
     ClientAddresses,
     extract::{Path, Query},
 };
+use microtome_proto::{MaterialId, Problem, material::Material, standby::MissingFiles};
 use serde::Deserialize;
 
 #[derive(Deserialize)]

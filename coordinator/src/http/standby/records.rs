@@ -23,13 +23,13 @@ use axum::{
     http::request::Parts,
     response::{IntoResponse as _, Response},
 };
+use microtome_incoming_http::{
+    Scheme,
+    extract::{Query, read_long_body},
+};
 use microtome_proto::{
     Code, Problem, Timestamp,
     standby::{PageOptions, RECORD_PAGE_LEN_MAX, TakenPage},
-};
-use microtome_server::{
-    Scheme,
-    extract::{Query, read_long_body},
 };
 use serde::Deserialize;
 use std::{

@@ -13,11 +13,11 @@ use crate::{
     http::{App, Shared, access::RequestActor},
 };
 use axum::{Extension, extract::State};
+use microtome_incoming_http::extract::Json;
 use microtome_proto::{
     Code, MaterialId, NodeId, Problem,
     standby::{OwnContents, StandBy, StandbyState, TakeOver},
 };
-use microtome_server::extract::Json;
 use std::time::Duration;
 
 pub(super) async fn show(State(app): Shared) -> Result<axum::Json<StandbyState>, Problem> {

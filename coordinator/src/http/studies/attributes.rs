@@ -13,13 +13,13 @@ use crate::{
     http::{App, Shared, access::RequestActor, spaces::unicode::nfc, validate::bad_request},
 };
 use axum::{Extension, extract::State};
+use microtome_incoming_http::{auth::Caller, extract::Json};
 use microtome_proto::{
     MaterialId, Problem, Timestamp,
     attributes::{AttributeChanges, SetAttributes},
     calibration::is_pixel_size,
     limits::PAGE_ITEMS_MAX,
 };
-use microtome_server::{auth::Caller, extract::Json};
 use std::{
     collections::BTreeSet,
     time::{Duration, Instant},

@@ -9,15 +9,15 @@ use crate::{
     http::{App, Shared, access::RequestActor, audit::clinical_data::Reader, compute, validate::bad_request},
 };
 use axum::{Extension, extract::State};
+use microtome_incoming_http::{
+    auth::Caller,
+    extract::{Json, Query},
+};
 use microtome_proto::{
     Problem,
     columns::{CorrectColumns, CorrectedColumns},
     limits::DESCRIBED_COLUMNS_MAX,
     selection::Selection,
-};
-use microtome_server::{
-    auth::Caller,
-    extract::{Json, Query},
 };
 
 pub(super) async fn correct(

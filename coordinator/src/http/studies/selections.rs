@@ -16,13 +16,13 @@ use crate::{
     },
 };
 use axum::{Extension, extract::State};
+use microtome_incoming_http::{ClientAddresses, auth::Caller, extract::Query};
 use microtome_proto::{
     BatchId, Code, MaterialId, Problem,
     page::PageQuery,
     selection::{Selection, SelectionOrder, SelectionPage, SelectionRow},
     space::PUBLIC,
 };
-use microtome_server::{ClientAddresses, auth::Caller, extract::Query};
 use std::collections::BTreeSet;
 
 pub(super) async fn list(

@@ -24,6 +24,7 @@ use crate::{
     },
 };
 use axum::{Extension, body::Body, extract::State, response::Response};
+use microtome_incoming_http::{auth::Caller, extract::Query};
 use microtome_proto::{
     MaterialId, Problem, Timestamp,
     attributes::AttributeChanges,
@@ -32,7 +33,6 @@ use microtome_proto::{
     selection::Selection,
     sheet::{AttachOptions, AttachReport},
 };
-use microtome_server::{auth::Caller, extract::Query};
 use microtome_sheet::{Assignment, Attributes, Plan, Target};
 use std::{collections::BTreeSet, io::BufReader, sync::Arc};
 use tokio::sync::watch;

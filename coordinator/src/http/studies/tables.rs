@@ -18,13 +18,13 @@ use crate::{
 };
 use axum::{Extension, body::Body, extract::State, http::StatusCode, response::Response};
 use futures_util::{StreamExt as _, stream};
+use microtome_incoming_http::{auth::Caller, extract::Query};
 use microtome_proto::{
     BatchId, Code, Problem,
     limits::TABLE_BATCHES_MAX,
     selection::Selection,
     table::{TableLine, TableQuery},
 };
-use microtome_server::{auth::Caller, extract::Query};
 
 const LOOKUPS_AT_ONCE: usize = 8;
 

@@ -14,14 +14,14 @@ use crate::{
     http::{App, Shared, access::RequestActor, audit::clinical_data::Reader, compute, list_problem},
 };
 use axum::{Extension, extract::State};
+use microtome_incoming_http::{
+    auth::Caller,
+    extract::{Json, Query},
+};
 use microtome_proto::{
     Code, Problem,
     selection::Selection,
     sheet::{UndoReport, UndoSheet},
-};
-use microtome_server::{
-    auth::Caller,
-    extract::{Json, Query},
 };
 use std::sync::Arc;
 

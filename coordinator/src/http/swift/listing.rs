@@ -7,16 +7,16 @@ use axum::{
     http::StatusCode,
     response::{IntoResponse as _, Response},
 };
+use microtome_incoming_http::{
+    accept::Accept,
+    extract::{Path, Query},
+};
 use microtome_proto::{
     Problem,
     limits::PAGE_ITEMS_MAX,
     page::Page,
     space::{Space, SpaceFiles},
     text::percent_encoded,
-};
-use microtome_server::{
-    accept::Accept,
-    extract::{Path, Query},
 };
 use serde::Deserialize;
 use serde_json::{Value, json};

@@ -21,8 +21,8 @@ use axum::{
     response::Response,
     routing::get,
 };
+use microtome_incoming_http::{ClientIp, Scheme};
 use microtome_proto::{Code, Problem, proxy, text::percent_encoded};
-use microtome_server::{ClientIp, Scheme};
 use serde::de::DeserializeOwned;
 use std::sync::Arc;
 use tower::ServiceExt as _;

@@ -9,8 +9,8 @@ use axum::{
     http::{HeaderName, Method, StatusCode, header},
     response::{IntoResponse as _, Response},
 };
+use microtome_incoming_http::extract::Path;
 use microtome_proto::{Code, Problem, text::percent_encoded};
-use microtome_server::extract::Path;
 use std::time::Duration;
 
 const NODE_TIMEOUT: Duration = Duration::from_secs(20);

@@ -20,16 +20,16 @@ use axum::{
     extract::State,
     http::{HeaderMap, StatusCode, header},
 };
+use microtome_incoming_http::{
+    ClientAddresses,
+    auth::Caller,
+    extract::{Json, Path, Query},
+};
 use microtome_proto::{
     CaseId, Code, Problem, TeamId,
     account::{Case, CaseState, CreateCase, PatchCase, PatchCaseStatus},
     material::Material,
     page::{Page, PageQuery},
-};
-use microtome_server::{
-    ClientAddresses,
-    auth::Caller,
-    extract::{Json, Path, Query},
 };
 use serde::Deserialize;
 

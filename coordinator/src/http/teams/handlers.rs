@@ -22,14 +22,14 @@ use axum::{
     extract::State,
     http::{HeaderMap, StatusCode, header},
 };
+use microtome_incoming_http::{
+    auth::Caller,
+    extract::{Json, Path, Query},
+};
 use microtome_proto::{
     Code, Problem, TeamId, UserId,
     account::{CreateTeam, PatchTeam, PutMember, Team},
     page::{Page, PageQuery},
-};
-use microtome_server::{
-    auth::Caller,
-    extract::{Json, Path, Query},
 };
 
 pub(crate) async fn list(

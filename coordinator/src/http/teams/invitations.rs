@@ -24,6 +24,10 @@ use axum::{
     http::{HeaderMap, StatusCode, header},
     response::{IntoResponse as _, Response},
 };
+use microtome_incoming_http::{
+    auth::Caller,
+    extract::{Json, Path, Query},
+};
 use microtome_proto::{
     Code, InvitationId, Problem, TeamId, Timestamp,
     account::{
@@ -31,10 +35,6 @@ use microtome_proto::{
         Invitation, Team, TeamRole,
     },
     page::{Page, PageQuery},
-};
-use microtome_server::{
-    auth::Caller,
-    extract::{Json, Path, Query},
 };
 use serde::Deserialize;
 use serde_json::json;

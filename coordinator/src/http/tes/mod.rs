@@ -23,8 +23,8 @@ use axum::{
     http::{HeaderMap, header},
     routing::{MethodRouter, get},
 };
+use microtome_incoming_http::extract::{Path, Query};
 use microtome_proto::{Code, MaterialId, Problem, RunId, limits::PAGE_ITEMS_MAX, page::PageQuery};
-use microtome_server::extract::{Path, Query};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use std::sync::Arc;

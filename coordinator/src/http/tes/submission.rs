@@ -21,13 +21,13 @@ use crate::{
     },
 };
 use axum::{Extension, extract::State};
+use microtome_incoming_http::{auth::Caller, extract::Json};
 use microtome_proto::{
     Code, MaterialId, Problem,
     limits::RUN_INPUTS_MAX,
     run::{Destination, empty_object},
     tes::{AcceptedTask, Task, TaskFile, check_mount_point},
 };
-use microtome_server::{auth::Caller, extract::Json};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 

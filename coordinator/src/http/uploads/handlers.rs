@@ -19,6 +19,7 @@ use axum::{
     middleware::Next,
     response::{AppendHeaders, IntoResponse as _, Response},
 };
+use microtome_incoming_http::{Scheme, auth::Caller};
 use microtome_proto::{
     Code, MaterialId, Problem,
     internal::SINGLE_REQUEST,
@@ -28,7 +29,6 @@ use microtome_proto::{
     space::PUBLIC,
     tus::{self, Concat, InvalidConcat},
 };
-use microtome_server::{Scheme, auth::Caller};
 use std::time::Duration;
 
 /// Where the clients of tusd and goup create uploads.

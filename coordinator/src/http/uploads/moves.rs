@@ -17,11 +17,11 @@ use axum::{
     http::{StatusCode, header},
     response::{IntoResponse as _, Response},
 };
-use microtome_proto::{Code, MaterialId, Problem, material::CreateMaterial};
-use microtome_server::{
+use microtome_incoming_http::{
     auth::{Caller, set_redirect_token},
     extract::{Path, Query},
 };
+use microtome_proto::{Code, MaterialId, Problem, material::CreateMaterial};
 use serde::Deserialize;
 use std::sync::Arc;
 

@@ -10,6 +10,7 @@ use crate::{
     http::{App, access::forbidden},
 };
 use axum::http::HeaderMap;
+use microtome_incoming_http::auth::{Caller, new_ticket, time_of};
 use microtome_proto::{
     Code, MaterialId, Problem,
     internal::{SINGLE_REQUEST, relay::DIRECT},
@@ -18,7 +19,6 @@ use microtome_proto::{
     proxy,
     token::{Bearer, Grantor, Right, Role, TICKET_S_MAX, Ticket, now_s},
 };
-use microtome_server::auth::{Caller, new_ticket, time_of};
 
 /// A ticket writes only while its upload lasts. This end in its claims is beyond that of any upload.
 const UPLOAD_TICKET_S: u64 = 365 * 86_400;

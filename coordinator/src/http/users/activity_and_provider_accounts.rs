@@ -13,12 +13,12 @@ use crate::{
     },
     http::App,
 };
+use microtome_incoming_http::auth::Caller;
 use microtome_proto::{
     Problem, Timestamp, UserId,
     account::is_email,
     token::{Bearer, Person, Role},
 };
-use microtome_server::auth::Caller;
 use parking_lot::Mutex;
 use std::{collections::HashSet, sync::Arc};
 

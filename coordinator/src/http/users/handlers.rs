@@ -26,15 +26,15 @@ use axum::{
     http::{HeaderMap, StatusCode, header},
     response::{IntoResponse as _, Response},
 };
+use microtome_incoming_http::{
+    auth::Caller,
+    extract::{Json, Path, Query},
+};
 use microtome_proto::{
     Code, Problem, SessionId, Timestamp, UserId,
     account::{Confidential, CreateAccessToken, CreateUser, CreatedAccessToken, PatchUser, Session, User},
     limits::ACCESS_TOKEN_S_MAX,
     page::{Page, PageQuery},
-};
-use microtome_server::{
-    auth::Caller,
-    extract::{Json, Path, Query},
 };
 use serde::Deserialize;
 use serde_json::json;

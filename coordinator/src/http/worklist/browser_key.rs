@@ -5,8 +5,8 @@ use crate::{
     http::{Shared, access::Requires, audit::clinical_data::Gives, openapi::route_declaration::Operation},
 };
 use axum::{Extension, extract::State};
+use microtome_incoming_http::auth::Caller;
 use microtome_proto::{Problem, account::Confidential, worklist::BrowserKey};
-use microtome_server::auth::Caller;
 
 const CONTEXT: &str = "microtome 2026 browser key";
 

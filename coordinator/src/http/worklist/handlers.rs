@@ -29,15 +29,15 @@ use axum::{
     extract::State,
     http::{HeaderMap, StatusCode},
 };
+use microtome_incoming_http::{
+    auth::Caller,
+    extract::{Json, Path, Query},
+};
 use microtome_proto::{
     CaseId, Code, MaterialId, Problem, UserId,
     intake::SLIDES_MAX,
     note::{CreateNote, Note, NoteNotice},
     worklist::{Colleague, ColleaguesQuery, PatchAssignment},
-};
-use microtome_server::{
-    auth::Caller,
-    extract::{Json, Path, Query},
 };
 use serde_json::json;
 

@@ -6,6 +6,7 @@ use axum::{
     http::StatusCode,
     routing::{get, post},
 };
+use microtome_incoming_http::extract::Query;
 use microtome_proto::{
     Code, Generation, MaterialId, NodeId, Problem,
     internal::{
@@ -18,7 +19,6 @@ use microtome_proto::{
     recovery::{PageAfter, RECOVERY_PAGE_MAX, UnknownCopies, UnknownCopy},
     token::{Claims, Role, Signer, now_s},
 };
-use microtome_server::extract::Query;
 use serde_json::json;
 use std::{
     collections::BTreeMap,

@@ -23,7 +23,7 @@ use hyper_util::{
     client::legacy::{Client, connect::HttpConnector},
     rt::{TokioExecutor, TokioTimer},
 };
-use microtome_calls::CallLog;
+use microtome_outgoing_http::CallLog;
 use microtome_proto::{internal::relay::is_node_route, proxy, tus};
 use resolver::Resolver;
 use std::time::Duration;

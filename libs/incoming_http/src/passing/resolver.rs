@@ -1,8 +1,8 @@
-//! Gives hyper the [names](microtome_calls::names) that this process knows.
+//! Gives hyper the [names](microtome_outgoing_http::names) that this process knows.
 
 use futures_util::future::BoxFuture;
 use hyper_util::client::legacy::connect::dns::Name;
-use microtome_calls::names::{self, LookupFailed};
+use microtome_outgoing_http::names::{self, LookupFailed};
 use std::{
     net::SocketAddr,
     task::{Context, Poll},

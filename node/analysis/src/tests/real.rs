@@ -12,7 +12,7 @@ pub(crate) fn slide() -> Option<Slide> {
 }
 
 pub(super) fn open(name: &str) -> Option<Slide> {
-    let default_folder = concat!(env!("CARGO_MANIFEST_DIR"), "/../../shared/data");
+    let default_folder = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../shared/data");
     let folder = std::env::var_os("MICROTOME_TEST_DATA").map_or_else(|| PathBuf::from(default_folder), PathBuf::from);
     let path = folder.join(name);
     // Also require the ground truth file, to be sure that this is the right slide.

@@ -2,8 +2,8 @@
 
 use crate::node::Node;
 use axum::http::{HeaderMap, header};
+use microtome_incoming_http::{Scheme, forwarded_headers::is_plain_host, original_client::relay_base};
 use microtome_proto::proxy::path_of;
-use microtome_server::{Scheme, forwarded_headers::is_plain_host, original_client::relay_base};
 
 /// Returns the address at which a request's client has reached this node.
 pub(in crate::http) fn of_node(node: &Node, headers: &HeaderMap, scheme: Scheme) -> String {

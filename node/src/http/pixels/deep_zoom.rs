@@ -21,8 +21,8 @@ use axum::{
     response::Response,
 };
 use bytes::Bytes;
+use microtome_incoming_http::extract::{Path, Query};
 use microtome_proto::{Code, Problem};
-use microtome_server::extract::{Path, Query};
 use microtome_slide::Selection;
 use serde::Deserialize;
 use std::{

@@ -14,8 +14,8 @@ use crate::{
 };
 use axum::http::{HeaderValue, Method, Request, Response, header};
 use bytes::Bytes;
+use microtome_incoming_http::{FastPath, Metrics, cors};
 use microtome_proto::internal::SHARE_ROUTE;
-use microtome_server::{FastPath, Metrics, cors};
 use std::{
     fmt, mem,
     sync::{Arc, atomic::Ordering},

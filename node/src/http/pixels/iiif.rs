@@ -24,13 +24,13 @@ use axum::{
     response::Response,
 };
 use bytes::Bytes;
-use microtome_proto::{Code, MaterialId, Problem};
-use microtome_server::{
+use microtome_incoming_http::{
     Scheme,
     accept::Accept,
     extract::{Path, Query},
     iiif_address::{asked_query, service_id},
 };
+use microtome_proto::{Code, MaterialId, Problem};
 use microtome_slide::{
     Selection,
     iiif::{Format, Plan, Refused, Request, Version, info as info_json},

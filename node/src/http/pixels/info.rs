@@ -21,14 +21,14 @@ use axum::{
     response::{IntoResponse as _, Response},
 };
 use bytes::Bytes;
-use microtome_proto::{
-    Code, Problem,
-    slide::{IccProfile, SlideDescription},
-};
-use microtome_server::{
+use microtome_incoming_http::{
     accept::Accept,
     auth::Caller,
     extract::{Path, Query},
+};
+use microtome_proto::{
+    Code, Problem,
+    slide::{IccProfile, SlideDescription},
 };
 use microtome_slide::{Selection, icc};
 use serde::Deserialize;

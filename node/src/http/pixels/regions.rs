@@ -16,7 +16,7 @@ use axum::{
     http::{HeaderMap, HeaderName, HeaderValue},
     response::Response,
 };
-use microtome_server::extract::{Path, Query};
+use microtome_incoming_http::extract::{Path, Query};
 use microtome_slide::Selection;
 use std::sync::Arc;
 

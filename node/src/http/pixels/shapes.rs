@@ -9,8 +9,8 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use microtome_annotation::ShapeIndex;
+use microtome_incoming_http::extract::{Path, Query};
 use microtome_proto::shapes::{ShapeAtPlace, ShapePlace, ShapeProgress, ShapeWindow, WINDOW_TYPE};
-use microtome_server::extract::{Path, Query};
 use std::sync::Arc;
 
 pub(super) async fn counts(

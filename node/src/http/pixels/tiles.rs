@@ -19,7 +19,7 @@ use axum::{
     http::HeaderMap,
     response::Response,
 };
-use microtome_server::extract::Query;
+use microtome_incoming_http::extract::Query;
 use microtome_slide::Selection;
 use std::{
     fmt,

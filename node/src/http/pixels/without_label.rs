@@ -13,8 +13,8 @@ use axum::{
     response::Response,
 };
 use bytes::Bytes;
+use microtome_incoming_http::{auth::Caller, redacted_errors};
 use microtome_proto::{Code, MaterialId, Problem, redaction::Redaction, slide::SlideDescription};
-use microtome_server::{auth::Caller, redacted_errors};
 use microtome_slide::Selection;
 use std::sync::Arc;
 

@@ -21,7 +21,7 @@ use axum::{
     middleware::Next,
     response::{IntoResponse as _, Response},
 };
-use microtome_server::{cors, s3_detection::is_s3};
+use microtome_incoming_http::{cors, s3_detection::is_s3};
 use s3s::{
     config::{S3Config, StaticConfigProvider},
     service::{S3Service, S3ServiceBuilder},

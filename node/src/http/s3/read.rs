@@ -11,12 +11,12 @@ use axum::{
 };
 use futures_util::stream;
 use microtome_client::Client;
+use microtome_incoming_http::redacted_errors::redact;
 use microtome_proto::{
     Code, Problem,
     internal::{AccessKind, S3Object, S3Operation, SharedMaterial},
     media_type,
 };
-use microtome_server::redacted_errors::redact;
 use s3s::{
     S3ErrorCode, S3Response, S3Result,
     dto::{

@@ -2,6 +2,7 @@
 
 use crate::node::Node;
 use axum::http::{Extensions, HeaderName, HeaderValue, StatusCode};
+use microtome_incoming_http::ClientIp;
 use microtome_proto::{
     Code, Problem, ShareId, Timestamp,
     account::Confidential,
@@ -10,7 +11,6 @@ use microtome_proto::{
         node_credentials::{S3Proof, SignedRequest, key_hash},
     },
 };
-use microtome_server::ClientIp;
 use moka::future::Cache;
 use s3s::{
     S3Error, S3ErrorCode, S3Request, S3Result,

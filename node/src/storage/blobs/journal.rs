@@ -11,8 +11,8 @@ use super::{
     journal_file::{self, JournalWriter},
 };
 use crate::storage::{disk, disk::latency::Access};
+use microtome_data_folders::durable_fs;
 use microtome_proto::MaterialId;
-use microtome_server::durable_fs;
 use parking_lot::{Mutex, RwLockWriteGuard};
 use std::{
     collections::{HashSet, VecDeque},

@@ -1,6 +1,6 @@
 //! Describes the drive below a folder, from sysfs.
 
-use microtome_server::health::FolderCheck;
+use microtome_incoming_http::health::FolderCheck;
 use rustix::fs::{major, minor};
 use std::{collections::BTreeSet, fs, os::unix::fs::MetadataExt as _, path::Path};
 

@@ -4,8 +4,8 @@ use super::{
     group_sync::GroupSync,
     latency::{Access, DiskLatency},
 };
+use microtome_data_folders::{durable_fs::sync_folder, private_folders::private_folder};
 use microtome_proto::MaterialId;
-use microtome_server::{durable_fs::sync_folder, private_folders::private_folder};
 use std::{
     fs, io,
     path::{Path, PathBuf},

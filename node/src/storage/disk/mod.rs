@@ -32,7 +32,5 @@ pub(crate) use right_of_way::RightOfWay;
 pub(crate) use rotation::is_rotational;
 pub(crate) use space::{DiskSpace, NoSpace, SpaceReservation, local_file_system_id};
 
-pub(crate) use microtome_server::{
-    durable_fs::{rename, sync_folder, write},
-    health::latency,
-};
+pub(crate) use microtome_data_folders::durable_fs::{rename, sync_folder, write};
+pub(crate) use microtome_incoming_http::health::latency;

@@ -229,7 +229,7 @@ impl DiskSpace {
 
 /// Returns a text that is equal for the folders of this machine that share their free space.
 pub(crate) fn local_file_system_id(folder: &Path) -> io::Result<String> {
-    if let Some(pool) = microtome_server::storage_pool::pool_of(folder) {
+    if let Some(pool) = microtome_data_folders::storage_pool::pool_of(folder) {
         // The id becomes a label, and so has to be short.
         return Ok(blake3::hash(pool.as_bytes()).to_hex()[..16].to_owned());
     }

@@ -27,13 +27,13 @@ use crate::{
     },
 };
 use durable_ranges::DurableRanges;
-use microtome_calls::retry_delay;
+use microtome_incoming_http::traces::SPANS;
+use microtome_outgoing_http::retry_delay;
 use microtome_proto::{
     Generation, MaterialId, Problem,
     internal::{self, ReplicaReport, Reserve},
     token::Transfer,
 };
-use microtome_server::traces::SPANS;
 use parking_lot::Mutex;
 use sources::CloneSources;
 use std::{

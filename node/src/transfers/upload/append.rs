@@ -13,8 +13,8 @@ use crate::{
     storage::disk,
     transfers::Transfers,
 };
+use microtome_incoming_http::traces::SPANS;
 use microtome_proto::{Code, Problem, limits::MATERIAL_SIZE_MAX};
-use microtome_server::traces::SPANS;
 use std::sync::Arc;
 use tracing::{Instrument as _, info_span};
 

@@ -13,11 +13,11 @@ use axum::{
 };
 use bytes::Bytes;
 use http_body_util::BodyExt as _;
+use microtome_incoming_http::DirectBody;
 use microtome_proto::{
     Code, Problem,
     tus::{self, Checksum},
 };
-use microtome_server::DirectBody;
 use std::{collections::VecDeque, fmt::Display, pin::Pin, sync::Arc, time::Duration};
 use tokio::{
     io::AsyncReadExt as _,

@@ -1,6 +1,6 @@
 //! The state of the operator's check of one upload: running, or failed and waiting for a retry.
 
-use microtome_calls::retry_delay;
+use microtome_outgoing_http::retry_delay;
 use parking_lot::Mutex;
 use std::time::{Duration, Instant};
 use tokio::sync::watch;

@@ -44,7 +44,7 @@ impl CheckConfig {
     /// # Errors
     /// Returns a message if the URL is unusable.
     pub fn check_url(url: &str) -> Result<(), String> {
-        microtome_server::external_requests::parse_url(url).map(drop)
+        microtome_incoming_http::external_requests::parse_url(url).map(drop)
     }
 }
 

@@ -3,7 +3,7 @@
 
 use super::{CheckSubject, CheckUnavailable, CheckVerdict, reason};
 use http::StatusCode;
-use microtome_server::external_requests;
+use microtome_incoming_http::external_requests;
 use serde_json::Value;
 use std::time::Duration;
 

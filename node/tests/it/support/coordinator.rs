@@ -11,6 +11,7 @@ use axum::{
     response::{IntoResponse as _, Response},
     routing::{delete, get, post},
 };
+use microtome_incoming_http::Auth;
 use microtome_proto::{
     ClusterId, Code, MaterialId, NodeId, Problem,
     account::Confidential,
@@ -22,7 +23,6 @@ use microtome_proto::{
     protocol::PROTOCOL,
     token::Settings,
 };
-use microtome_server::Auth;
 use std::{
     collections::BTreeMap,
     sync::{Arc, Mutex, MutexGuard},

@@ -2,14 +2,14 @@
 
 use super::answers::read_line;
 use anyhow::Context as _;
-use microtome_calls::{
-    clients::{self, Caller},
-    diagnose,
-};
 use microtome_client::transfer::failure::{FailureKind, ItemsFailed, Refused, WrongUsage};
 use microtome_coordinator::{
     Tls,
     join::{AUTHORITIES_PATH, JOIN_PATH, JoinGrant, JoinRequest, JoinToken, Wants},
+};
+use microtome_outgoing_http::{
+    clients::{self, Caller},
+    diagnose,
 };
 use microtome_proto::{Code, Problem};
 use reqwest::{ClientBuilder, RequestBuilder, StatusCode, Url};

@@ -3,9 +3,9 @@
 use super::{Machine, answers::Host, join::Invitation, node_admission::supply_key};
 use crate::terminal::note;
 use anyhow::Context as _;
-use microtome_calls::clients::{self, Caller};
 use microtome_client::{Client, TlsConfig, fetch_all_pages, transfer::failure::Refused};
 use microtome_coordinator::{Peer, Tls, join::JoinToken};
+use microtome_outgoing_http::clients::{self, Caller};
 use microtome_proto::{
     Code,
     admission::{Admits, CreateAdmissionKey},

@@ -33,7 +33,7 @@ use microtome_proto::{
     source_findings::{Finding, FindingAnswer, FindingKind},
     space::PatchSpace,
 };
-use microtome_scan::{Comparison, Files, Notes};
+use microtome_source_changes::{Comparison, Files, Notes};
 use std::{collections::BTreeMap, convert::Infallible, io};
 
 /// All files have it, so that only their content tells them apart.

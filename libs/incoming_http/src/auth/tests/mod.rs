@@ -1,6 +1,6 @@
 //! Tests request authentication.
 
-#[path = "../../../../proto/src/token/tests/mock_identity_provider.rs"]
+#[path = "../../../../../proto/src/token/tests/mock_identity_provider.rs"]
 mod mock_identity_provider;
 mod mock_provider;
 mod providers;

@@ -14,7 +14,7 @@ const NEEDED: [&str; 2] = ["CMU-1-Small-Region.svs", "truth/CMU-1-Small-Region.s
 
 /// Returns the folder, or prints a notice and returns `None` if it is missing.
 pub fn folder() -> Option<PathBuf> {
-    let default_path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../shared/data");
+    let default_path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../shared/data");
     let folder = std::env::var_os("MICROTOME_TEST_DATA").map_or(default_path, PathBuf::from);
     if NEEDED.iter().all(|file| folder.join(file).is_file()) {
         return Some(folder);

@@ -1,7 +1,7 @@
 //! The attributes of a converted instance, as VL Whole Slide Microscopy Image (PS3.3, A.32.8).
 
 use super::converted::{Content, Instance};
-use microtome_server::dicom::{self, Dataset, SlideNames, attributes as tag, object};
+use microtome_incoming_http::dicom::{self, Dataset, SlideNames, attributes as tag, object};
 use microtome_slide::{Level, Slide, dicom::SLIDE_CLASS};
 use serde_json::Value;
 

@@ -3,8 +3,8 @@
 use crate::pixels::{
     Corners, ImageEncoding, ImageSpec, RegionFormat, RegionSpec, Resolution, SQUARE_SIDE, Square, SquareFormat,
 };
+use microtome_incoming_http::dicom::object;
 use microtome_proto::redaction::Redaction;
-use microtome_server::dicom::object;
 use microtome_slide::{Level, Slide};
 use std::ops::RangeInclusive;
 

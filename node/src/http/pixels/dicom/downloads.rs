@@ -12,11 +12,11 @@ use axum::{
     http::{Uri, header},
     response::{IntoResponse as _, Response},
 };
-use microtome_proto::{internal::Alias, redaction::Redaction, slide::DicomInstanceList};
-use microtome_server::{
+use microtome_incoming_http::{
     dicom::{INSTANCE_TYPE, SlideNames},
     extract::Path,
 };
+use microtome_proto::{internal::Alias, redaction::Redaction, slide::DicomInstanceList};
 use microtome_slide::Selection;
 use std::sync::Arc;
 

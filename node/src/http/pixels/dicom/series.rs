@@ -14,8 +14,10 @@ use axum::body::Body;
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use bytes::Bytes;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
+use microtome_incoming_http::dicom::{
+    self, Dataset, SERIES_ATTRIBUTES, STUDY_ATTRIBUTES, SlideNames, attributes as tag,
+};
 use microtome_proto::{Code, Problem};
-use microtome_server::dicom::{self, Dataset, SERIES_ATTRIBUTES, STUDY_ATTRIBUTES, SlideNames, attributes as tag};
 use microtome_slide::{
     JpegColor,
     dicom::{ElementReader, Instance as OriginalFile, SLIDE_CLASS},

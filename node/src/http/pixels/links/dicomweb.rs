@@ -22,14 +22,14 @@ use axum::{
 };
 use bytes::Bytes;
 use futures_util::{StreamExt as _, stream};
+use microtome_incoming_http::{
+    accept::Accept,
+    dicom::{self, INSTANCE_TYPE, Multipart, Search, attributes as tag, require_accepted},
+};
 use microtome_proto::{
     Code, Problem,
     internal::{Alias, Representation, SharedPath, SlidePart},
     media_type,
-};
-use microtome_server::{
-    accept::Accept,
-    dicom::{self, INSTANCE_TYPE, Multipart, Search, attributes as tag, require_accepted},
 };
 use microtome_slide::{
     JpegColor, Selection,

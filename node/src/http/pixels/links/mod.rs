@@ -18,11 +18,11 @@ use axum::{
     response::Response,
 };
 use bytes::Bytes;
+use microtome_incoming_http::{ClientAddresses, Scheme, dicom::FOR_PLAIN_HTTP, original_client::relay_base};
 use microtome_proto::{
     Code, Problem,
     internal::{AccessKind, Representation, SharedMaterial, SharedPath, SlidePart},
 };
-use microtome_server::{ClientAddresses, Scheme, dicom::FOR_PLAIN_HTTP, original_client::relay_base};
 use microtome_slide::Selection;
 use std::sync::Arc;
 

@@ -14,8 +14,8 @@ use axum::{
     http::{HeaderMap, header},
     response::{IntoResponse as _, Response},
 };
+use microtome_incoming_http::extract::Query;
 use microtome_proto::{Code, Problem, internal::SlidePart, redaction::Redaction, slide::SlideDescription};
-use microtome_server::extract::Query;
 use microtome_slide::{Selection, redaction::visible_properties};
 use percent_encoding::utf8_percent_encode;
 
