@@ -13,6 +13,7 @@ pub mod failure;
 pub mod folder_reading;
 mod ignore_rules;
 pub mod import;
+mod keys_from_file_names;
 mod observer;
 mod progress;
 pub mod put;

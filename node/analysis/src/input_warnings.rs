@@ -2,9 +2,10 @@
 
 use crate::{
     Analysis, AnalysisError, Calibration, PixelSize, Region, Request,
-    calibration::{Background, HIDDEN_GLASS, HOW_TO_CORRECT},
+    calibration::{Background, HIDDEN_GLASS},
     colour_sample::{self, Appearance, appearance, is_overexposed},
     output::RenderedOutputs,
+    pixel_size::HOW_TO_CORRECT,
 };
 
 /// Even fat has more.

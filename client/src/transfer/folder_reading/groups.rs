@@ -1,10 +1,10 @@
 //! Groups the scanned files that together are one slide, so that they settle and are uploaded together.
 
-use super::{
-    scan::FileVersion,
+use super::scan::FileVersion;
+use crate::transfer::slide_files::{
+    Members, STRAY_FILES_MAX, STRAY_LEN_MAX, has_series_beside, parent,
     tree::{FileTree, LocalFiles},
 };
-use crate::transfer::slide_files::{Members, STRAY_FILES_MAX, STRAY_LEN_MAX, has_series_beside, parent};
 use microtome_slide::is_zarr_metadata;
 use std::{
     collections::{BTreeMap, HashMap, HashSet},

@@ -9,12 +9,16 @@ mod swift;
 pub(crate) mod tusd;
 mod urls;
 
-use super::put::{
-    FolderOptions, FolderUpload, StorageOptions, TransferReport, clean_key,
-    concurrent_uploads::{ItemContent, SourceEntry, Transfer, TransferItem},
-    store_folder,
+use super::{
+    Context,
+    failure::WrongUsage,
+    keys_from_file_names::clean_key,
+    put::{
+        FolderOptions, FolderUpload, StorageOptions, TransferReport,
+        concurrent_uploads::{ItemContent, SourceEntry, Transfer, TransferItem},
+        store_folder,
+    },
 };
-use crate::transfer::{Context, failure::WrongUsage};
 use anyhow::Context as _;
 use futures_util::{Stream, StreamExt as _, TryStreamExt as _, stream};
 use remote::RemoteServer;

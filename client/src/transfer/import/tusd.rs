@@ -5,10 +5,10 @@ use crate::{
     local_fs,
     transfer::{
         Context,
+        keys_from_file_names::sanitise_name,
         put::{
             TransferReport,
             concurrent_uploads::{FileAttributes, ItemContent, SourceEntry, Transfer, TransferItem},
-            sanitise_name,
         },
     },
 };

@@ -5,7 +5,6 @@ use super::{
     destination::TransferTarget,
     existing_files::{SpaceListing, StoredFile, parse_hash},
     hashed_source::HashedSource,
-    keys_from_file_names::name_of,
     local_node::{Linkable, LocalNode},
     renames::{LocalFile, Renames},
     report::TransferReport,
@@ -14,7 +13,7 @@ use super::{
 };
 use crate::{
     ClientError, FileKey, FileSource, Journal, Source,
-    transfer::{Context, progress::TotalProgress, slide_files::SlideFiles},
+    transfer::{Context, keys_from_file_names::name_of, progress::TotalProgress, slide_files::SlideFiles},
 };
 use anyhow::Context as _;
 use futures_util::{Stream, StreamExt as _, future::BoxFuture};

@@ -3,11 +3,13 @@
 use super::{
     concurrent_uploads::{RemoteContent, Transfer},
     existing_files::{SpaceListing, StoredFile},
-    keys_from_file_names::name_of,
     renames::LocalFile,
     upload::hash,
 };
-use crate::{FileKey, Source, transfer::progress::FileProgress};
+use crate::{
+    FileKey, Source,
+    transfer::{keys_from_file_names::name_of, progress::FileProgress},
+};
 use anyhow::Context as _;
 use microtome_proto::arrival::RenameFile;
 use std::sync::Arc;

@@ -5,17 +5,17 @@ use super::{
     concurrent_uploads::{SourceEntry, Transfer},
     folder_plan::FolderPlan,
     folder_slides,
-    keys_from_file_names::{clean_key, path_to_string},
     local_node::NodeFolder,
     renames::Renames,
 };
 use crate::{
-    local_fs::{self},
+    local_fs,
     transfer::{
         Context,
         failure::WrongUsage,
         folder_reading::{FolderEntry, scan},
         ignore_rules::{IgnoreList, IgnoreRule},
+        keys_from_file_names::{clean_key, path_to_string},
     },
 };
 use futures_util::stream;

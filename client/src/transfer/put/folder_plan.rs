@@ -1,18 +1,16 @@
 //! Gives the files and slides of a folder their keys, in view of what was stored of it before.
 
 use super::{
-    clean_key,
     concurrent_uploads::{FileAttributes, ItemContent, SourceEntry, Transfer, TransferItem},
     existing_files::{StoredFile, files_in_case},
     folder_slides::{Unit, singly},
-    keys_from_file_names::path_to_string,
     renames::LocalFile,
-    sanitise_name,
 };
 use crate::{
     ClientError, Source as _,
     transfer::{
         folder_reading::{FileVersion, FolderItem},
+        keys_from_file_names::{clean_key, path_to_string, sanitise_name},
         slide_files::SlideFiles,
     },
 };

@@ -7,7 +7,6 @@ mod folder;
 mod folder_plan;
 mod folder_slides;
 mod hashed_source;
-pub(super) mod keys_from_file_names;
 mod local_node;
 pub(crate) mod renames;
 mod report;
@@ -17,18 +16,13 @@ mod upload_cache;
 
 pub use folder::FolderOptions;
 pub(crate) use folder::{FolderUpload, store_folder};
-pub(crate) use keys_from_file_names::{clean_key, derived_key, sanitise_name};
 pub use local_node::NodeFolder;
 pub use report::TransferReport;
 pub use storage_options::StorageOptions;
 pub use upload::is_replicated;
 
-use super::slide_files::SlideFiles;
-use crate::{
-    ClientError, FileKey, FileSource, Journal, Source,
-    transfer::{Context, progress::TotalProgress},
-    upload_move::NODE_IS_AWAY,
-};
+use super::{Context, keys_from_file_names::derived_key, progress::TotalProgress, slide_files::SlideFiles};
+use crate::{ClientError, FileKey, FileSource, Journal, Source, upload_move::NODE_IS_AWAY};
 use anyhow::Context as _;
 use existing_files::{SpaceListing, files_in_case};
 use local_node::{Linkable, LocalNode};

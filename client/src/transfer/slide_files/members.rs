@@ -1,10 +1,10 @@
 //! Finds the files on disk that belong to a slide's main file.
 
-use super::folders::open;
-use crate::transfer::{
-    folder_reading::{FileTree, LocalFiles},
-    ignore_rules::IgnoreList,
+use super::{
+    folders::open,
+    tree::{FileTree, LocalFiles},
 };
+use crate::transfer::ignore_rules::IgnoreList;
 use microtome_slide::{ARCHIVE_FILES_MAX, ReadAt, companion_paths};
 use std::{
     collections::{BTreeMap, BTreeSet},

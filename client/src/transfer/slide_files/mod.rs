@@ -2,9 +2,10 @@
 
 mod folders;
 mod members;
+pub(super) mod tree;
 
-pub(crate) use folders::{STRAY_FILES_MAX, STRAY_LEN_MAX, has_series_beside, is_dicom, open};
-pub(crate) use members::{Members, list, parent};
+pub(crate) use folders::{STRAY_FILES_MAX, STRAY_LEN_MAX, has_series_beside};
+pub(crate) use members::{Members, parent};
 
 use crate::{
     FileKey, FileSource, Source,
@@ -12,6 +13,7 @@ use crate::{
     upload_source::FileState,
 };
 use anyhow::{Context as _, bail};
+use folders::open;
 use microtome_proto::limits::SLIDE_PARTS_MAX;
 use microtome_slide::{ARCHIVE_FILES_MAX, ReadAt, Slide, SlideError, ZipOfFiles};
 use std::{

@@ -3,7 +3,8 @@
 use super::{FolderWatcher, WatchRecord};
 use crate::transfer::{
     folder_reading::{FileVersion, FolderItem},
-    put::{self, PutOptions, StorageOptions, derived_key, renames::is_gone, upload::UploadedFile},
+    keys_from_file_names::derived_key,
+    put::{self, PutOptions, StorageOptions, renames::is_gone, upload::UploadedFile},
     slide_files::SlideFiles,
 };
 use microtome_proto::{Code, MaterialId, arrival::RenameFile};

@@ -1,8 +1,7 @@
 //! Heuristics for whether a file has been written completely.
 
-use super::open_writers::find_writer;
 use crate::transfer::{
-    folder_reading::FolderItem,
+    folder_reading::{FolderItem, find_writer},
     slide_files::{FoundSlide, SlideFiles},
 };
 use microtome_slide::{FileSource, SlideError, is_tiff_complete};

@@ -6,7 +6,6 @@ mod content_comparison;
 mod earlier_uploads;
 mod file_completeness;
 mod log_file;
-pub(super) mod open_writers;
 mod processed_files_log;
 mod reused_folders;
 mod subfolder_upload;

@@ -1,9 +1,10 @@
 //! A picture of a slide, or of a part of it, that knows where its cells are and how large.
 
-use super::{PixelSize, glass::Colour, reading::Window};
+use super::{glass::Colour, reading::Window};
 use crate::{
     damage::Area,
     grid::{Grid, Patch},
+    pixel_size::PixelSize,
     scaled_slide::ScaledSlide,
 };
 use microtome_slide::{Rgb, Slide};

@@ -15,7 +15,6 @@ mod ink;
 mod mask;
 mod memo;
 mod overview;
-mod pixel_size;
 mod reading;
 pub(crate) mod scales;
 mod surfaces;
@@ -25,6 +24,7 @@ use crate::{
     damage::{self, Area},
     grid::Grid,
     partial_result::size,
+    pixel_size::PixelSize,
 };
 use mask::Mask;
 use microtome_slide::{Slide, SlideError};
@@ -35,8 +35,6 @@ use std::sync::Arc;
 pub(crate) use cells::Cells;
 pub(crate) use glass::Background;
 pub use memo::CalibrationMemo;
-pub(crate) use pixel_size::HOW_TO_CORRECT;
-pub use pixel_size::{PixelSize, SizeSource};
 pub(crate) use surfaces::{GLASS_TINT_MAX, Surface};
 
 pub(crate) const HIDDEN_GLASS: &str = "No bare glass was found, so a grey background was assumed, and the area of tissue and the amounts of stains may be off. Scan some glass with the tissue, and check the white balance.";

@@ -1,14 +1,17 @@
 //! What only the whole slide shows: the colour of its glass, the edges of the scan, and where there may be more than glass.
 
 use super::{
-    Background, Cells, PixelSize, edges,
+    Background, Cells, edges,
     glass::{self, Colour, brightness},
     ink,
     reading::{self, Damage, Picture, Window},
     scales::{self, OVERVIEW_UM_MAX},
     surfaces::Tint,
 };
-use crate::{AnalysisError, colour_deconvolution::Densities, grid::Grid, scaled_slide::ScaledSlide, sharding};
+use crate::{
+    AnalysisError, colour_deconvolution::Densities, grid::Grid, pixel_size::PixelSize, scaled_slide::ScaledSlide,
+    sharding,
+};
 use microtome_slide::{Rgb, Slide, SlideError};
 use std::ops::ControlFlow;
 

@@ -7,7 +7,8 @@ use crate::{
     Analysis, AnalysisError, Parameters, PartialResult, Request,
     calibration::Surface,
     counter_grid::{CellCounts, CellGrid, table_regions},
-    nuclei::{CellClass, FoundNuclei, Nucleus, square_feature, write_cells},
+    nuclei::{CellClass, FoundNuclei, square_feature, write_cells},
+    nucleus::Nucleus,
     output::{ClassOpacity, LegendClass, RenderedOutputs, overlay, rounded, table},
     partial_result::size,
 };

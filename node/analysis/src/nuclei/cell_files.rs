@@ -1,7 +1,7 @@
 //! Writes each nucleus into a table, and as a GeoJSON feature with the properties of a detection in QuPath.
 
-use super::{FoundNuclei, nucleus::Nucleus};
-use crate::{Analysis, AnalysisError, AnalysisFile, Region, Request, partial_result::size};
+use super::FoundNuclei;
+use crate::{Analysis, AnalysisError, AnalysisFile, Region, Request, nucleus::Nucleus, partial_result::size};
 use serde_json::{Value, json};
 use std::{
     fs::File,

@@ -13,7 +13,6 @@ mod cell_files;
 mod contrast;
 mod density;
 mod haematoxylin;
-mod nucleus;
 mod outlines;
 mod record_file;
 mod sliding_window;
@@ -22,13 +21,13 @@ mod watershed;
 
 pub(crate) use cell_files::{CellClass, square_feature, write_cells};
 pub(crate) use density::merge;
-pub(crate) use nucleus::Nucleus;
 pub(crate) use record_file::NucleusRecords;
 
 use crate::{
     Analysis, AnalysisError, PartialResult, Request, SlideShard,
     colour_deconvolution::Stains,
     counter_grid::{CellCounts, CellGrid},
+    nucleus::{Nucleus, RECORD_LEN},
     partial_result::{PartialResults, size},
     scaled_slide::ScaledSlide,
     tissue_tile_scan,
@@ -82,9 +81,7 @@ impl FoundNuclei {
         let view = ScaledSlide::from_finer(slide, PIXEL_UM);
         let parts = PartialResults::new(analysis, slide, view.blocks().len(), parts)?;
         let counts = CellCounts::merged(CellGrid::new(slide), parts.findings())?;
-        if parts.nuclei().map(|records| records.len() / nucleus::RECORD_LEN as u64).sum::<u64>()
-            != counts.sums()[NUCLEI]
-        {
+        if parts.nuclei().map(|records| records.len() / RECORD_LEN as u64).sum::<u64>() != counts.sums()[NUCLEI] {
             return Err(AnalysisError::Parts(
                 "one lacks its nuclei: run again when all nodes have the same version".to_owned(),
             ));

@@ -1,10 +1,7 @@
 //! Measures the blobs of a watershed: centre, outline and stains.
 
-use super::{
-    nucleus::{RAYS, STEPS_PER_PIXEL},
-    sliding_window::NUCLEUS_RADIUS,
-    watershed::BlobDetector,
-};
+use super::{sliding_window::NUCLEUS_RADIUS, watershed::BlobDetector};
+use crate::nucleus::{RAYS, STEPS_PER_PIXEL};
 
 /// The outline lies where the contrast has fallen to this share of the peak.
 const EDGE_SHARE: f32 = 0.3;

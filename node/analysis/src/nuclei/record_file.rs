@@ -1,7 +1,9 @@
 //! Nuclei wait in a file until their outputs are written, so that memory does not grow with their number.
 
-use super::nucleus::{Nucleus, RECORD_LEN};
-use crate::scaled_slide::TileBlock;
+use crate::{
+    nucleus::{Nucleus, RECORD_LEN},
+    scaled_slide::TileBlock,
+};
 use microtome_slide::{FileSource, ReadAt};
 use std::{
     collections::BTreeMap,

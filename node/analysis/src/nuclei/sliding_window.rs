@@ -7,7 +7,6 @@
 use super::{
     COUNTS, NUCLEI,
     contrast::{Contrast, SURROUNDINGS},
-    nucleus::{Nucleus, STEPS_PER_PIXEL},
     outlines::BlobImage,
     record_file::RecordWriter,
     staining::Staining,
@@ -17,6 +16,7 @@ use crate::{
     AnalysisError,
     colour_deconvolution::{Stains, UNIT},
     counter_grid::CellCounts,
+    nucleus::{Nucleus, STEPS_PER_PIXEL},
     scaled_slide::{ScaledSlide, TileBlock},
     tissue_tile_scan::{BlockCounter, Survey},
 };

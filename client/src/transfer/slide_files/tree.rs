@@ -1,6 +1,9 @@
 //! The files that are grouped into slides, which may be those of a bucket.
 
-use crate::transfer::slide_files::{is_dicom, list, open};
+use super::{
+    folders::{is_dicom, open},
+    members::list,
+};
 use microtome_slide::ReadAt;
 use std::path::{Path, PathBuf};
 

@@ -69,7 +69,7 @@ impl PixelSize {
         f64::midpoint(self.um[0], self.um[1])
     }
 
-    pub(super) fn doubt(self, slide: &Slide) -> Option<String> {
+    pub(crate) fn doubt(self, slide: &Slide) -> Option<String> {
         let um = self.mean();
         let [across, down] = self.um;
         let reason = match (self.source, objective(slide)) {

@@ -1,7 +1,7 @@
 //! One detected nucleus, and its fixed-size record.
 
 /// An outline has a corner on each of these rays from the centre, so it never crosses itself.
-pub(super) const RAYS: [[f32; 2]; 12] = {
+pub(crate) const RAYS: [[f32; 2]; 12] = {
     const COS: f32 = 0.866;
     [
         [1.0, 0.0],
@@ -19,15 +19,15 @@ pub(super) const RAYS: [[f32; 2]; 12] = {
     ]
 };
 /// Lengths are stored in this many steps per pixel of the view.
-pub(super) const STEPS_PER_PIXEL: u8 = 16;
+pub(crate) const STEPS_PER_PIXEL: u8 = 16;
 pub(crate) const RECORD_LEN: usize = 8 + 6 + RAYS.len();
 
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Nucleus {
-    pub(super) centre: [u32; 2],
+    pub(crate) centre: [u32; 2],
     /// Mean optical densities of haematoxylin, eosin and DAB, in thousandths.
-    pub(super) stains: [u16; 3],
-    pub(super) radii: [u8; RAYS.len()],
+    pub(crate) stains: [u16; 3],
+    pub(crate) radii: [u8; RAYS.len()],
 }
 
 impl Nucleus {
@@ -45,7 +45,7 @@ impl Nucleus {
     }
 
     /// The corners in pixels of level 0. Rays end at the edges of a slide of this size.
-    pub(super) fn outline(&self, scale: [f64; 2], size: [f64; 2]) -> [[f64; 2]; RAYS.len()] {
+    pub(crate) fn outline(&self, scale: [f64; 2], size: [f64; 2]) -> [[f64; 2]; RAYS.len()] {
         let centre = self.position(scale);
         std::array::from_fn(|nth| {
             let ray = [0, 1].map(|axis| f64::from(RAYS[nth][axis]) * scale[axis]);
@@ -56,13 +56,13 @@ impl Nucleus {
         })
     }
 
-    pub(super) fn append_to(&self, records: &mut Vec<u8>) {
+    pub(crate) fn append_to(&self, records: &mut Vec<u8>) {
         records.extend(self.centre.map(u32::to_le_bytes).as_flattened());
         records.extend(self.stains.map(u16::to_le_bytes).as_flattened());
         records.extend(self.radii);
     }
 
-    pub(super) fn from_record(record: &[u8; RECORD_LEN]) -> Self {
+    pub(crate) fn from_record(record: &[u8; RECORD_LEN]) -> Self {
         Self {
             centre: [0, 1].map(|nth| u32::from_le_bytes(record.as_chunks().0[nth])),
             stains: [0, 1, 2].map(|nth| u16::from_le_bytes(record[8..].as_chunks().0[nth])),
