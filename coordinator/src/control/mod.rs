@@ -21,6 +21,7 @@ pub(crate) mod member_changes;
 pub(crate) mod node_calls;
 pub(crate) mod notifications;
 mod notify_nodes;
+mod pending_work;
 pub(crate) mod placement;
 pub(crate) mod protocol_upgrade;
 pub(crate) mod provider_checks;
@@ -94,6 +95,8 @@ struct TermObservations {
 pub(crate) struct PlannerStatus {
     term: u64,
     applied: u64,
+    /// How many it has proposed.
+    commands: u64,
     pub(crate) healing: Healing,
     pub(crate) placement: Arc<PlacementTotals>,
 }
@@ -324,6 +327,7 @@ impl Control {
                 control.planner_status.send_replace(PlannerStatus {
                     term,
                     applied,
+                    commands: planned.as_ref().map_or(0, |commands| commands.len() as u64),
                     healing,
                     placement: Arc::new(planner_cache.totals()),
                 });

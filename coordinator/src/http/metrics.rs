@@ -76,6 +76,8 @@ fn add_cluster(gauges: &mut Gauges<'_>, app: &App) -> Result<(), Problem> {
         let placement = app
             .read_local(|snapshot| snapshot.placement_status(&planned.placement, &attendance, app.config.population))?;
         add_placement(gauges, &placement);
+        let work = app.control.pending_work(&planned, &placement)?.into_iter().map(|(kind, count)| ([kind], count));
+        gauges.add_labelled("pending_work", ["kind"], "Background work that can go on now", work);
     }
     Ok(())
 }
