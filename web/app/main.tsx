@@ -16,7 +16,7 @@ import { startAtOwnSlides } from "./slide_list/start.ts";
 import { keepDrafts } from "./ui/drafts.ts";
 import { followAddress } from "./visits/address.ts";
 import { keepVisit } from "./visits/upkeep.ts";
-import { VisitPage } from "./visits/visit_page.tsx";
+import { VisitPage } from "./frame/visit_page.tsx";
 
 keepDrafts();
 if (visit) {

@@ -3,7 +3,7 @@
 import { store } from "../services.ts";
 import { ActionButton } from "../ui/actions.tsx";
 import type { Child } from "../ui/controls.tsx";
-import { ManualLink } from "./manual_link.tsx";
+import { ManualLink } from "../ui/manual_link.tsx";
 
 /** Without logins, a node joins without a key. */
 export function nodesNeedKeys(): boolean {

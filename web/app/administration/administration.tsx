@@ -1,7 +1,7 @@
 // The Manage section: `/manage/PART` and `/manage/PART/ID`. Each user sees the parts that they may use.
 
 import type { Me } from "../api/generated.ts";
-import { refreshColleagues } from "../cases/colleagues.ts";
+import { refreshColleagues } from "../people/colleagues.ts";
 import { refreshIdentity } from "../live/identity.ts";
 import { decodeSegment } from "../router.ts";
 import { api, store } from "../services.ts";

@@ -3,7 +3,7 @@
 import type { AdmissionKey, CreateAdmissionKey } from "../api/generated.ts";
 import { api } from "../services.ts";
 import { openForm, showSecret } from "../ui/dialog.tsx";
-import { ManualLink } from "./manual_link.tsx";
+import { ManualLink } from "../ui/manual_link.tsx";
 
 export async function offerAdmissionKey(): Promise<void> {
   const request: CreateAdmissionKey = { admits: "one_node" };

@@ -2,11 +2,11 @@
 
 import { store } from "../services.ts";
 import { type Action, ActionButton, available } from "../ui/actions.tsx";
+import { type AdvicePart, adviceParts, commandPage } from "../ui/advice_parts.ts";
 import type { Child } from "../ui/controls.tsx";
+import { ManualLink } from "../ui/manual_link.tsx";
 import { AddNode } from "./add_node.tsx";
-import { type AdvicePart, adviceParts, commandPage } from "./advice_parts.ts";
 import { downloadBackup } from "./backup.tsx";
-import { ManualLink } from "./manual_link.tsx";
 import { nodeActions } from "./node_actions.tsx";
 import { previewAndStart } from "./rebalance.tsx";
 import { TEST_MESSAGE } from "./test_message.tsx";

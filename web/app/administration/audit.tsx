@@ -5,7 +5,7 @@ import type { AuditEntry } from "../api/generated.ts";
 import { serverPages } from "../api/paging.ts";
 import { dayPeriod } from "../api/search.ts";
 import type { Page } from "../api/types.ts";
-import { nameOfLogin } from "../cases/colleagues.ts";
+import { nameOfLogin } from "../people/colleagues.ts";
 import { dotted, localDate, localTime } from "../format.ts";
 import { saveBlob } from "../live/downloads.ts";
 import { parameter } from "../router.ts";

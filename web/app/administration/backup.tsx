@@ -10,7 +10,7 @@ import { type Child, ErrorText } from "../ui/controls.tsx";
 import { confirm, openForm, showMessage } from "../ui/dialog.tsx";
 import type { TableOptions } from "../ui/table.tsx";
 import { Section, tableSection } from "./layout.tsx";
-import { ManualLink } from "./manual_link.tsx";
+import { ManualLink } from "../ui/manual_link.tsx";
 
 const RECOVERY = "/v1/recovery";
 

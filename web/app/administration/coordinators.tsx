@@ -11,7 +11,7 @@ import { text } from "../ui/dialog_fields.tsx";
 import { useLive } from "../ui/hooks.ts";
 import type { TableOptions } from "../ui/table.tsx";
 import { properties, Section, tableSection, WATCH_EVERY_MS } from "./layout.tsx";
-import { ManualLink } from "./manual_link.tsx";
+import { ManualLink } from "../ui/manual_link.tsx";
 
 export function CoordinatorsPart(): Child {
   const loaded = useLive(() => api.get<Cluster>("/v1/cluster"), [], WATCH_EVERY_MS);

@@ -3,7 +3,7 @@
 import type { Case, Grant, GrantKind } from "../api/generated.ts";
 import { serverPages } from "../api/paging.ts";
 import type { Material } from "../api/types.ts";
-import { nameOfLogin } from "../cases/colleagues.ts";
+import { nameOfLogin } from "../people/colleagues.ts";
 import { SHARE_ACTION } from "../files/share_dialog.ts";
 import { localTime, plainWords } from "../format.ts";
 import { api } from "../services.ts";

@@ -4,7 +4,7 @@ import type { Disk, DiskState, IncomingCopy } from "../api/generated.ts";
 import type { StorageNode } from "../api/types.ts";
 import { bytes, capitalise, dotted, duration, plainWords, plural } from "../format.ts";
 import { type Child, Chip, ProgressBar } from "../ui/controls.tsx";
-import { ManualLink } from "./manual_link.tsx";
+import { ManualLink } from "../ui/manual_link.tsx";
 import { currentReport } from "./node_status.ts";
 
 const COPIES_SHOWN_MAX = 3;

@@ -11,7 +11,7 @@ import { useLive } from "../ui/hooks.ts";
 import type { TableOptions } from "../ui/table.tsx";
 import { addNode, nodesNeedKeys } from "./add_node.tsx";
 import { tableSection, WATCH_EVERY_MS } from "./layout.tsx";
-import { ManualLink } from "./manual_link.tsx";
+import { ManualLink } from "../ui/manual_link.tsx";
 import { nodeActions } from "./node_actions.tsx";
 import { DiskLegend, IncomingCopies, NodeDisks } from "./node_disks.tsx";
 import { currentReport, nodeStatus } from "./node_status.ts";

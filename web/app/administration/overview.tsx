@@ -10,7 +10,7 @@ import { type Column, Table } from "../ui/table.tsx";
 import { Advice } from "./advice.tsx";
 import { FirstDay } from "./first_day.tsx";
 import { properties, Section, WATCH_EVERY_MS } from "./layout.tsx";
-import { ManualLink } from "./manual_link.tsx";
+import { ManualLink } from "../ui/manual_link.tsx";
 import { Repair } from "./repair.tsx";
 import { TEST_MESSAGE } from "./test_message.tsx";
 import { TrendCharts } from "./trend_charts.tsx";

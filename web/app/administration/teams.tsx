@@ -3,8 +3,8 @@
 import { Edit } from "../api/edits.ts";
 import type { CreateTeam, Me, PatchTeam, PutMember, Team, TeamMember, TeamRole, User } from "../api/generated.ts";
 import { fetchAll, serverPages } from "../api/paging.ts";
-import { nameOfLogin, personName } from "../cases/colleagues.ts";
-import { IntakeRuleSection } from "../cases/intake/rule_section.tsx";
+import { nameOfLogin, personName } from "../people/colleagues.ts";
+import { IntakeRuleSection } from "../intake/rule_section.tsx";
 import { count, localTime } from "../format.ts";
 import { isAdministrator } from "../live/identity.ts";
 import { api, navigate } from "../services.ts";
@@ -16,7 +16,7 @@ import { useLive } from "../ui/hooks.ts";
 import type { TableOptions } from "../ui/table.tsx";
 import { Invitations } from "./invitations.tsx";
 import { itemLink, itemPath, properties, Section, tableSection } from "./layout.tsx";
-import { alreadyMember, personInput, TEAM_ROLES } from "./user_and_team_lookup.ts";
+import { alreadyMember, personInput, TEAM_ROLES } from "../people/user_and_team_lookup.ts";
 
 export function TeamsPart({ me }: { me: Me }): Child {
   const table: TableOptions<Team> = {

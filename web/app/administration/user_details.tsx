@@ -2,7 +2,7 @@
 
 import { Edit } from "../api/edits.ts";
 import type { Leftover, PatchUser, User } from "../api/generated.ts";
-import { personName } from "../cases/colleagues.ts";
+import { personName } from "../people/colleagues.ts";
 import { localTime } from "../format.ts";
 import { api, navigate, store } from "../services.ts";
 import { type Actions, Pending } from "../ui/actions.tsx";

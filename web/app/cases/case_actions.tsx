@@ -1,6 +1,6 @@
 // Creates, edits and deletes cases, and marks them as read.
 
-import { teamInput } from "../administration/user_and_team_lookup.ts";
+import { teamInput } from "../people/user_and_team_lookup.ts";
 import type { Case, CaseState, CreateCase, FoundCase, Me, PatchAssignment, PatchCase, PatchCaseStatus, Team } from "../api/generated.ts";
 import { Edit } from "../api/edits.ts";
 import { fetchAll } from "../api/paging.ts";

@@ -3,12 +3,12 @@
 import type { FoundCase } from "../api/generated.ts";
 import { inputProblem } from "../api/problem.ts";
 import { findCases } from "../api/search.ts";
-import { isTyping } from "../frame/typing.ts";
+import { colleagueChoices } from "../people/colleagues.ts";
 import { api, searches } from "../services.ts";
 import { openForm } from "../ui/dialog.tsx";
 import { notices, offerUndo } from "../ui/notices.tsx";
 import { caseName } from "../ui/privacy.ts";
-import { colleagueChoices } from "./colleagues.ts";
+import { isTyping } from "../ui/typing.ts";
 import { unfinishedWork } from "./unfinished_work.ts";
 
 /** The value for an assignee is a user's id, or empty. */

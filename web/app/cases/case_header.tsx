@@ -3,14 +3,14 @@
 import type { FoundCase, Team } from "../api/generated.ts";
 import { NEEDS_A_CASE } from "../api/search.ts";
 import { dotted, localTime, plural } from "../format.ts";
-import { ignoreTypedPress } from "../frame/typing.ts";
+import { ignoreTypedPress } from "../ui/typing.ts";
 import { api, store } from "../services.ts";
 import { ActionButtons, type Actions } from "../ui/actions.tsx";
 import { type Child, Chip } from "../ui/controls.tsx";
 import { useLoad } from "../ui/hooks.ts";
 import { caseName, namesHidden } from "../ui/privacy.ts";
 import { CaseMenus } from "./case_menus.tsx";
-import { nameOfLogin } from "./colleagues.ts";
+import { nameOfLogin } from "../people/colleagues.ts";
 import { SentConsultations } from "./consultation.tsx";
 
 export function CaseHeader({ found, Heading, actions }: { found: FoundCase; Heading: "h1" | "h2"; actions: Actions }): Child {

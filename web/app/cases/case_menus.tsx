@@ -3,13 +3,13 @@
 import { useRef } from "preact/hooks";
 import type { FoundCase } from "../api/generated.ts";
 import { capitalise, plural } from "../format.ts";
-import { assumeText, isCharacter, isTyping } from "../frame/typing.ts";
+import { colleagueChoices, personName } from "../people/colleagues.ts";
 import type { Child } from "../ui/controls.tsx";
 import { attempt } from "../ui/notices.tsx";
 import { caseName } from "../ui/privacy.ts";
+import { assumeText, isCharacter, isTyping } from "../ui/typing.ts";
 import { CASE_STATES } from "./case_actions.tsx";
 import { type CaseField, changeCases, fieldOf } from "./case_changes.ts";
-import { colleagueChoices, personName } from "./colleagues.ts";
 
 const MIXED = "mixed";
 /** The page gets no keys from an open menu, where "C26-1" and Enter would choose "Closed". Nobody types this character. */

@@ -2,7 +2,7 @@
 
 import { problemText } from "../api/problem.ts";
 import { NEEDS_A_CASE } from "../api/search.ts";
-import { FileCards } from "../files/file_cards.tsx";
+import { FileCards } from "./file_cards.tsx";
 import { SHARE_ACTION, shareFiles } from "../files/share_dialog.ts";
 import { api, openCase, searches, store } from "../services.ts";
 import type { Actions } from "../ui/actions.tsx";
@@ -13,7 +13,7 @@ import { chooseUploads, dropTarget } from "../upload/file_selection.tsx";
 import { deleteCase, describeCase, editCase, expectSlides, markRead, mayDelete, mayEdit } from "./case_actions.tsx";
 import { CaseHeader } from "./case_header.tsx";
 import { createConsultation } from "./consultation.tsx";
-import { FileWaiting } from "./intake/rule_section.tsx";
+import { FileWaiting } from "../intake/rule_section.tsx";
 import { CaseNotes } from "./notes.tsx";
 
 const FILES_PER_PAGE = 48;

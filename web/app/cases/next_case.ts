@@ -3,7 +3,7 @@
 import { type CaseQuery, dayPeriod, findCases, NEEDS_A_CASE } from "../api/search.ts";
 import { isRestarting, PLACE_KEYS } from "../api/session.ts";
 import { pagePath } from "../base_path.ts";
-import { endText, markAsStray, standsAlone } from "../frame/typing.ts";
+import { endText, markAsStray, standsAlone } from "../ui/typing.ts";
 import { api, navigate, openCase, store } from "../services.ts";
 import { notices } from "../ui/notices.tsx";
 import { changeCases } from "./case_changes.ts";

@@ -14,7 +14,7 @@ import { Labelled, Select } from "../ui/fields.tsx";
 import { reloadAll, useLive } from "../ui/hooks.ts";
 import { notices } from "../ui/notices.tsx";
 import { namesHidden } from "../ui/privacy.ts";
-import { colleagueChoices, personName } from "./colleagues.ts";
+import { colleagueChoices, personName } from "../people/colleagues.ts";
 
 /** In case events do not arrive. */
 const EVERY_MS = 30_000;

@@ -3,10 +3,10 @@
 import type { FoundCase, NoteNotice, SentConsultation } from "../api/generated.ts";
 import { NEEDS_A_CASE } from "../api/search.ts";
 import { plural } from "../format.ts";
+import { personName } from "../people/colleagues.ts";
 import { api, openCase, store } from "../services.ts";
 import { drafts } from "../ui/drafts.ts";
 import { hasShownDamage } from "../viewer/seen.ts";
-import { personName } from "./colleagues.ts";
 import { isFromGuest } from "./notes.tsx";
 import { type TraySlide, trayOf } from "./tray/tray_slides.ts";
 

@@ -2,11 +2,11 @@
 
 import { useLayoutEffect, useState } from "preact/hooks";
 import { FirstDay } from "../administration/first_day.tsx";
-import { ManualLink } from "../administration/manual_link.tsx";
+import { ManualLink } from "../ui/manual_link.tsx";
 import type { FoundCase } from "../api/generated.ts";
 import { dayPeriod, NEEDS_A_CASE } from "../api/search.ts";
 import type { Material } from "../api/types.ts";
-import { FileCards } from "../files/file_cards.tsx";
+import { FileCards } from "./file_cards.tsx";
 import { Preview } from "../files/preview.tsx";
 import { duration, localTime, plural } from "../format.ts";
 import { isAdministrator } from "../live/identity.ts";
@@ -24,10 +24,10 @@ import { arrivals } from "../upload/uploads.ts";
 import { CASE_STATES, createCase } from "./case_actions.tsx";
 import { isUnread, OpenWorkChips, progressOf } from "./case_header.tsx";
 import { CaseMenus } from "./case_menus.tsx";
-import { colleagueChoices, personName } from "./colleagues.ts";
-import { IntakeChips } from "./intake/filing.tsx";
-import { RuleOffer } from "./intake/rule_offer.tsx";
-import { FileWaiting } from "./intake/rule_section.tsx";
+import { colleagueChoices, personName } from "../people/colleagues.ts";
+import { IntakeChips } from "../intake/filing.tsx";
+import { RuleOffer } from "../intake/rule_offer.tsx";
+import { FileWaiting } from "../intake/rule_section.tsx";
 import { useListPlace } from "./list_place.ts";
 import { rememberWorklist, worklistQuery } from "./next_case.ts";
 import { trayOf } from "./tray/tray_slides.ts";

@@ -1,7 +1,7 @@
 // The address of a folder in a space.
 
 import { decodeSegment } from "../router.ts";
-import type { Folder } from "../upload/file_upload.ts";
+import type { Folder } from "../api/upload/file_upload.ts";
 
 /** Parses the part after `/spaces/` in a path such as `/spaces/lab/2026/`. */
 export function parseFolderPath(item: string): Folder | undefined {

@@ -3,7 +3,7 @@
 import type { Material } from "../api/types.ts";
 import { expiry, localTime, plural } from "../format.ts";
 import { isAdministrator } from "../live/identity.ts";
-import { sourceText } from "./sources.ts";
+import { sourceText } from "../api/sources.ts";
 
 export type Tone = "good" | "busy" | "warn" | "bad" | "quiet";
 

@@ -14,10 +14,10 @@ import type { Child } from "../ui/controls.tsx";
 import { useLoad, useRetry } from "../ui/hooks.ts";
 import { Icon } from "../ui/icons.tsx";
 import { namesHidden } from "../ui/privacy.ts";
-import { drawTurned } from "../viewer/canvas_helpers.ts";
-import { labelTurns } from "../viewer/label_rotation.ts";
+import { drawTurned } from "../pixels/canvas_helpers.ts";
+import { labelTurns } from "./label_rotation.ts";
 import { quickThumbnail } from "./quick_thumbnail.ts";
-import { holdersOf } from "./sources.ts";
+import { holdersOf } from "../api/sources.ts";
 
 const CONCURRENT_MAX = 4;
 /** Number of cached thumbnails. */

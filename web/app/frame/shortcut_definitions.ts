@@ -15,8 +15,8 @@ import { ZOOM_STEP } from "../viewer/viewer.tsx";
 import type { ViewerLayout } from "../viewer/viewer_layout.ts";
 import { isOnSlide, onKey, onLetter, onlyIf, type Shortcut } from "./shortcut_listener.ts";
 import { showShortcuts } from "./shortcuts_dialog.tsx";
-import { openTool, showSide } from "./sidebars.ts";
-import { standsAlone } from "./typing.ts";
+import { openTool, showSide } from "../sidebars.ts";
+import { standsAlone } from "../ui/typing.ts";
 
 const PAN_FRACTION = 0.2;
 

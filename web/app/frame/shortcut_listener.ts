@@ -2,7 +2,7 @@
 
 import { notices } from "../ui/notices.tsx";
 import { meaningsOf } from "./keyboard_layout.ts";
-import { endsWord, isCharacter, isStrayText, isTyping, markAsStray } from "./typing.ts";
+import { endsWord, isCharacter, isStrayText, isTyping, markAsStray } from "../ui/typing.ts";
 
 export type KeyPress = Pick<KeyboardEvent, "key" | "shiftKey" | "repeat" | "target">;
 

@@ -18,7 +18,7 @@ import type { IconName } from "../ui/icons.tsx";
 import { namesHidden, toggleNames } from "../ui/privacy.ts";
 import { galleryPath } from "../visits/address.ts";
 import { healthSummary } from "./health_summary.ts";
-import { isSideShown, showSide, type Side } from "./sidebars.ts";
+import { isSideShown, showSide, type Side } from "../sidebars.ts";
 
 const ALERTS_EVERY_MS = 10_000;
 

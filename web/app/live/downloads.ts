@@ -6,7 +6,7 @@ import { startRestore } from "../api/archive.ts";
 import type { MaterialTokens } from "../api/material_tokens.ts";
 import { Problem } from "../api/problem.ts";
 import type { Material } from "../api/types.ts";
-import { holdersOf } from "../files/sources.ts";
+import { holdersOf } from "../api/sources.ts";
 import { MaterialSource } from "../pixels/material_reader.ts";
 import type { NodeHealth } from "../pixels/replicas.ts";
 

@@ -5,7 +5,7 @@ import { signal } from "@preact/signals";
 import type { Api } from "../api/api.ts";
 import type { BrowserKey, Me } from "../api/generated.ts";
 import { isRestarting } from "../api/session.ts";
-import { sealingKey } from "../ui/sealed_storage.ts";
+import { sealingKey } from "../api/sealed_storage.ts";
 import type { State, Store } from "./store.ts";
 
 const administrator = signal(false);

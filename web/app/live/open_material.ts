@@ -6,7 +6,7 @@ import { guestBase, guestMaterial } from "../api/guest_slides.ts";
 import { MaterialTokens, NO_AUTH, type TokenProvider } from "../api/material_tokens.ts";
 import { asProblem, Problem } from "../api/problem.ts";
 import type { Material, SlideInfo } from "../api/types.ts";
-import { holdersOf } from "../files/sources.ts";
+import { holdersOf } from "../api/sources.ts";
 import { MaterialSource } from "../pixels/material_reader.ts";
 import { checkPyramid } from "../pixels/pyramid.ts";
 import type { NodeHealth } from "../pixels/replicas.ts";

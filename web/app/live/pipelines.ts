@@ -5,7 +5,7 @@ import type { InstallPipeline } from "../api/generated.ts";
 import { asProblem } from "../api/problem.ts";
 import type { Page } from "../api/types.ts";
 import type { Pipeline } from "../api/analysis_types.ts";
-import { type Progress, FileUpload, keyOf } from "../upload/file_upload.ts";
+import { type Progress, FileUpload, keyOf } from "../api/upload/file_upload.ts";
 import { type Poll, poll } from "./poll.ts";
 import type { State, Store } from "./store.ts";
 

@@ -6,7 +6,7 @@ import type { Me } from "../api/generated.ts";
 import type { Problem } from "../api/problem.ts";
 import type { Cluster, Material, SlideInfo, StorageNode } from "../api/types.ts";
 import type { Route } from "../router.ts";
-import type { Progress } from "../upload/file_upload.ts";
+import type { Progress } from "../api/upload/file_upload.ts";
 
 export interface State {
   route: Route;

@@ -4,7 +4,7 @@ import { Problem, asProblem, problemFrom, refuseSignOnPage } from "../api/proble
 import { NO_AUTH, type TokenProvider } from "../api/material_tokens.ts";
 import { withToken } from "../api/credential_storage.ts";
 import { nodeWays } from "../api/node_ways.ts";
-import type { Holder } from "../files/sources.ts";
+import type { Holder } from "../api/sources.ts";
 import { type SendRequest, hedged } from "./hedge.ts";
 import { isDamagedJpeg } from "./jpeg_check.ts";
 import { NodeHealth, replicaOrder } from "./replicas.ts";

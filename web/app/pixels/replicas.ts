@@ -1,7 +1,7 @@
 // Replica selection. Tiles are spread over live replicas, and each tile always goes to the same one so that the
 // browser's cache works. A failed node is avoided for a while, then probed with a single request.
 
-import type { Holder } from "../files/sources.ts";
+import type { Holder } from "../api/sources.ts";
 
 const BACKOFF_MIN_MS = 1_000;
 const BACKOFF_MAX_MS = 15_000;

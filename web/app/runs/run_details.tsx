@@ -9,7 +9,7 @@ import { useLoad } from "../ui/hooks.ts";
 import { Icon } from "../ui/icons.tsx";
 import { attempt } from "../ui/notices.tsx";
 import { showOnSlide } from "../viewer/overlays/overlays_in_url.ts";
-import { overlaysOf } from "../viewer/overlays/shape_outputs.ts";
+import { overlaysOf } from "./shape_outputs.ts";
 import { startAnalysis } from "./form/analysis_dialog.tsx";
 import { describeRegion, isAbridged, isRegion } from "./form/region_parameter.ts";
 import { customName, elapsedText, failureText, runProgress, stateLabel } from "./run_format.ts";

@@ -1,7 +1,7 @@
 // What can be done with a whole list, or with its ticked files. Rare actions are in a menu.
 
+import { deleteFiles } from "../file_actions/selection_actions.tsx";
 import { correctPixelSize, correctSelection } from "../files/pixel_size.ts";
-import { deleteFiles } from "../files/selection_actions.tsx";
 import { count, plural } from "../format.ts";
 import { parameter, setParameters } from "../router.ts";
 import { startAnalysis } from "../runs/form/analysis_dialog.tsx";

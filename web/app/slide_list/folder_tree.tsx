@@ -2,6 +2,7 @@
 
 import { useRef, useState } from "preact/hooks";
 import type { SelectionPage } from "../api/generated.ts";
+import type { Folder } from "../api/upload/file_upload.ts";
 import { folderPath } from "../files/folder_path.ts";
 import { COLLATOR } from "../files/slide_names.ts";
 import { count } from "../format.ts";
@@ -10,7 +11,6 @@ import { api } from "../services.ts";
 import { withQuery } from "../studies/selection.ts";
 import { Button, type Child, IconButton } from "../ui/controls.tsx";
 import { useLive } from "../ui/hooks.ts";
-import type { Folder } from "../upload/file_upload.ts";
 
 /** Drawing a thousand would hold up the pictures. */
 const FOLDERS_AT_FIRST = 50;

@@ -3,6 +3,7 @@
 import { useComputed } from "@preact/signals";
 import { useLayoutEffect, useMemo, useState } from "preact/hooks";
 import { isFinal } from "../api/analysis_types.ts";
+import type { Folder } from "../api/upload/file_upload.ts";
 import { capitalise, plural } from "../format.ts";
 import { parameter, parameters, setParameters } from "../router.ts";
 import { IntendedUse } from "../runs/run_parts.tsx";
@@ -14,7 +15,6 @@ import { SearchBox } from "../ui/fields.tsx";
 import { follow } from "../ui/hooks.ts";
 import { onDemand } from "../ui/on_demand.tsx";
 import { hiddenSearch, namesHidden, restoreSearch } from "../ui/privacy.ts";
-import type { Folder } from "../upload/file_upload.ts";
 import { AnalyseButton, listActions, MenuButton, TickedBar } from "./actions.tsx";
 import { ActiveFilters } from "./active_filters.tsx";
 import { shownColumns } from "./column_choice.tsx";

@@ -2,9 +2,9 @@
 
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { problemText } from "../api/problem.ts";
-import { isCharacter } from "../frame/typing.ts";
 import type { Child } from "../ui/controls.tsx";
 import { notices } from "../ui/notices.tsx";
+import { isCharacter } from "../ui/typing.ts";
 import { ChangedMeanwhile } from "./typed_values.ts";
 
 interface Props {

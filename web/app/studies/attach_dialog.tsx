@@ -3,6 +3,7 @@
 import { useState } from "preact/hooks";
 import type { AttachReport, Findings, OverwrittenColumn } from "../api/generated.ts";
 import { importFile } from "../api/json_lines.ts";
+import type { Folder } from "../api/upload/file_upload.ts";
 import { capitalise, count, percent, plural } from "../format.ts";
 import { api } from "../services.ts";
 import { Button, type Child, Disclosure, ErrorText } from "../ui/controls.tsx";
@@ -10,7 +11,6 @@ import { Dialog, openDialog, useSending } from "../ui/dialog.tsx";
 import { Labelled, Select } from "../ui/fields.tsx";
 import { reloadAll, useLoad } from "../ui/hooks.ts";
 import { notices } from "../ui/notices.tsx";
-import type { Folder } from "../upload/file_upload.ts";
 import { ColumnTable } from "./columns_dialog.tsx";
 import { type Query, withQuery } from "./selection.ts";
 

@@ -2,9 +2,9 @@
 
 import type { DeletedMaterial, DeleteMaterials, FoundCase, ResultCounts } from "../api/generated.ts";
 import { inputProblem, Problem, problemText } from "../api/problem.ts";
+import { deletionInSource } from "../api/sources.ts";
 import type { Material } from "../api/types.ts";
-import { subject } from "../files/selection_actions.tsx";
-import { deletionInSource } from "../files/sources.ts";
+import { subject } from "../file_actions/selection_actions.tsx";
 import { plural } from "../format.ts";
 import { api, navigate } from "../services.ts";
 import { openForm, showMessage } from "../ui/dialog.tsx";

@@ -1,8 +1,8 @@
 // Leads from a server's error that names a command to that command's section of the manual.
 
-import { adviceParts, commandPage } from "../administration/advice_parts.ts";
-import { ManualLink } from "../administration/manual_link.tsx";
+import { adviceParts, commandPage } from "./advice_parts.ts";
 import type { Child } from "./controls.tsx";
+import { ManualLink } from "./manual_link.tsx";
 
 /** Stands after the text, which may quote a user and so stays as it is. */
 export function CommandHelp({ text }: { text: string }): Child {

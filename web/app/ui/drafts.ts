@@ -1,7 +1,7 @@
 // Text that is typed but not sent. All tabs of a user share it.
 
 import { signal } from "@preact/signals";
-import { SealedStorage, sealingKey } from "./sealed_storage.ts";
+import { SealedStorage, sealingKey } from "../api/sealed_storage.ts";
 
 let storage: SealedStorage;
 /** What the browser has not taken. */

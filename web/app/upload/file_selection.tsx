@@ -2,7 +2,7 @@
 
 import { signal, useSignal } from "@preact/signals";
 import { createRef } from "preact";
-import { openManual } from "../administration/manual_link.tsx";
+import { openManual } from "../ui/manual_link.tsx";
 import type { Case } from "../api/generated.ts";
 import { isAdministrator } from "../live/identity.ts";
 import { pipelines, store } from "../services.ts";

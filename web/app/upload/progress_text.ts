@@ -1,7 +1,7 @@
 // The state of an upload in words.
 
 import { bytes, duration, percent } from "../format.ts";
-import type { Progress } from "./file_upload.ts";
+import type { Progress } from "../api/upload/file_upload.ts";
 
 /** Returns an upload's status line. */
 export function describe({ state, problem, sent, size, rate, read }: Progress): string {

@@ -1,7 +1,7 @@
 // Turns the dropped files and folders of a slide into one archive, which is how nodes store it.
 
-import { madeFrom, placeIn } from "./file_origins.ts";
-import { slideZip } from "./zip.ts";
+import { madeFrom, placeIn } from "../api/upload/file_origins.ts";
+import { slideZip } from "../api/upload/zip.ts";
 
 /** A browser keeps a handle for each file. */
 const FILES_MAX = 10_000;

@@ -5,8 +5,8 @@ import type { Api } from "../api/api.ts";
 import { isRestarting } from "../api/session.ts";
 import { linkToken } from "../api/credential_storage.ts";
 import type { State, Store } from "../live/store.ts";
-import { type Destination, type Listeners, type Progress, FileUpload, keyOf } from "./file_upload.ts";
-import { requestOptions } from "./tus_requests.ts";
+import { type Destination, type Listeners, type Progress, FileUpload, keyOf } from "../api/upload/file_upload.ts";
+import { requestOptions } from "../api/upload/tus_requests.ts";
 
 /** Whose unfinished uploads this browser remembers. */
 const OWNER_KEY = "microtome.uploader";

@@ -4,7 +4,7 @@ import { signal } from "@preact/signals";
 import { findMaterials } from "../api/search.ts";
 import { isRestarting } from "../api/session.ts";
 import type { Material } from "../api/types.ts";
-import { confirmCase } from "../cases/intake/filing.tsx";
+import { confirmCase } from "../intake/filing.tsx";
 import { concurrencyLimit } from "../live/concurrency_limit.ts";
 import { api, navigate, store } from "../services.ts";
 import { notices } from "../ui/notices.tsx";

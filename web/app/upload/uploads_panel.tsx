@@ -7,7 +7,7 @@ import { Button, type Child, classes, Disclosure, IconButton, ProgressBar } from
 import type { IconName } from "../ui/icons.tsx";
 import { fileName, namesHidden } from "../ui/privacy.ts";
 import { chooseFiles, chooseUploads } from "./file_selection.tsx";
-import type { Progress } from "./file_upload.ts";
+import type { Progress } from "../api/upload/file_upload.ts";
 import { describe } from "./progress_text.ts";
 import { isUnderway } from "./upload_queue.ts";
 import { uploadNew, uploads } from "./uploads.ts";

@@ -1,6 +1,6 @@
 // The panel beside the slide. It shows one group of tools at a time, and stays available in full screen.
 
-import { openTool } from "../frame/sidebars.ts";
+import { openTool } from "../sidebars.ts";
 import { isNeutral } from "../pixels/adjustment.ts";
 import { type Child, classes, IconButton } from "../ui/controls.tsx";
 import { follow, takeFocus } from "../ui/hooks.ts";

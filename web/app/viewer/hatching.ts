@@ -1,6 +1,6 @@
 // Covers the gaps of a view. Otherwise a coarser level would show through, and pass for tissue.
 
-import { clearContext, createContext } from "./canvas_helpers.ts";
+import { clearContext, createContext } from "../pixels/canvas_helpers.ts";
 import type { Layer, SlideViewer } from "./slide_viewer.ts";
 
 const STRIPE_GAP_PX = 14;

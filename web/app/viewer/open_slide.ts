@@ -3,7 +3,7 @@
 
 import { isRestarting, PLACE_KEYS } from "../api/session.ts";
 import type { SlideInfo } from "../api/types.ts";
-import { prepareNextSlide } from "../cases/next_slide.ts";
+import { prepareNextSlide } from "./next_slide.ts";
 import { parseSelection, type PlaneSelection, selectionQuery } from "../pixels/plane_selection.ts";
 import { openMaterial, store } from "../services.ts";
 import { notices } from "../ui/notices.tsx";

@@ -3,11 +3,11 @@
 import { useLayoutEffect } from "preact/hooks";
 import type { Case } from "../api/generated.ts";
 import { ifAbsent, problemText } from "../api/problem.ts";
-import { IntakeChips } from "../cases/intake/filing.tsx";
+import { IntakeChips } from "../intake/filing.tsx";
 import { SlideStepper } from "../cases/sidebar.tsx";
 import { nameSaysMore, openTray, trayLabel } from "../cases/tray/tray_slides.ts";
 import { useRetried } from "../files/preview.tsx";
-import { openTool } from "../frame/sidebars.ts";
+import { openTool } from "../sidebars.ts";
 import { api, isGuest, openCase, store } from "../services.ts";
 import { Button, type Child, Chip, classes } from "../ui/controls.tsx";
 import { follow } from "../ui/hooks.ts";

@@ -2,10 +2,10 @@
 
 import { signal } from "@preact/signals";
 import { Problem } from "../api/problem.ts";
+import { SealedStorage, sealingKey } from "../api/sealed_storage.ts";
 import { isRestarting } from "../api/session.ts";
 import { api, isGuest, searches, store } from "../services.ts";
 import { attempt } from "../ui/notices.tsx";
-import { SealedStorage, sealingKey } from "../ui/sealed_storage.ts";
 import type { SlideViewer } from "./slide_viewer.ts";
 
 /** A slide that is skipped has not been seen. */

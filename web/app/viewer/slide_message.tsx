@@ -5,7 +5,7 @@ import type { Material } from "../api/types.ts";
 import { CsvCard, isCsv } from "../files/csv_card.tsx";
 import { DownloadLink } from "../files/download_link.tsx";
 import { materialState } from "../files/material_state.ts";
-import { whyOffline } from "../files/sources.ts";
+import { whyOffline } from "../api/sources.ts";
 import { fileSize } from "../format.ts";
 import { downloads, store } from "../services.ts";
 import { type Child, Facts, MessageCard, ProgressBar } from "../ui/controls.tsx";

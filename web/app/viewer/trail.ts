@@ -1,7 +1,7 @@
 // Shades in the overview what this reader has had sharp on the screen, and how closely.
 
-import { SealedStorage, sealingKey } from "../ui/sealed_storage.ts";
-import { createContext } from "./canvas_helpers.ts";
+import { SealedStorage, sealingKey } from "../api/sealed_storage.ts";
+import { createContext } from "../pixels/canvas_helpers.ts";
 import { isLookedAt } from "./seen.ts";
 import type { SlideViewer } from "./slide_viewer.ts";
 

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import axe from "axe-core";
 import type { Locator, Page } from "playwright-core";
-import type { Annotation } from "../../app/viewer/annotations/annotation.ts";
+import type { Annotation } from "../../app/shapes/annotation.ts";
 import { type Point, parsePosition } from "../../app/viewer/position_encoding.ts";
 import { screenshot } from "./canvas_and_tile_checks.ts";
 import { eventually } from "./waiting.ts";

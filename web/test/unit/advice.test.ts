@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { adviceParts, commandName } from "../../app/administration/advice_parts.ts";
 import { repairText } from "../../app/administration/repair_status.ts";
+import { adviceParts, commandName } from "../../app/ui/advice_parts.ts";
 
 test("advice is split at commands and at the manual's pages, and loses the ids behind names", () => {
   const advice = "b (n-2) has a replica. Run 'microtome nodes rm n-2', or see events/secret.md in the manual.";

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { formatAlignment, fromPoints, fromViews, inverse, mapPoint, mapPosition, parseAlignment, through } from "../../app/viewer/compare/alignment.ts";
 import { type Thumbnail, matchTissue } from "../../app/viewer/compare/tissue_match.ts";
-import { distance } from "../../app/viewer/annotations/geometry.ts";
+import { distance } from "../../app/shapes/geometry.ts";
 import { isInL } from "../page/tiled_slide_generator.ts";
 
 function thumbnail(isTissue: (x: number, y: number) => boolean, downsample = 6, glass = 240): Thumbnail {

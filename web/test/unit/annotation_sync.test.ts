@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { AnnotationVersion } from "../../app/api/generated.ts";
 import { Problem } from "../../app/api/problem.ts";
-import type { Annotation } from "../../app/viewer/annotations/annotation.ts";
+import type { Annotation } from "../../app/shapes/annotation.ts";
 import { AnnotationModel, type Conflict, isSameJson } from "../../app/viewer/annotations/model.ts";
 import { type Edit, Outbox } from "../../app/viewer/annotations/outbox.ts";
 import { AnnotationSync } from "../../app/viewer/annotations/sync.ts";

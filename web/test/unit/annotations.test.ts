@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { classNamed, countByClass } from "../../app/viewer/annotations/classes.ts";
-import { type Geometry, type Annotation, SHAPE, withProperties } from "../../app/viewer/annotations/annotation.ts";
+import { type Geometry, type Annotation, SHAPE, withProperties } from "../../app/shapes/annotation.ts";
 import { measure, measureText } from "../../app/viewer/annotations/measure.ts";
 import { type AnnotationChange, AnnotationModel } from "../../app/viewer/annotations/model.ts";
 import { finished, moveHandle, shapeOf } from "../../app/viewer/annotations/drawing_tools.ts";

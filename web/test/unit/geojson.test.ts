@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ANNOTATIONS_MAX, readFeatures, writeGeoJson } from "../../app/viewer/annotations/geojson.ts";
-import { classOf, colourOf } from "../../app/viewer/annotations/annotation.ts";
+import { ANNOTATIONS_MAX, readFeatures, writeGeoJson } from "../../app/shapes/geojson.ts";
+import { classOf, colourOf } from "../../app/shapes/annotation.ts";
 
 const POINT = { type: "Point", coordinates: [1.5, 2] };
 const RING = [[0, 0], [9, 0], [9, 9], [0, 0]];

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { namesByPattern } from "../../app/files/name_pattern.ts";
+import { namesByPattern } from "../../app/file_actions/name_pattern.ts";
 import { inNaturalOrder } from "../../app/files/slide_names.ts";
 
 test("slides sort by their numbers, whatever the separators and letter case", () => {

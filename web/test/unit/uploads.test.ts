@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { materialOf } from "../../app/upload/file_upload.ts";
+import { materialOf } from "../../app/api/upload/file_upload.ts";
 import { describe } from "../../app/upload/progress_text.ts";
-import { Rate } from "../../app/upload/rate.ts";
+import { Rate } from "../../app/api/upload/rate.ts";
 
 test("the rate needs enough samples and covers the last seconds", () => {
   const rate = new Rate();

@@ -5,13 +5,13 @@ import type { AnnouncedCase, AnnouncedSlide } from "../../api/generated.ts";
 import { lifetimeText, materialState } from "../../files/material_state.ts";
 import { Preview } from "../../files/preview.tsx";
 import { dotted, plural } from "../../format.ts";
+import { IntakeChips } from "../../intake/filing.tsx";
 import { isAdministrator } from "../../live/identity.ts";
 import { api, isGuest, openCase, store } from "../../services.ts";
 import { type Child, Chip, ProgressBar } from "../../ui/controls.tsx";
 import { useLoad } from "../../ui/hooks.ts";
 import { fileName, namesHidden } from "../../ui/privacy.ts";
 import { PANES_MAX } from "../../viewer/compare/comparison.ts";
-import { IntakeChips } from "../intake/filing.tsx";
 import { missingCount } from "../unfinished_work.ts";
 import { compareBlocks, nameSaysMore, type TraySlide, trayLabel } from "./tray_slides.ts";
 

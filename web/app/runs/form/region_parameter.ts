@@ -2,8 +2,8 @@
 
 import type { FormSchema, ParameterSchema, Values } from "../../api/analysis_types.ts";
 import { count } from "../../format.ts";
-import { readFeatures } from "../../viewer/annotations/geojson.ts";
-import { boundsOf } from "../../viewer/annotations/geometry.ts";
+import { readFeatures } from "../../shapes/geojson.ts";
+import { boundsOf } from "../../shapes/geometry.ts";
 
 export function takesRegion(schema: ParameterSchema): boolean {
   return "format" in schema && schema.format === "geojson";

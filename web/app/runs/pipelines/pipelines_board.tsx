@@ -1,6 +1,6 @@
 // Lists built-in and installed pipelines, and packages being installed.
 
-import { ManualLink } from "../../administration/manual_link.tsx";
+import { ManualLink } from "../../ui/manual_link.tsx";
 import type { Pipeline } from "../../api/analysis_types.ts";
 import { isAdministrator } from "../../live/identity.ts";
 import { isInstalling } from "../../live/pipelines.ts";
@@ -8,7 +8,7 @@ import { pipelines, store } from "../../services.ts";
 import { Button, type Child, classes, IconButton, ProgressBar } from "../../ui/controls.tsx";
 import { filterItems } from "../../ui/filters.tsx";
 import { chooseFiles } from "../../upload/file_selection.tsx";
-import type { Progress } from "../../upload/file_upload.ts";
+import type { Progress } from "../../api/upload/file_upload.ts";
 import { describe } from "../../upload/progress_text.ts";
 import { CardBoard } from "../board.tsx";
 import { PipelineCard } from "./pipeline_card.tsx";

@@ -1,9 +1,9 @@
 // Moves the view if an annotation's card covers the annotation.
 
+import type { Annotation } from "../../shapes/annotation.ts";
+import { boundsOf, mapPoints } from "../../shapes/geometry.ts";
 import type { Point } from "../position_encoding.ts";
 import type { SlideViewer } from "../slide_viewer.ts";
-import type { Annotation } from "./annotation.ts";
-import { boundsOf, mapPoints } from "./geometry.ts";
 import { extentOf } from "./spatial_index.ts";
 
 /** How much of the free room the annotation may fill. */

@@ -6,7 +6,7 @@ import { toHex } from "../../pixels/adjustment.ts";
 import { type Child, Swatch } from "../../ui/controls.tsx";
 import { Labelled } from "../../ui/fields.tsx";
 import { follow } from "../../ui/hooks.ts";
-import { classColour } from "./annotation.ts";
+import { classColour } from "../../shapes/annotation.ts";
 import { type ClassCount, classNamed, countByClass } from "./classes.ts";
 import type { AnnotationEditor } from "./editor.ts";
 import { CLASS_LIST, leaveAtEnter, NAME_LENGTH_MAX } from "./form.tsx";

@@ -1,8 +1,8 @@
 // Counts annotations by class, and gives new classes a colour.
 
 import { fromHex, toHex } from "../../pixels/adjustment.ts";
-import { isPoints, pathsOf } from "./geometry.ts";
-import { type Annotation, CLASS_COLOURS, classColour, type Classification, classOf } from "./annotation.ts";
+import { isPoints, pathsOf } from "../../shapes/geometry.ts";
+import { type Annotation, CLASS_COLOURS, classColour, type Classification, classOf } from "../../shapes/annotation.ts";
 
 export interface ClassCount {
   name: string;

@@ -3,15 +3,15 @@
 import { useMemo } from "preact/hooks";
 import { dotted } from "../../format.ts";
 import { pixelSize } from "../../pixels/scale.ts";
+import { type Annotation, newId, SHAPE } from "../../shapes/annotation.ts";
+import { isInside } from "../../shapes/geometry.ts";
 import type { Child } from "../../ui/controls.tsx";
 import { openForm, showMessage } from "../../ui/dialog.tsx";
 import { amount } from "../../ui/dialog_fields.tsx";
 import { follow } from "../../ui/hooks.ts";
 import type { Pane } from "../pane.tsx";
 import type { PaneProps } from "../pane_controls.tsx";
-import { type Annotation, newId, SHAPE } from "./annotation.ts";
 import { COUNTING_FIELD, densityText, isCountingField, squareOf } from "./counting_field.ts";
-import { isInside } from "./geometry.ts";
 
 const AREA_MM2_MAX = 100;
 const UM2_PER_MM2 = 1e6;

@@ -3,10 +3,10 @@
 import type { SlideInfo } from "../../api/types.ts";
 import { dotted, plural } from "../../format.ts";
 import { type PixelSize, pixelSize } from "../../pixels/scale.ts";
+import { type Annotation, classOf, type Geometry, SHAPE } from "../../shapes/annotation.ts";
+import { boundsOf, isArea, isInside, isPoints, pathsOf } from "../../shapes/geometry.ts";
 import type { Point } from "../position_encoding.ts";
-import { type Annotation, classOf, type Geometry, SHAPE } from "./annotation.ts";
 import { shapeOf } from "./drawing_tools.ts";
-import { boundsOf, isArea, isInside, isPoints, pathsOf } from "./geometry.ts";
 import { digits, measure } from "./measure.ts";
 
 export const COUNTING_FIELD = "counting field";

@@ -2,8 +2,8 @@
 
 import { union } from "polyclip-ts";
 import type { Point } from "../position_encoding.ts";
-import { boundsOf, distance, isArea, isPoints, mapPoints, pathsOf } from "./geometry.ts";
-import type { Geometry } from "./annotation.ts";
+import { boundsOf, distance, isArea, isPoints, mapPoints, pathsOf } from "../../shapes/geometry.ts";
+import type { Geometry } from "../../shapes/annotation.ts";
 
 /** `points` is the number of clicks that complete the shape. */
 export const TOOLS = {

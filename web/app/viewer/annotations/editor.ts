@@ -3,9 +3,9 @@
 import type { Drag, GestureHandler } from "../gestures.ts";
 import type { Point } from "../position_encoding.ts";
 import type { SlideViewer } from "../slide_viewer.ts";
-import { type Annotation, ARROWHEAD, type Classification, newId, SHAPE } from "./annotation.ts";
+import { type Annotation, ARROWHEAD, type Classification, newId, SHAPE } from "../../shapes/annotation.ts";
 import { finished, handlesOf, moveHandle, shapeOf, type Tool, TOOLS } from "./drawing_tools.ts";
-import { distance, isOnOutline, mapPoints } from "./geometry.ts";
+import { distance, isOnOutline, mapPoints } from "../../shapes/geometry.ts";
 import { type AnnotationModel, isSameJson } from "./model.ts";
 import type { SpatialIndex } from "./spatial_index.ts";
 

@@ -3,9 +3,9 @@
 import type { Pane } from "../pane.tsx";
 import type { Point } from "../position_encoding.ts";
 import { saveFile } from "../save_file.ts";
-import type { Annotation } from "./annotation.ts";
-import { writeGeoJson } from "./geojson.ts";
-import { shifted } from "./geometry.ts";
+import type { Annotation } from "../../shapes/annotation.ts";
+import { writeGeoJson } from "../../shapes/geojson.ts";
+import { shifted } from "../../shapes/geometry.ts";
 import { boundsOffset } from "./origin_choice.tsx";
 
 export function saveAnnotations(annotations: Annotation[], title: string): void {

@@ -2,7 +2,7 @@
 
 import { useSignal } from "@preact/signals";
 import { useLayoutEffect } from "preact/hooks";
-import { nameOfLogin } from "../../cases/colleagues.ts";
+import { nameOfLogin } from "../../people/colleagues.ts";
 import { dotted } from "../../format.ts";
 import { fromHex } from "../../pixels/adjustment.ts";
 import { pixelSize } from "../../pixels/scale.ts";
@@ -12,10 +12,10 @@ import { Button, type Child, Disclosure } from "../../ui/controls.tsx";
 import { Labelled } from "../../ui/fields.tsx";
 import { follow } from "../../ui/hooks.ts";
 import type { Pane } from "../pane.tsx";
-import { type Annotation, classOf, colourOf, COMMENT, commentOf, type Properties, withProperties } from "./annotation.ts";
+import { type Annotation, classOf, colourOf, COMMENT, commentOf, type Properties, withProperties } from "../../shapes/annotation.ts";
 import { classNamed } from "./classes.ts";
 import { AnnotationEditor } from "./editor.ts";
-import { isArea } from "./geometry.ts";
+import { isArea } from "../../shapes/geometry.ts";
 import { EditButton, MarkThread } from "./mark_card.tsx";
 import { kindOf, measureText } from "./measure.ts";
 import type { AnnotationModel } from "./model.ts";

@@ -2,11 +2,11 @@
 // frames, while the last complete picture moves with the slide.
 
 import { pixelSize } from "../../pixels/scale.ts";
-import { clearContext, createContext } from "../canvas_helpers.ts";
+import { clearContext, createContext } from "../../pixels/canvas_helpers.ts";
 import type { Point } from "../position_encoding.ts";
 import type { SlideViewer, Transform } from "../slide_viewer.ts";
 import type { AnnotationEditor } from "./editor.ts";
-import { boundsOf } from "./geometry.ts";
+import { boundsOf } from "../../shapes/geometry.ts";
 import type { PackedShapes } from "./packed_shapes.ts";
 import { Painter } from "./painter.ts";
 import { entryOf, extentOf, type SpatialIndex } from "./spatial_index.ts";

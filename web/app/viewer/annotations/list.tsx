@@ -8,8 +8,8 @@ import { Labelled } from "../../ui/fields.tsx";
 import { follow } from "../../ui/hooks.ts";
 import type { Pane } from "../pane.tsx";
 import type { SlideViewer } from "../slide_viewer.ts";
-import { type Annotation, classOf, colourOf, commentOf } from "./annotation.ts";
-import { boundsOf } from "./geometry.ts";
+import { type Annotation, classOf, colourOf, commentOf } from "../../shapes/annotation.ts";
+import { boundsOf } from "../../shapes/geometry.ts";
 import { kindOf, measureText } from "./measure.ts";
 import { extentOf } from "./spatial_index.ts";
 

@@ -1,7 +1,7 @@
 // The selected mark's comment, questions and replies, over the slide. A link to a mark opens with it.
 
 import { useLayoutEffect, useMemo } from "preact/hooks";
-import { colleagueChoices } from "../../cases/colleagues.ts";
+import { colleagueChoices } from "../../people/colleagues.ts";
 import { draftName, Thread, useNotes } from "../../cases/notes.tsx";
 import { isGuest } from "../../services.ts";
 import { Button, type Child, Disclosure, IconButton } from "../../ui/controls.tsx";
@@ -11,7 +11,7 @@ import { copyText } from "../../ui/notices.tsx";
 import { namesHidden } from "../../ui/privacy.ts";
 import type { Pane } from "../pane.tsx";
 import { useCaseOf } from "../pane_controls.tsx";
-import { commentOf } from "./annotation.ts";
+import { commentOf } from "../../shapes/annotation.ts";
 import { moveBesideCard } from "./beside_card.ts";
 import type { AnnotationEditor } from "./editor.ts";
 import { CommentField } from "./form.tsx";

@@ -3,8 +3,8 @@
 import { count, length, plural } from "../../format.ts";
 import type { PixelSize } from "../../pixels/scale.ts";
 import type { Point } from "../position_encoding.ts";
-import { type Annotation, ARROWHEAD, SHAPE } from "./annotation.ts";
-import { distance, edgesOf, isArea, isPoints, mapPoints, pathsOf } from "./geometry.ts";
+import { type Annotation, ARROWHEAD, SHAPE } from "../../shapes/annotation.ts";
+import { distance, edgesOf, isArea, isPoints, mapPoints, pathsOf } from "../../shapes/geometry.ts";
 
 export type Kind = "Point" | "Length" | "Angle" | "Arrow" | "Region";
 

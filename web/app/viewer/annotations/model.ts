@@ -1,6 +1,6 @@
 // The annotations of the open slide, with undo. It knows nothing of drawing or storage.
 
-import { type Annotation, conflictingCopy } from "./annotation.ts";
+import { type Annotation, conflictingCopy } from "../../shapes/annotation.ts";
 
 const UNDO_STEPS_MAX = 200;
 

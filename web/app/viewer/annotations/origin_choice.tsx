@@ -8,8 +8,8 @@ import { Button, type Child, Swatch } from "../../ui/controls.tsx";
 import { takeFocus } from "../../ui/hooks.ts";
 import type { Point } from "../position_encoding.ts";
 import type { SlideViewer } from "../slide_viewer.ts";
-import type { Annotation, Geometry } from "./annotation.ts";
-import { shifted } from "./geometry.ts";
+import type { Annotation, Geometry } from "../../shapes/annotation.ts";
+import { shifted } from "../../shapes/geometry.ts";
 import { addShapeOverlay, ShapeSet } from "./shape_overlay.ts";
 
 export type Origin = "bounds" | "slide";

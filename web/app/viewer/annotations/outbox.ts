@@ -1,6 +1,6 @@
 // The changes of one slide that the server has not confirmed yet.
 
-import type { Annotation } from "./annotation.ts";
+import type { Annotation } from "../../shapes/annotation.ts";
 
 const REQUEST_CHANGES_MAX = 1_000;
 /** Leaves room for the rest of the request. */

@@ -1,11 +1,11 @@
 // Keeps many small shapes in typed arrays, grouped by place, size and colour, and draws them.
 
 import type { BBox } from "rbush";
-import { createContext } from "../canvas_helpers.ts";
+import { createContext } from "../../pixels/canvas_helpers.ts";
 import type { Point } from "../position_encoding.ts";
 import type { Transform } from "../slide_viewer.ts";
-import { type Annotation, classColour } from "./annotation.ts";
-import { boundsOf, pathsOf } from "./geometry.ts";
+import { type Annotation, classColour } from "../../shapes/annotation.ts";
+import { boundsOf, pathsOf } from "../../shapes/geometry.ts";
 import { OUTLINE_MIN_PX } from "./painter.ts";
 
 /** In pixels of level 0: the side of a group's square, and the largest shape that is packed. */

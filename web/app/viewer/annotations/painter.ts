@@ -3,9 +3,9 @@
 import type { PixelSize } from "../../pixels/scale.ts";
 import type { Point } from "../position_encoding.ts";
 import type { Transform } from "../slide_viewer.ts";
-import { type Annotation, ARROWHEAD, type Geometry } from "./annotation.ts";
+import { type Annotation, ARROWHEAD, type Geometry } from "../../shapes/annotation.ts";
 import { handlesOf } from "./drawing_tools.ts";
-import { isPoints, pathsOf } from "./geometry.ts";
+import { isPoints, pathsOf } from "../../shapes/geometry.ts";
 import { kindOf, measureText } from "./measure.ts";
 import { type Entry, extentOf } from "./spatial_index.ts";
 

@@ -1,7 +1,7 @@
 // Those who can be asked about a mark on a slide outside a case.
 
 import type { Colleague, Note } from "../../api/generated.ts";
-import { choicesAmong, personName } from "../../cases/colleagues.ts";
+import { choicesAmong, personName } from "../../people/colleagues.ts";
 import { api } from "../../services.ts";
 
 /** Names by user id. Readers are left out, because they do not see notes. */

@@ -2,8 +2,8 @@
 
 import type { Api } from "../../api/api.ts";
 import type { AnnotationPage, AnnotationVersion } from "../../api/generated.ts";
-import { readFeatures } from "./geojson.ts";
-import type { Annotation } from "./annotation.ts";
+import { readFeatures } from "../../shapes/geojson.ts";
+import type { Annotation } from "../../shapes/annotation.ts";
 
 /** Stored ids have no control characters. */
 const PART_SEPARATOR = "\n";

@@ -2,8 +2,8 @@
 
 import RBush, { type BBox } from "rbush";
 import type { Point } from "../position_encoding.ts";
-import { boundsOf, isInside, isOnOutline } from "./geometry.ts";
-import { type Annotation, colourOf } from "./annotation.ts";
+import { boundsOf, isInside, isOnOutline } from "../../shapes/geometry.ts";
+import { type Annotation, colourOf } from "../../shapes/annotation.ts";
 import type { AnnotationChange, AnnotationModel } from "./model.ts";
 
 /** Beyond this, building a new tree is quicker than removing entries. */

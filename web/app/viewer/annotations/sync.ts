@@ -2,7 +2,7 @@
 
 import type { AnnotationPage, AnnotationVersion, ChangedAnnotations } from "../../api/generated.ts";
 import { type Problem, asProblem, inputProblem } from "../../api/problem.ts";
-import { type Annotation, conflictingCopy } from "./annotation.ts";
+import { type Annotation, conflictingCopy } from "../../shapes/annotation.ts";
 import type { AnnotationChange, AnnotationModel } from "./model.ts";
 import { type Edit, Outbox } from "./outbox.ts";
 import { type AnnotationApi, annotationsPath, shapesOf, storedIdOf } from "./server_versions.ts";

@@ -6,7 +6,7 @@ import { isRestarting } from "../../api/session.ts";
 import { plural } from "../../format.ts";
 import { api, isGuest, store } from "../../services.ts";
 import { notices } from "../../ui/notices.tsx";
-import { SealedStorage, sealingKey } from "../../ui/sealed_storage.ts";
+import { SealedStorage, sealingKey } from "../../api/sealed_storage.ts";
 import { saveAnnotations } from "./export_file.ts";
 import type { AnnotationModel, Conflict } from "./model.ts";
 import { keepUnsent, takeUnsent } from "./outbox_persistence.ts";

@@ -2,7 +2,7 @@
 
 import { useState } from "preact/hooks";
 import type { AnnotationVersion } from "../../api/generated.ts";
-import { nameOfLogin } from "../../cases/colleagues.ts";
+import { nameOfLogin } from "../../people/colleagues.ts";
 import { dotted, localTime } from "../../format.ts";
 import { pixelSize } from "../../pixels/scale.ts";
 import { api } from "../../services.ts";
@@ -10,7 +10,7 @@ import { Pending } from "../../ui/actions.tsx";
 import { Button, type Child } from "../../ui/controls.tsx";
 import { follow, useLoad } from "../../ui/hooks.ts";
 import type { Pane } from "../pane.tsx";
-import { commentOf } from "./annotation.ts";
+import { commentOf } from "../../shapes/annotation.ts";
 import { titleOf } from "./list.tsx";
 import { measureText } from "./measure.ts";
 import { loadHistory, shapesOf } from "./server_versions.ts";

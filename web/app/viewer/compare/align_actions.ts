@@ -5,7 +5,7 @@ import type { SlideInfo } from "../../api/types.ts";
 import { percent } from "../../format.ts";
 import { type MaterialSource, RENDER_TIMEOUTS } from "../../pixels/material_reader.ts";
 import { notices } from "../../ui/notices.tsx";
-import { createContext } from "../canvas_helpers.ts";
+import { createContext } from "../../pixels/canvas_helpers.ts";
 import type { Pane } from "../pane.tsx";
 import type { Point } from "../position_encoding.ts";
 import type { Task } from "../viewer_layout.ts";

@@ -15,8 +15,8 @@ import { Button, type Child, ErrorText, ProgressBar, Swatch } from "../../ui/con
 import { useSending } from "../../ui/dialog.tsx";
 import { Slider } from "../../ui/fields.tsx";
 import { useLoad } from "../../ui/hooks.ts";
-import { type Annotation, type Geometry, withProperties } from "../annotations/annotation.ts";
-import { readFeatures } from "../annotations/geojson.ts";
+import { type Annotation, type Geometry, withProperties } from "../../shapes/annotation.ts";
+import { readFeatures } from "../../shapes/geojson.ts";
 import { addShapeOverlay, ShapeSet } from "../annotations/shape_overlay.ts";
 import type { Pane } from "../pane.tsx";
 import type { Point } from "../position_encoding.ts";

@@ -10,8 +10,8 @@ import type { MaterialSource } from "../../pixels/material_reader.ts";
 import { isGuest } from "../../services.ts";
 import { type Child, classes, Facts, IconButton } from "../../ui/controls.tsx";
 import { caseName, namesHidden } from "../../ui/privacy.ts";
-import { drawTurned } from "../canvas_helpers.ts";
-import { labelTurns, turnLabel } from "../label_rotation.ts";
+import { drawTurned } from "../../pixels/canvas_helpers.ts";
+import { labelTurns, turnLabel } from "../../files/label_rotation.ts";
 import type { Pane } from "../pane.tsx";
 import { useCaseOf } from "../pane_controls.tsx";
 

@@ -1,7 +1,7 @@
 // Says that the active slide lies in a source, and leads to its earlier version.
 
+import { sourceText } from "../../api/sources.ts";
 import type { Material } from "../../api/types.ts";
-import { sourceText } from "../../files/sources.ts";
 import type { Child } from "../../ui/controls.tsx";
 
 export function SourcePanel({ material }: { material: Material }): Child {

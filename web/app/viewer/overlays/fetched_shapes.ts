@@ -5,7 +5,7 @@ import type { ShapeAtPlace, ShapeCounts, ShapeDetails, ShapeProgress } from "../
 import { asProblem } from "../../api/problem.ts";
 import type { Rgb } from "../../pixels/adjustment.ts";
 import type { MaterialSource } from "../../pixels/material_reader.ts";
-import type { Annotation } from "../annotations/annotation.ts";
+import type { Annotation } from "../../shapes/annotation.ts";
 import { ShapeLayer, ShapeSet } from "../annotations/shape_overlay.ts";
 import type { Point } from "../position_encoding.ts";
 import type { OverlayHandle, SlideViewer } from "../slide_viewer.ts";

@@ -3,7 +3,7 @@
 import type { Output, Pipeline, Run } from "../../api/analysis_types.ts";
 import { isMask } from "../../pixels/overlay_resampling.ts";
 import { type Finding, findings, type LegendClass, legendOf, resultTitle, warningsOf } from "../../runs/run_result_format.ts";
-import { hasShapes } from "./shape_outputs.ts";
+import { hasShapes } from "../../runs/shape_outputs.ts";
 
 export interface OverlaySource {
   /** `RUN/OUTPUT` */

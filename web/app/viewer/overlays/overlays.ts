@@ -10,7 +10,7 @@ import type { OverlayHandle, SlideViewer } from "../slide_viewer.ts";
 import { FetchedShapes } from "./fetched_shapes.ts";
 import { type OverlaySource, overlaySource } from "./overlay_source.ts";
 import { showOnSlide } from "./overlays_in_url.ts";
-import { firstOverlaysOf, hasShapes, overlaysOf } from "./shape_outputs.ts";
+import { firstOverlaysOf, hasShapes, overlaysOf } from "../../runs/shape_outputs.ts";
 
 const IMAGE_BYTES_MAX = 100e6;
 /** A node reads smaller files of shapes in a moment. */

@@ -8,7 +8,7 @@ import type { Pane } from "../pane.tsx";
 import { onAddress, readAddress, writeAddress } from "../url_fragment.ts";
 import { overlayKey } from "./overlay_source.ts";
 import { MASK_COLOURS, type Overlays } from "./overlays.ts";
-import { firstOverlaysOf } from "./shape_outputs.ts";
+import { firstOverlaysOf } from "../../runs/shape_outputs.ts";
 
 /** The share of the window that a linked region fills. Panels take the rest. */
 const REGION_SHARE = 0.55;

@@ -2,8 +2,8 @@
 
 import { count, plural } from "../../format.ts";
 import { toHex } from "../../pixels/adjustment.ts";
+import { DEFAULT_COLOUR } from "../../shapes/annotation.ts";
 import { type Child, Facts, IconButton, Swatch } from "../../ui/controls.tsx";
-import { DEFAULT_COLOUR } from "../annotations/annotation.ts";
 import type { FetchedShapes } from "./fetched_shapes.ts";
 
 const CLASSES_MAX = 12;

@@ -2,8 +2,8 @@
 
 import type { ShapeClass } from "../../api/generated.ts";
 import { fromHex, type Rgb, toHex, unpackRgb } from "../../pixels/adjustment.ts";
-import { type Annotation, CLASS_COLOURS, classColour, type Geometry } from "../annotations/annotation.ts";
-import { createContext } from "../canvas_helpers.ts";
+import { createContext } from "../../pixels/canvas_helpers.ts";
+import { type Annotation, CLASS_COLOURS, classColour, type Geometry } from "../../shapes/annotation.ts";
 import type { Point } from "../position_encoding.ts";
 import type { Transform } from "../slide_viewer.ts";
 

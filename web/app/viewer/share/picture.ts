@@ -3,7 +3,7 @@
 import { dotted, length } from "../../format.ts";
 import { isNeutral } from "../../pixels/adjustment.ts";
 import { notices } from "../../ui/notices.tsx";
-import { createContext } from "../canvas_helpers.ts";
+import { createContext } from "../../pixels/canvas_helpers.ts";
 import { caseWarning, otherFolder } from "../pane_controls.tsx";
 import { magnificationText, scaleBarOf } from "../readouts.tsx";
 import type { SlideViewer } from "../slide_viewer.ts";

@@ -1,12 +1,12 @@
 // Offers an intake rule to somebody whose slides have found no case.
 
-import type { IntakeRule, Me, Team } from "../../api/generated.ts";
-import { isAdministrator } from "../../live/identity.ts";
-import { api, store } from "../../services.ts";
-import { type Action, ActionButtons } from "../../ui/actions.tsx";
-import type { Child } from "../../ui/controls.tsx";
-import { useLive } from "../../ui/hooks.ts";
-import { namesHidden } from "../../ui/privacy.ts";
+import type { IntakeRule, Me, Team } from "../api/generated.ts";
+import { isAdministrator } from "../live/identity.ts";
+import { api, store } from "../services.ts";
+import { type Action, ActionButtons } from "../ui/actions.tsx";
+import type { Child } from "../ui/controls.tsx";
+import { useLive } from "../ui/hooks.ts";
+import { namesHidden } from "../ui/privacy.ts";
 import { addExample, FileWaiting } from "./rule_section.tsx";
 
 const OFFERS_MAX = 10;

@@ -1,7 +1,7 @@
 // Decides which panel is beside the slide. There is one at a time, and an open tool takes its place.
 
 import { signal } from "@preact/signals";
-import { isGuest, store, visit } from "../services.ts";
+import { isGuest, store, visit } from "./services.ts";
 
 export type Side = "list" | "side";
 

@@ -1,8 +1,8 @@
 // Sends tus-js-client's requests with the page's login, on the way that reaches their node.
 
 import { DefaultHttpStack, type HttpRequest, type UploadOptions } from "tus-js-client";
-import { authorization } from "../api/credential_storage.ts";
-import { DIRECT, nodeWays } from "../api/node_ways.ts";
+import { authorization } from "../credential_storage.ts";
+import { DIRECT, nodeWays } from "../node_ways.ts";
 
 /** Splits an upload's URL into the node's base URL, which may have a path, and the upload's own path. */
 export function splitUploadUrl(url: string): { node: string; path: string } {

@@ -4,7 +4,7 @@ import type { FoundUser, Team, TeamRole } from "../api/generated.ts";
 import { fetchAll } from "../api/paging.ts";
 import { inputProblem } from "../api/problem.ts";
 import type { Page } from "../api/types.ts";
-import { colleagueId, colleagueLogins } from "../cases/colleagues.ts";
+import { colleagueId, colleagueLogins } from "./colleagues.ts";
 import { isAdministrator } from "../live/identity.ts";
 import { api, store } from "../services.ts";
 import { choice, type Input, text } from "../ui/dialog_fields.tsx";

@@ -1,17 +1,17 @@
 // Files slides by hand, and asks first if their names or barcodes say otherwise.
 
-import type { Write } from "../../api/edits.ts";
-import type { Case, LookupMatch, Mismatch, NumberReading, NumberSource, ScanDefect, SlideIntake } from "../../api/generated.ts";
-import { findCases } from "../../api/search.ts";
-import type { Material } from "../../api/types.ts";
-import { moveEach } from "../../files/selection_actions.tsx";
-import { capitalise, plural } from "../../format.ts";
-import { api } from "../../services.ts";
-import { type Action, ActionButtons } from "../../ui/actions.tsx";
-import { type Child, Chip } from "../../ui/controls.tsx";
-import { openForm } from "../../ui/dialog.tsx";
-import { text } from "../../ui/dialog_fields.tsx";
-import { caseName, namesHidden } from "../../ui/privacy.ts";
+import type { Write } from "../api/edits.ts";
+import type { Case, LookupMatch, Mismatch, NumberReading, NumberSource, ScanDefect, SlideIntake } from "../api/generated.ts";
+import { findCases } from "../api/search.ts";
+import type { Material } from "../api/types.ts";
+import { moveEach } from "../file_actions/selection_actions.tsx";
+import { capitalise, plural } from "../format.ts";
+import { api } from "../services.ts";
+import { type Action, ActionButtons } from "../ui/actions.tsx";
+import { type Child, Chip } from "../ui/controls.tsx";
+import { openForm } from "../ui/dialog.tsx";
+import { text } from "../ui/dialog_fields.tsx";
+import { caseName, namesHidden } from "../ui/privacy.ts";
 
 export const NUMBER_SOURCES: Record<NumberSource, string> = { dicom: "DICOM attributes", metadata: "barcode in the file", label: "barcode on the label", name: "file or folder name" };
 /** The server's limit. */

@@ -1,7 +1,7 @@
 // Bounds, hit tests and changes of geometries.
 
 import type { BBox } from "rbush";
-import type { Point } from "../position_encoding.ts";
+import type { Point } from "../viewer/position_encoding.ts";
 import type { Geometry } from "./annotation.ts";
 
 export function isArea({ type }: Geometry): boolean {

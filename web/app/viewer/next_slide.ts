@@ -3,9 +3,9 @@
 import type { Material } from "../api/types.ts";
 import { SlideTileSource } from "../pixels/tile_source.ts";
 import { isGuest, openCase, openMaterial, store } from "../services.ts";
-import { tileQuery } from "../viewer/slide_colours.ts";
-import type { SlideViewer } from "../viewer/slide_viewer.ts";
-import { openTray } from "./tray/tray_slides.ts";
+import { tileQuery } from "./slide_colours.ts";
+import type { SlideViewer } from "./slide_viewer.ts";
+import { openTray } from "../cases/tray/tray_slides.ts";
 
 const PAUSE_MS = 500;
 /** Without HTTP/2 a browser has six connections to a node. The open slide always finds some free. */

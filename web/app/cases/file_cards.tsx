@@ -3,10 +3,10 @@
 import { useState } from "preact/hooks";
 import type { FoundMaterial } from "../api/generated.ts";
 import { NEEDS_A_CASE } from "../api/search.ts";
-import { nameOfLogin } from "../cases/colleagues.ts";
-import { Candidates, IntakeChips } from "../cases/intake/filing.tsx";
-import { Tray } from "../cases/tray/tray.tsx";
-import { openTray, stainOf } from "../cases/tray/tray_slides.ts";
+import { nameOfLogin } from "../people/colleagues.ts";
+import { Candidates, IntakeChips } from "../intake/filing.tsx";
+import { Tray } from "./tray/tray.tsx";
+import { openTray, stainOf } from "./tray/tray_slides.ts";
 import { age, dotted, fileSize } from "../format.ts";
 import type { LiveSearch } from "../live/live_search.ts";
 import { openCase, store } from "../services.ts";
@@ -16,11 +16,11 @@ import { Checkbox } from "../ui/fields.tsx";
 import { follow } from "../ui/hooks.ts";
 import { Pager } from "../ui/pager.tsx";
 import { caseNameOf, fileName, namesHidden } from "../ui/privacy.ts";
-import { showFileActions } from "./file_actions.tsx";
-import { lifetimeText, materialState } from "./material_state.ts";
-import { Preview } from "./preview.tsx";
-import { selectionActions } from "./selection_actions.tsx";
-import { inNaturalOrder } from "./slide_names.ts";
+import { showFileActions } from "../file_actions/file_actions.tsx";
+import { lifetimeText, materialState } from "../files/material_state.ts";
+import { Preview } from "../files/preview.tsx";
+import { selectionActions } from "../file_actions/selection_actions.tsx";
+import { inNaturalOrder } from "../files/slide_names.ts";
 
 interface Props {
   search: LiveSearch<"materials">;

@@ -1,7 +1,7 @@
 // Finds the GeoJSON outputs of runs.
 
-import type { Output, Pipeline, Run } from "../../api/analysis_types.ts";
-import { isOverlay } from "../../pixels/overlay_resampling.ts";
+import type { Output, Pipeline, Run } from "../api/analysis_types.ts";
+import { isOverlay } from "../pixels/overlay_resampling.ts";
 
 /** At low power, a map says more than the dots of more cells. */
 const CELLS_AT_ONCE_MAX = 100_000;

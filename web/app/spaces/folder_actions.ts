@@ -8,8 +8,8 @@ import { fateText, trashRule } from "../trash/rule.tsx";
 import { confirm, openForm } from "../ui/dialog.tsx";
 import { text } from "../ui/dialog_fields.tsx";
 import { notices } from "../ui/notices.tsx";
-import { pathOf } from "../upload/file_origins.ts";
-import type { Folder } from "../upload/file_upload.ts";
+import { pathOf } from "../api/upload/file_origins.ts";
+import type { Folder } from "../api/upload/file_upload.ts";
 import { uploads } from "../upload/uploads.ts";
 
 /** Asks first if a file would replace one of the folder. */

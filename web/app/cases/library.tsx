@@ -1,9 +1,9 @@
 // The lists of cases, slides and other files, shown while no slide is open.
 
 import { dayPeriod, type MaterialQuery } from "../api/search.ts";
-import { CasePage } from "../cases/case_page.tsx";
-import { LookupPage } from "../cases/intake/lookup_page.tsx";
-import { Worklist } from "../cases/worklist.tsx";
+import { CasePage } from "./case_page.tsx";
+import { LookupPage } from "../intake/lookup_page.tsx";
+import { Worklist } from "./worklist.tsx";
 import { type List, parameter } from "../router.ts";
 import { searches, store } from "../services.ts";
 import { type Child, NavLinks } from "../ui/controls.tsx";

@@ -1,7 +1,7 @@
 // A link to the manual that the coordinator serves.
 
 import { withBase } from "../base_path.ts";
-import type { Child } from "../ui/controls.tsx";
+import type { Child } from "./controls.tsx";
 
 const MANUAL = "/docs/manual/reference/";
 

@@ -1,6 +1,6 @@
 // What the page needs to know about a file that lies in a source.
 
-import type { Material, Replica } from "../api/types.ts";
+import type { Material, Replica } from "./types.ts";
 
 export type Holder = Pick<Replica, "url" | "state" | "live">;
 

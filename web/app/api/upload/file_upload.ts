@@ -1,9 +1,9 @@
 // Resumable upload of one file with tus.
 
 import { DetailedError, Upload, defaultOptions } from "tus-js-client";
-import type { Api } from "../api/api.ts";
-import { Problem, asProblem, problemFrom } from "../api/problem.ts";
-import { nodeWays } from "../api/node_ways.ts";
+import type { Api } from "../api.ts";
+import { Problem, asProblem, problemFrom } from "../problem.ts";
+import { nodeWays } from "../node_ways.ts";
 import { pathOf, placeMetadata } from "./file_origins.ts";
 import { Rate } from "./rate.ts";
 import { requestOptions, splitUploadUrl } from "./tus_requests.ts";

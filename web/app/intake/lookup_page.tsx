@@ -1,14 +1,14 @@
 // `/open?accession=…`, to which an information system links. It waits for what has not arrived.
 
 import { useLayoutEffect } from "preact/hooks";
-import type { LookupMatch } from "../../api/generated.ts";
-import { dotted } from "../../format.ts";
-import { parameters } from "../../router.ts";
-import { api, navigate } from "../../services.ts";
-import { Pending } from "../../ui/actions.tsx";
-import { type Child, MessageCard } from "../../ui/controls.tsx";
-import { useLoad } from "../../ui/hooks.ts";
-import { caseName, namesHidden } from "../../ui/privacy.ts";
+import type { LookupMatch } from "../api/generated.ts";
+import { dotted } from "../format.ts";
+import { parameters } from "../router.ts";
+import { api, navigate } from "../services.ts";
+import { Pending } from "../ui/actions.tsx";
+import { type Child, MessageCard } from "../ui/controls.tsx";
+import { useLoad } from "../ui/hooks.ts";
+import { caseName, namesHidden } from "../ui/privacy.ts";
 
 const EVERY_MS = 3_000;
 /** Information systems add parameters of their own to a link, which the lookup would refuse. */

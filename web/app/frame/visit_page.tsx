@@ -1,12 +1,12 @@
 // The whole page of a visit.
 
 import { type Visit, visitedSlides } from "../api/visit.ts";
-import { Frame } from "../frame/frame.tsx";
 import { failureText } from "../runs/run_format.ts";
 import { store } from "../services.ts";
 import { type Child, MessageCard } from "../ui/controls.tsx";
-import { galleryPath } from "./address.ts";
-import { isListComplete, visitProblem } from "./upkeep.ts";
+import { galleryPath } from "../visits/address.ts";
+import { isListComplete, visitProblem } from "../visits/upkeep.ts";
+import { Frame } from "./frame.tsx";
 
 export function VisitPage({ visit }: { visit: Visit }): Child {
   const slides = visitedSlides.value;

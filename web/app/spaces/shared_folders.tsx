@@ -18,10 +18,10 @@ import { filterItems } from "../ui/filters.tsx";
 import { useLive } from "../ui/hooks.ts";
 import { attempt } from "../ui/notices.tsx";
 import { chooseFiles, dropHandler } from "../upload/file_selection.tsx";
-import type { Folder } from "../upload/file_upload.ts";
+import type { Folder } from "../api/upload/file_upload.ts";
 import { UploadProgress } from "../upload/uploads_panel.tsx";
 import { notifyOfFiles, uploadToFolder } from "./folder_actions.ts";
-import { folderPath, parseFolderPath } from "./folder_path.ts";
+import { folderPath, parseFolderPath } from "../files/folder_path.ts";
 
 export function SharedFolders(): Child {
   const { item = "" } = store.state.route;

@@ -4,7 +4,7 @@
 import { xchacha20poly1305 } from "@noble/ciphers/chacha.js";
 import { managedNonce } from "@noble/ciphers/utils.js";
 import { signal } from "@preact/signals";
-import { randomKey } from "../api/api.ts";
+import { randomKey } from "./api.ts";
 
 const PREFIX = "microtome.sealed.";
 const KEPT_FOR_MS = 30 * 86_400_000;

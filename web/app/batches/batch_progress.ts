@@ -1,8 +1,8 @@
 // A batch's progress: the segments of its bar, and its words.
 
-import { type Batch, isFinal, type Run } from "../../api/analysis_types.ts";
-import { count, plural } from "../../format.ts";
-import { warningsOf } from "../run_result_format.ts";
+import { type Batch, isFinal, type Run } from "../api/analysis_types.ts";
+import { count, plural } from "../format.ts";
+import { warningsOf } from "../runs/run_result_format.ts";
 
 export type SegmentKind = "done" | "failed" | "canceled" | "running" | "waiting";
 

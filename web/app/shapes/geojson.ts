@@ -1,8 +1,8 @@
 // Turns stored features and the outputs of runs into shapes that can be drawn. Imported files are read by the server.
 
-import { count } from "../../format.ts";
-import { type Rgb, fromHex, unpackRgb } from "../../pixels/adjustment.ts";
-import type { Point } from "../position_encoding.ts";
+import { count } from "../format.ts";
+import { type Rgb, fromHex, unpackRgb } from "../pixels/adjustment.ts";
+import type { Point } from "../viewer/position_encoding.ts";
 import { distance, isArea, isPoints, pathsOf } from "./geometry.ts";
 import { type Classification, type Geometry, type Annotation } from "./annotation.ts";
 

@@ -4,8 +4,8 @@ import { changeCurrent, Edit, type Write } from "../api/edits.ts";
 import type { FoundMaterial, MoveMaterial } from "../api/generated.ts";
 import { inputProblem, problemText } from "../api/problem.ts";
 import type { Material } from "../api/types.ts";
-import { caseInput } from "../cases/case_input.tsx";
-import { confirmCase } from "../cases/intake/filing.tsx";
+import { caseInput } from "./case_input.tsx";
+import { confirmCase } from "../intake/filing.tsx";
 import { plural } from "../format.ts";
 import { startAnalysis } from "../runs/form/analysis_dialog.tsx";
 import { api, searches } from "../services.ts";
@@ -15,8 +15,8 @@ import { openForm, showMessage } from "../ui/dialog.tsx";
 import { text } from "../ui/dialog_fields.tsx";
 import { notices, offerUndo } from "../ui/notices.tsx";
 import { namesByPattern } from "./name_pattern.ts";
-import { inNaturalOrder } from "./slide_names.ts";
-import { correctPixelSize } from "./pixel_size.ts";
+import { inNaturalOrder } from "../files/slide_names.ts";
+import { correctPixelSize } from "../files/pixel_size.ts";
 
 export function selectionActions(selected: (FoundMaterial & { stain: string })[]): Actions {
   const files = selected.map(({ material }) => material);
