@@ -1,7 +1,7 @@
 //! A few small fields of a slide, which tell how it is stained.
 
 use crate::{
-    AnalysisError, Request, colour_deconvolution::Densities, damage::is_of_the_file, grid::Grid,
+    colour_deconvolution::Densities, damage::is_of_the_file, error::AnalysisError, grid::Grid, request::Request,
     scaled_slide::ScaledSlide,
 };
 use std::collections::BTreeSet;

@@ -2,9 +2,11 @@
 //! does not matter.
 
 use crate::{
-    AnalysisError, PixelSize,
     colour_sample::spread,
+    error::AnalysisError,
+    pixel_size::PixelSize,
     scaled_slide::ScaledSlide,
+    slide_size::size,
     varint::{VarintReader, damaged, put},
 };
 use microtome_slide::Slide;
@@ -32,7 +34,7 @@ pub(crate) struct CellGrid {
 impl CellGrid {
     /// Creates the grid that all analyses share, so that their table rows cover the same regions.
     pub(crate) fn new(slide: &Slide) -> Self {
-        let (width, height) = crate::partial_result::size(slide);
+        let (width, height) = size(slide);
         let mut side = 1;
         let mut um = PixelSize::of(slide).mean() * std::f64::consts::SQRT_2;
         let are_too_many = |side: u64| {
@@ -221,7 +223,7 @@ impl TableRegion {
 /// Returns the regions of a slide's table rows, in row-major order.
 pub(crate) fn table_regions(slide: &Slide) -> impl Iterator<Item = TableRegion> {
     let grid = CellGrid::new(slide);
-    let (width, height) = crate::partial_result::size(slide);
+    let (width, height) = size(slide);
     let cut = |cells: u32| {
         (0..cells.div_ceil(REGION_CELLS)).map(move |i| i * REGION_CELLS..((i + 1) * REGION_CELLS).min(cells))
     };

@@ -6,11 +6,15 @@
 //! strength of the stain cancel out.
 
 use crate::{
-    Analysis, AnalysisError, PartialResult, Request, SlideShard,
     counter_grid::{CellCounts, CellGrid, table_regions},
+    error::AnalysisError,
+    kind::Analysis,
     output::{ClassOpacity, LegendClass, RenderedOutputs, overlay, rounded, table},
-    partial_result::size,
+    partial_result::PartialResult,
+    request::Request,
     scaled_slide::{ScaledSlide, TileBlock},
+    sharding::SlideShard,
+    slide_size::size,
     tissue_tile_scan::{self, BlockCounter, Survey, mm2},
 };
 use fearless_simd::{Level, dispatch};
@@ -40,7 +44,7 @@ const FAR_SQUARES: usize = 2;
 const SAMPLES: usize = 3;
 const COUNTS: usize = 4;
 
-/// See [`Analysis::measure`].
+/// Measures one shard.
 pub(crate) fn measure(
     request: &Request<'_>,
     shard: SlideShard,
@@ -124,7 +128,7 @@ fn median(mut values: Vec<f64>) -> Option<f64> {
     values.get(values.len() / 2).copied()
 }
 
-/// See [`Analysis::merge`].
+/// Merges the results of all shards.
 pub(crate) fn merge(slide: &Slide, parts: Vec<PartialResult>) -> Result<RenderedOutputs, AnalysisError> {
     let view = view(slide);
     let counts = tissue_tile_scan::merge_counts::<COUNTS>(Analysis::Focus, slide, &view, parts)?;

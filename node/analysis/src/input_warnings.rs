@@ -1,11 +1,14 @@
 //! Says when a slide is not what an analysis is made for.
 
 use crate::{
-    Analysis, AnalysisError, Calibration, PixelSize, Region, Request,
-    calibration::{Background, HIDDEN_GLASS},
+    calibration::{Background, Calibration, HIDDEN_GLASS},
     colour_sample::{self, Appearance, appearance, is_overexposed},
+    drawn_region::Region,
+    error::AnalysisError,
+    kind::Analysis,
     output::RenderedOutputs,
-    pixel_size::HOW_TO_CORRECT,
+    pixel_size::{HOW_TO_CORRECT, PixelSize},
+    request::Request,
 };
 
 /// Even fat has more.

@@ -7,8 +7,22 @@
 //! results and writes the files. A block's result depends only on the slide, and unsplit runs take the same path, so
 //! the output is byte-identical for any number of shards.
 //!
-//! [`measure`]: Analysis::measure
-//! [`merge`]: Analysis::merge
+//! A module uses only those in earlier rows:
+//!
+//! | modules | job |
+//! |---|---|
+//! | `error`, `kind`, `slide_size`, `pixel_size`, `damage`, `drawn_region`, `nucleus` | what all speak of |
+//! | `colour_deconvolution`, `grid`, `varint`, `sharding` | arithmetic; shards and threads |
+//! | `scaled_slide`, `label_barcodes`, `nucleus_records` | reading pixels, labels and stored nuclei |
+//! | `calibration`, `partial_result` | glass and tissue; the result of a shard |
+//! | `request` | what an analysis is asked to do |
+//! | `colour_sample` | a sample of the tissue's pixels |
+//! | `counter_grid` | counts by place |
+//! | `tissue_tile_scan`, `output` | the pass over the tissue; results and their files |
+//! | `tissue`, `stain_amounts`, `focus`, `nuclei`, `input_warnings` | four analyses; doubts about the slide |
+//! | `ihc`, `scan_check` | immunostains; the check of a new scan |
+//! | `steps` | measuring and merging, for any analysis |
+
 #![cfg_attr(test, allow(clippy::unwrap_used, clippy::expect_used, clippy::panic))]
 
 mod calibration;
@@ -17,13 +31,16 @@ mod colour_sample;
 mod counter_grid;
 mod damage;
 mod drawn_region;
+mod error;
 mod focus;
 mod grid;
 mod ihc;
 mod input_warnings;
+mod kind;
 mod label_barcodes;
 mod nuclei;
 mod nucleus;
+mod nucleus_records;
 mod output;
 mod partial_result;
 mod pixel_size;
@@ -31,7 +48,9 @@ mod request;
 mod scaled_slide;
 mod scan_check;
 mod sharding;
+mod slide_size;
 mod stain_amounts;
+mod steps;
 #[cfg(test)]
 mod test_slides;
 #[cfg(test)]
@@ -43,6 +62,8 @@ mod varint;
 pub use calibration::{Calibration, CalibrationMemo};
 pub use damage::with_place;
 pub use drawn_region::Region;
+pub use error::AnalysisError;
+pub use kind::{Analysis, VERSION};
 pub use label_barcodes::label_barcodes;
 pub use microtome_annotation::Geometry;
 pub use output::{AnalysisFile, AnalysisOutput};
@@ -51,126 +72,4 @@ pub use pixel_size::{PixelSize, SizeSource};
 pub use request::{Parameters, Request};
 pub use scan_check::{ScanCheck, check_scan, has_overview, holes_at_tissue};
 pub use sharding::SlideShard;
-
-use microtome_slide::{Slide, SlideError};
-use scaled_slide::ScaledSlide;
-use std::{io, ops::ControlFlow};
-
-/// Results state it. Increment it whenever a measurement or the form of partial results changes: merging those of different
-/// versions would give an output that neither produces.
-pub const VERSION: u8 = 3;
-
-/// An analysis. Each takes one slide, and optionally a region of it.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Analysis {
-    /// How much of the slide is tissue, and where.
-    Tissue,
-    /// How much haematoxylin and eosin there is, and where.
-    Stain,
-    /// Where the slide is sharp, and where blurred.
-    Focus,
-    /// How many nuclei there are, and where they are dense.
-    Nuclei,
-    /// How many nuclei are positive in an immunostain, and how strongly.
-    Ihc,
-}
-
-/// Why an analysis failed.
-#[derive(Debug, thiserror::Error)]
-pub enum AnalysisError {
-    /// The caller cancelled the analysis.
-    #[error("stopped")]
-    Stopped,
-    /// The slide cannot be read.
-    #[error(transparent)]
-    Slide(#[from] SlideError),
-    /// The files cannot be written.
-    #[error("the outputs cannot be written: {0}")]
-    Write(#[from] io::Error),
-    /// The partial results are incomplete, or belong to another analysis or slide.
-    #[error("the partial results cannot be merged: {0}")]
-    Parts(String),
-}
-
-impl Analysis {
-    /// All analyses.
-    pub const ALL: &[Self] = &[Self::Tissue, Self::Stain, Self::Focus, Self::Nuclei, Self::Ihc];
-
-    /// Looks up an analysis by name.
-    pub fn from_name(name: &str) -> Option<Self> {
-        Self::ALL.iter().copied().find(|analysis| analysis.name() == name)
-    }
-
-    /// The name of its pipeline.
-    pub const fn name(self) -> &'static str {
-        match self {
-            Self::Tissue => "tissue",
-            Self::Stain => "stain",
-            Self::Focus => "focus",
-            Self::Nuclei => "nuclei",
-            Self::Ihc => "ihc",
-        }
-    }
-
-    /// Label for progress displays.
-    pub const fn label(self) -> &'static str {
-        match self {
-            Self::Tissue => "finding tissue",
-            Self::Stain => "separating the stains",
-            Self::Focus => "measuring sharpness",
-            Self::Nuclei => "counting nuclei",
-            Self::Ihc => "scoring nuclei",
-        }
-    }
-
-    /// The slide at the resolution that the analysis works at. `tissue` needs only the calibration.
-    fn view(self, slide: &Slide) -> Option<ScaledSlide> {
-        match self {
-            Self::Tissue => None,
-            Self::Stain => Some(ScaledSlide::new(slide, stain_amounts::PIXEL_UM)),
-            Self::Focus => Some(focus::view(slide)),
-            Self::Nuclei | Self::Ihc => Some(ScaledSlide::from_finer(slide, nuclei::PIXEL_UM)),
-        }
-    }
-
-    /// Measures one shard of the slide, with one thread per processor. `step` receives the progress (0 to 1) a few
-    /// dozen times per second and can cancel the analysis.
-    ///
-    /// # Errors
-    /// `Slide` if the slide cannot be read, `Stopped` if `step` cancelled, `Parts` if the shard is invalid.
-    pub fn measure(
-        self,
-        request: &Request<'_>,
-        shard: SlideShard,
-        step: &mut dyn FnMut(f64) -> ControlFlow<()>,
-    ) -> Result<PartialResult, AnalysisError> {
-        match self {
-            Self::Tissue => tissue::measure(request, shard, step),
-            Self::Stain => stain_amounts::measure(request, shard, step),
-            Self::Focus => focus::measure(request, shard, step),
-            Self::Nuclei | Self::Ihc => nuclei::measure(self, request, shard, step),
-        }
-    }
-
-    /// Merges all partial results, given in any order, and writes the outputs. Reads only what the calibration needs, and a few small fields of the slide.
-    ///
-    /// # Errors
-    /// `Parts` if a partial result is missing, duplicated or mismatched, `Write` if the files cannot be written.
-    pub fn merge(self, request: &Request<'_>, parts: Vec<PartialResult>) -> Result<AnalysisOutput, AnalysisError> {
-        let Request { slide, region, folder, .. } = *request;
-        let mut outputs = match self {
-            Self::Tissue => tissue::merge(request, parts),
-            Self::Stain => stain_amounts::merge(slide, parts),
-            Self::Focus => focus::merge(slide, parts),
-            Self::Nuclei => nuclei::merge(request, parts),
-            Self::Ihc => ihc::merge(request, parts),
-        }?;
-        let warnings = input_warnings::input_warnings(self, request, &outputs)?;
-        outputs.result["method"] = output::method(self, request)?;
-        outputs.result["warnings"] = (!warnings.is_empty()).then_some(warnings).into();
-        outputs.result["region_mm2"] =
-            region.and_then(|region| region.mm2(slide)).map(|mm2| output::rounded(mm2, 6)).into();
-        outputs.result["intended_use"] = "For research and teaching. Not certified for diagnosis.".into();
-        Ok(outputs.write(self, folder)?)
-    }
-}
+pub use steps::{measure, merge};

@@ -1,8 +1,10 @@
 //! The result of one shard, and its serialisation for other machines.
 
 use crate::{
-    Analysis, AnalysisError, VERSION,
-    nuclei::NucleusRecords,
+    error::AnalysisError,
+    kind::{Analysis, VERSION},
+    nucleus_records::NucleusRecords,
+    slide_size::size,
     varint::{VarintReader, damaged, put},
 };
 use microtome_slide::{ReadAt, Slide};
@@ -15,7 +17,7 @@ const MAGIC: &[u8] = b"microtome part";
 /// Begins a result with nuclei. The length of their records follows, then those, then the counts.
 const NUCLEI_MAGIC: [u8; 8] = *b"nuclei 1";
 
-/// The result of [`Analysis::measure`] for one shard.
+/// What was measured in one shard.
 ///
 /// It holds per-cell counts for a grid of at most 1024 × 1024, or a mask of at most 4096 × 4096 pixels, so it
 /// takes a few megabytes of memory at most. Nuclei stay in a file.
@@ -192,9 +194,4 @@ impl PartialResults {
     pub(crate) fn findings(&self) -> impl Iterator<Item = &[u8]> {
         self.0.iter().flat_map(PartialResult::findings)
     }
-}
-
-/// Width and height of a slide in pixels of level 0.
-pub(crate) fn size(slide: &Slide) -> (u64, u64) {
-    slide.levels().first().map_or((0, 0), |level| (level.width, level.height))
 }

@@ -1,6 +1,12 @@
 //! What an analysis is asked to do.
 
-use crate::{AnalysisError, Calibration, CalibrationMemo, Region, damage};
+use crate::{
+    calibration::{Calibration, CalibrationMemo},
+    damage,
+    drawn_region::Region,
+    error::AnalysisError,
+    nucleus::Nucleus,
+};
 use microtome_slide::Slide;
 use serde::Deserialize;
 use std::{
@@ -74,6 +80,13 @@ pub struct Parameters {
     pub hot_spot_mm2: f64,
     /// The fewest nuclei of a hot spot. JSON Schema takes `100.0` as an integer too.
     pub hot_spot_cells: f64,
+}
+
+impl Parameters {
+    /// From 0 for a negative nucleus to 3.
+    pub(crate) fn intensity(&self, nucleus: &Nucleus) -> usize {
+        [self.dab_weak, self.dab_moderate, self.dab_strong].iter().take_while(|least| nucleus.dab() >= **least).count()
+    }
 }
 
 impl Default for Parameters {

@@ -1,6 +1,10 @@
 //! A slide scaled to an analysis's resolution and divided into tiles and blocks.
 
-use crate::{PixelSize, damage::Area, partial_result::size, with_place};
+use crate::{
+    damage::{Area, with_place},
+    pixel_size::PixelSize,
+    slide_size::size,
+};
 use microtome_slide::{
     Rgb, Slide, SlideError,
     iiif::{Plan, Request, Version},

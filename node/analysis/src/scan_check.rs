@@ -1,12 +1,12 @@
 //! A quick check of a new scan, on its calibration and a sample of its tiles. Only the table of tiles is read whole.
 
 use crate::{
-    Calibration, CalibrationMemo, SizeSource,
-    calibration::{Background, Surface, holes, scales},
+    calibration::{Background, Calibration, CalibrationMemo, Surface, holes, scales},
     damage::{Area, is_of_the_file},
     focus,
-    partial_result::size,
+    pixel_size::SizeSource,
     scaled_slide::ScaledSlide,
+    slide_size::size,
 };
 use microtome_slide::{Rgb, Slide, SlideError};
 
@@ -75,8 +75,8 @@ pub fn check_scan(slide: &Slide, memo: &CalibrationMemo) -> Result<Option<ScanCh
             }
         }
         for axis in [0, 1] {
-            check.cut_off.extend(calibration.cut_edges(slide, axis));
-            check.stripes.extend(calibration.stripe_edges(axis));
+            check.cut_off.extend(cut_edges(&calibration, slide, axis));
+            check.stripes.extend(stripe_edges(&calibration, axis));
         }
     }
     Ok(Some(check))
@@ -158,62 +158,66 @@ fn area_of(view: &ScaledSlide, column: u32, row: u32, tiles: u64) -> Area {
     [x, y, right - x, bottom - y]
 }
 
-/// These methods take an `axis`, 0 for x and 1 for y. A line is a position on that axis, and runs along the other.
-impl Calibration {
-    fn index(&self, axis: usize, line: usize, along: usize) -> usize {
-        let (x, y) = if axis == 0 { (line, along) } else { (along, line) };
-        y.min(self.surfaces.sides()[1] - 1) * self.surfaces.sides()[0] + x.min(self.surfaces.sides()[0] - 1)
-    }
+// The functions below take an `axis`, 0 for x and 1 for y. A line is a position on that axis, and runs along the other.
 
-    fn band(&self, axis: usize, line: usize, from: usize, len: usize) -> Area {
-        let start = line.saturating_sub(4);
-        self.overview.squares.area(if axis == 0 { [start, from, 8, len] } else { [from, start, len, 8] })
-    }
+fn index(calibration: &Calibration, axis: usize, line: usize, along: usize) -> usize {
+    let (x, y) = if axis == 0 { (line, along) } else { (along, line) };
+    y.min(calibration.surfaces.sides()[1] - 1) * calibration.surfaces.sides()[0]
+        + x.min(calibration.surfaces.sides()[0] - 1)
+}
 
-    fn cut_edges(&self, slide: &Slide, axis: usize) -> Vec<Area> {
-        let bound = |names: [&str; 2]| {
-            Some(
-                (slide
-                    .properties()
-                    .get(&format!("openslide.bounds-{}", names[axis]))?
-                    .parse::<u32>()
-                    .ok()
-                    .map(f64::from)?
-                    / self.overview.squares.scale[axis]) as usize,
-            )
-        };
-        let (start, len) =
-            (bound(["x", "y"]).unwrap_or(0), bound(["width", "height"]).unwrap_or(self.surfaces.sides()[axis]));
-        let mut areas = Vec::new();
-        // The outermost pixels are mixed with what lies beyond.
-        let last = (start + len).saturating_sub(2);
-        let depth = self.overview.squares.across(CUT_DEPTH_UM);
-        let is_tissue = |line, along| self.surfaces.values[self.index(axis, line, along)] == Surface::Tissue;
-        for (line, inner) in [(start + 1, start + 1 + depth), (last, last.saturating_sub(depth))] {
-            let touching: Vec<_> = (0..self.surfaces.sides()[1 - axis])
-                .filter(|along| is_tissue(line, *along) && is_tissue(inner, *along))
-                .collect();
-            let runs = touching
-                .chunk_by(|a, b| b - a <= 8)
-                .filter(|run| run.len() as f64 * self.overview.squares.um >= CUT_UM_MIN);
-            areas.extend(runs.map(|run| self.band(axis, line, run[0], run[run.len() - 1] - run[0] + 1)));
-        }
-        areas
-    }
+fn band(calibration: &Calibration, axis: usize, line: usize, from: usize, len: usize) -> Area {
+    let start = line.saturating_sub(4);
+    calibration.overview.squares.area(if axis == 0 { [start, from, 8, len] } else { [from, start, len, 8] })
+}
 
-    fn stripe_edges(&self, axis: usize) -> Vec<Area> {
-        let len = self.surfaces.sides()[1 - axis];
-        let at = |line, along| {
-            self.overview.squares.colours.values[self.index(axis, line, along)].map(i16::from).iter().sum::<i16>() / 3
-        };
-        let jumps = |line: &usize| {
-            let mut steps: Vec<_> = (0..len).map(|along| at(line + 1, along) - at(line - 1, along)).collect();
-            // Tissue has edges too, but not in one direction along two thirds of a line.
-            let [low, high] = [len / 3, len * 2 / 3].map(|rank| *steps.select_nth_unstable(rank).1);
-            STRIPE_STEP.contains(&low.max(-high))
-        };
-        let lines: Vec<_> = (1..self.surfaces.sides()[axis]).filter(jumps).collect();
-        let edges: Vec<_> = lines.chunk_by(|a, b| b - a <= 4).map(|run| self.band(axis, run[0], 0, len)).collect();
-        if edges.len() >= STRIPE_EDGES_MIN { edges } else { Vec::new() }
+fn cut_edges(calibration: &Calibration, slide: &Slide, axis: usize) -> Vec<Area> {
+    let bound = |names: [&str; 2]| {
+        Some(
+            (slide
+                .properties()
+                .get(&format!("openslide.bounds-{}", names[axis]))?
+                .parse::<u32>()
+                .ok()
+                .map(f64::from)?
+                / calibration.overview.squares.scale[axis]) as usize,
+        )
+    };
+    let (start, len) =
+        (bound(["x", "y"]).unwrap_or(0), bound(["width", "height"]).unwrap_or(calibration.surfaces.sides()[axis]));
+    let mut areas = Vec::new();
+    // The outermost pixels are mixed with what lies beyond.
+    let last = (start + len).saturating_sub(2);
+    let depth = calibration.overview.squares.across(CUT_DEPTH_UM);
+    let is_tissue = |line, along| calibration.surfaces.values[index(calibration, axis, line, along)] == Surface::Tissue;
+    for (line, inner) in [(start + 1, start + 1 + depth), (last, last.saturating_sub(depth))] {
+        let touching: Vec<_> = (0..calibration.surfaces.sides()[1 - axis])
+            .filter(|along| is_tissue(line, *along) && is_tissue(inner, *along))
+            .collect();
+        let runs = touching
+            .chunk_by(|a, b| b - a <= 8)
+            .filter(|run| run.len() as f64 * calibration.overview.squares.um >= CUT_UM_MIN);
+        areas.extend(runs.map(|run| band(calibration, axis, line, run[0], run[run.len() - 1] - run[0] + 1)));
     }
+    areas
+}
+
+fn stripe_edges(calibration: &Calibration, axis: usize) -> Vec<Area> {
+    let len = calibration.surfaces.sides()[1 - axis];
+    let at = |line, along| {
+        calibration.overview.squares.colours.values[index(calibration, axis, line, along)]
+            .map(i16::from)
+            .iter()
+            .sum::<i16>()
+            / 3
+    };
+    let jumps = |line: &usize| {
+        let mut steps: Vec<_> = (0..len).map(|along| at(line + 1, along) - at(line - 1, along)).collect();
+        // Tissue has edges too, but not in one direction along two thirds of a line.
+        let [low, high] = [len / 3, len * 2 / 3].map(|rank| *steps.select_nth_unstable(rank).1);
+        STRIPE_STEP.contains(&low.max(-high))
+    };
+    let lines: Vec<_> = (1..calibration.surfaces.sides()[axis]).filter(jumps).collect();
+    let edges: Vec<_> = lines.chunk_by(|a, b| b - a <= 4).map(|run| band(calibration, axis, run[0], 0, len)).collect();
+    if edges.len() >= STRIPE_EDGES_MIN { edges } else { Vec::new() }
 }

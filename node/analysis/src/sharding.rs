@@ -1,6 +1,6 @@
 //! Distributes blocks among machines as [`SlideShard`]s, and each shard among threads.
 
-use crate::AnalysisError;
+use crate::error::AnalysisError;
 use microtome_slide::SlideError;
 use std::{
     ops::{ControlFlow, Range},

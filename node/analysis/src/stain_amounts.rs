@@ -1,12 +1,16 @@
 //! `stain`: how much haematoxylin and eosin there is, and where.
 
 use crate::{
-    Analysis, AnalysisError, PartialResult, Request, SlideShard,
     colour_deconvolution::{Stains, UNIT},
     counter_grid::{CellCounts, CellGrid, table_regions},
+    error::AnalysisError,
+    kind::Analysis,
     output::{ClassOpacity, LegendClass, RenderedOutputs, overlay, rounded, table},
-    partial_result::size,
+    partial_result::PartialResult,
+    request::Request,
     scaled_slide::{ScaledSlide, TileBlock},
+    sharding::SlideShard,
+    slide_size::size,
     tissue_tile_scan::{self, BlockCounter, Survey, mm2},
 };
 use microtome_slide::Slide;
@@ -27,7 +31,7 @@ const SQUARES: [usize; 2] = [3, 4];
 const MAINLY_HAEMATOXYLIN: usize = 5;
 const COUNTS: usize = 6;
 
-/// See [`Analysis::measure`].
+/// Measures one shard.
 pub(crate) fn measure(
     request: &Request<'_>,
     shard: SlideShard,
@@ -86,7 +90,7 @@ fn mean_and_deviation(counts: &[u64; COUNTS], stain: usize) -> (f64, f64) {
     (mean * UNIT, variance.max(0.0).sqrt() * UNIT)
 }
 
-/// See [`Analysis::merge`].
+/// Merges the results of all shards.
 pub(crate) fn merge(slide: &Slide, parts: Vec<PartialResult>) -> Result<RenderedOutputs, AnalysisError> {
     let view = ScaledSlide::new(slide, PIXEL_UM);
     let counts = tissue_tile_scan::merge_counts::<COUNTS>(Analysis::Stain, slide, &view, parts)?;

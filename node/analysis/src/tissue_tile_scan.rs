@@ -3,11 +3,16 @@
 //! It calibrates the slide, then reads only the tiles with tissue.
 
 use crate::{
-    Analysis, AnalysisError, Calibration, PartialResult, Region, Request, SlideShard,
+    calibration::Calibration,
     counter_grid::{CellCounts, CellGrid},
-    partial_result::{PartialResults, size},
+    drawn_region::Region,
+    error::AnalysisError,
+    kind::Analysis,
+    partial_result::{PartialResult, PartialResults},
+    request::Request,
     scaled_slide::{ScaledSlide, TileBlock},
-    sharding,
+    sharding::{self, SlideShard},
+    slide_size::size,
 };
 use microtome_slide::{Rgb, Slide, SlideError};
 use std::{

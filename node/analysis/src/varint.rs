@@ -1,6 +1,6 @@
 //! LEB128 variable-length integers: seven bits per byte, least significant first.
 
-use crate::AnalysisError;
+use crate::error::AnalysisError;
 
 /// Appends a number to `out`.
 pub(crate) fn put(out: &mut Vec<u8>, mut number: u64) {

@@ -7,7 +7,9 @@ use super::{
     input::LocalInput,
     outputs::{AttemptOutputs, PendingOutput, output_name, region_prefix},
 };
-use microtome_analysis::{Analysis, AnalysisError, Geometry, Parameters, PartialResult, Region, Request, SlideShard};
+use microtome_analysis::{
+    Analysis, AnalysisError, Geometry, Parameters, PartialResult, Region, Request, SlideShard, measure, merge,
+};
 use microtome_proto::run::Tails;
 use microtome_slide::Selection;
 use std::path::Path;
@@ -52,15 +54,15 @@ pub(super) async fn execute(
         request.parameters = parameters.unwrap_or_default();
         let attempt_error = |error: AnalysisError| attempt_error(&slide, error);
         if let Some(shard) = shard {
-            let part = analysis.measure(&request, shard, &mut step).map_err(attempt_error)?;
+            let part = measure(analysis, &request, shard, &mut step).map_err(attempt_error)?;
             return shard_outputs(&part, &slide, &folder);
         }
         let found = if parts.is_empty() {
-            vec![analysis.measure(&request, SlideShard::WHOLE, &mut step).map_err(attempt_error)?]
+            vec![measure(analysis, &request, SlideShard::WHOLE, &mut step).map_err(attempt_error)?]
         } else {
             parts.iter().map(|part| read_shard_output(part, &slide)).collect::<Result<_, _>>()?
         };
-        let produced = analysis.merge(&request, found).map_err(attempt_error)?;
+        let produced = merge(analysis, &request, found).map_err(attempt_error)?;
         let files = produced.files.into_iter().map(|file| PendingOutput {
             output: file.output.to_owned(),
             name: output_name(&slide.name, &format!("{name_prefix}{}", short_name(analysis, &file.name_suffix))),

@@ -1,7 +1,7 @@
 //! Signs that the glass or the mask of a slide is not to be trusted.
 
 use super::{Calibration, Surface, edges::UNSCANNED_MAX, glass};
-use crate::{Region, grid::Grid};
+use crate::{drawn_region::Region, grid::Grid};
 
 /// Under a film that lets less of the light through, a score is several points too high.
 const FILM_LIGHT_MAX: f64 = 0.9;

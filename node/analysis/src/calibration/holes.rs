@@ -4,7 +4,7 @@ use super::{Calibration, Surface};
 use crate::{
     damage::{Area, is_of_the_file},
     grid::Patch,
-    partial_result::size,
+    slide_size::size,
 };
 use microtome_slide::{Slide, SlideError};
 

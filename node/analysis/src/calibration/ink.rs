@@ -5,7 +5,7 @@ use crate::{
     colour_deconvolution::Densities,
     damage::is_of_the_file,
     grid::{Grid, Patch},
-    partial_result::size,
+    slide_size::size,
 };
 use microtome_slide::{Slide, SlideError};
 

@@ -1,7 +1,7 @@
 //! The surface of each cell of a slide. It is kept in blocks, and bare glass has none.
 
 use super::{Surface, reading::Damage};
-use crate::{Region, damage::Area, grid::Grid, partial_result::size, scaled_slide::ScaledSlide};
+use crate::{damage::Area, drawn_region::Region, grid::Grid, scaled_slide::ScaledSlide, slide_size::size};
 use microtome_slide::Slide;
 use std::sync::Arc;
 

@@ -7,7 +7,7 @@ use super::{
     reading::Window,
     scales,
 };
-use crate::{AnalysisError, Region, scaled_slide::ScaledSlide, sharding};
+use crate::{drawn_region::Region, error::AnalysisError, scaled_slide::ScaledSlide, sharding};
 use microtome_slide::{Slide, SlideError};
 use std::{
     ops::ControlFlow,

@@ -20,11 +20,11 @@ pub(crate) mod scales;
 mod surfaces;
 
 use crate::{
-    Region,
     damage::{self, Area},
+    drawn_region::Region,
     grid::Grid,
-    partial_result::size,
     pixel_size::PixelSize,
+    slide_size::size,
 };
 use mask::Mask;
 use microtome_slide::{Slide, SlideError};

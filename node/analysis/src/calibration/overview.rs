@@ -9,8 +9,8 @@ use super::{
     surfaces::Tint,
 };
 use crate::{
-    AnalysisError, colour_deconvolution::Densities, grid::Grid, pixel_size::PixelSize, scaled_slide::ScaledSlide,
-    sharding,
+    colour_deconvolution::Densities, error::AnalysisError, grid::Grid, pixel_size::PixelSize,
+    scaled_slide::ScaledSlide, sharding,
 };
 use microtome_slide::{Rgb, Slide, SlideError};
 use std::ops::ControlFlow;

@@ -1,7 +1,7 @@
 //! The two scales at which a slide is calibrated. They are lengths on the glass, so the size of a scan does not matter.
 
 use super::mask::BLOCK_CELLS;
-use crate::{partial_result::size, pixel_size::PixelSize, scaled_slide::ScaledSlide};
+use crate::{pixel_size::PixelSize, scaled_slide::ScaledSlide, slide_size::size};
 use microtome_slide::Slide;
 
 /// Large enough to average the camera's noise away, and small enough to fit between cells.

@@ -3,12 +3,13 @@
 //! The limits lie between the values of 40 public pictures of Ki-67, and those of 21 of HER2 and lymphocytes and of drawn pigment.
 
 use crate::{
-    AnalysisError, Request,
     colour_deconvolution::{Densities, Stains, UNIT},
     colour_sample::{PIXEL_UM, fields},
     counter_grid::CellCounts,
+    error::AnalysisError,
     grid::{Grid, Patch},
     nuclei::FoundNuclei,
+    request::Request,
 };
 
 /// Fewer positive cells cannot move the score by more than a point.

@@ -2,9 +2,11 @@
 
 use super::percent;
 use crate::{
-    AnalysisError, PixelSize, Request,
     counter_grid::{CellCounts, CellGrid},
+    error::AnalysisError,
     nuclei::FoundNuclei,
+    pixel_size::PixelSize,
+    request::Request,
 };
 use serde::Serialize;
 use std::collections::BTreeSet;

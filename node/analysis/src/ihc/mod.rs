@@ -4,13 +4,15 @@ mod doubts;
 mod hot_spot;
 
 use crate::{
-    Analysis, AnalysisError, Parameters, PartialResult, Request,
     calibration::Surface,
     counter_grid::{CellCounts, CellGrid, table_regions},
+    error::AnalysisError,
+    kind::Analysis,
     nuclei::{CellClass, FoundNuclei, square_feature, write_cells},
-    nucleus::Nucleus,
     output::{ClassOpacity, LegendClass, RenderedOutputs, overlay, rounded, table},
-    partial_result::size,
+    partial_result::PartialResult,
+    request::Request,
+    slide_size::size,
 };
 use serde_json::json;
 
@@ -21,14 +23,7 @@ const CLASSES: [CellClass; 4] =
 const PERCENT_CLASSES: [(f64, u32); 5] =
     [(0.0, 0x0078d8), (5.0, 0x60c870), (20.0, 0xffd700), (40.0, 0xff8200), (60.0, 0xe60000)];
 
-impl Parameters {
-    /// From 0 for a negative nucleus to 3.
-    fn intensity(&self, nucleus: &Nucleus) -> usize {
-        [self.dab_weak, self.dab_moderate, self.dab_strong].iter().take_while(|least| nucleus.dab() >= **least).count()
-    }
-}
-
-/// See [`Analysis::merge`].
+/// Merges the results of all shards.
 pub(crate) fn merge(request: &Request<'_>, parts: Vec<PartialResult>) -> Result<RenderedOutputs, AnalysisError> {
     let Request { slide, parameters, .. } = *request;
     let (nuclei, grid) = (FoundNuclei::of(Analysis::Ihc, slide, parts)?, CellGrid::new(slide));

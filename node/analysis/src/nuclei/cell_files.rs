@@ -1,7 +1,10 @@
 //! Writes each nucleus into a table, and as a GeoJSON feature with the properties of a detection in QuPath.
 
 use super::FoundNuclei;
-use crate::{Analysis, AnalysisError, AnalysisFile, Region, Request, nucleus::Nucleus, partial_result::size};
+use crate::{
+    drawn_region::Region, error::AnalysisError, kind::Analysis, nucleus::Nucleus, output::AnalysisFile,
+    request::Request, slide_size::size,
+};
 use serde_json::{Value, json};
 use std::{
     fs::File,

@@ -2,10 +2,14 @@
 
 use super::{COUNTS, FoundNuclei, NUCLEI, TISSUE, write_cells};
 use crate::{
-    Analysis, AnalysisError, PartialResult, PixelSize, Request,
     counter_grid::{CellGrid, table_regions},
+    error::AnalysisError,
+    kind::Analysis,
     output::{ClassOpacity, LegendClass, RenderedOutputs, overlay, rounded, table},
-    partial_result::size,
+    partial_result::PartialResult,
+    pixel_size::PixelSize,
+    request::Request,
+    slide_size::size,
 };
 use serde_json::json;
 
@@ -16,7 +20,7 @@ const HAEMATOXYLIN_MIN: f64 = 0.33;
 /// Boundaries between the density classes, in nuclei per mm².
 const STEPS: [f64; 5] = [500.0, 1500.0, 3000.0, 5000.0, 8000.0];
 
-/// See [`Analysis::merge`].
+/// Merges the results of all shards.
 pub(crate) fn merge(request: &Request<'_>, parts: Vec<PartialResult>) -> Result<RenderedOutputs, AnalysisError> {
     let slide = request.slide;
     let all = FoundNuclei::of(Analysis::Nuclei, slide, parts)?;

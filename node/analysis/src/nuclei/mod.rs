@@ -21,15 +21,18 @@ mod watershed;
 
 pub(crate) use cell_files::{CellClass, square_feature, write_cells};
 pub(crate) use density::merge;
-pub(crate) use record_file::NucleusRecords;
 
 use crate::{
-    Analysis, AnalysisError, PartialResult, Request, SlideShard,
     colour_deconvolution::Stains,
     counter_grid::{CellCounts, CellGrid},
+    error::AnalysisError,
+    kind::Analysis,
     nucleus::{Nucleus, RECORD_LEN},
-    partial_result::{PartialResults, size},
+    partial_result::{PartialResult, PartialResults},
+    request::Request,
     scaled_slide::ScaledSlide,
+    sharding::SlideShard,
+    slide_size::size,
     tissue_tile_scan,
     varint::damaged,
 };
@@ -48,7 +51,7 @@ const TISSUE: usize = 0;
 const NUCLEI: usize = 1;
 const COUNTS: usize = 2;
 
-/// See [`Analysis::measure`].
+/// Measures one shard.
 pub(crate) fn measure(
     analysis: Analysis,
     request: &Request<'_>,

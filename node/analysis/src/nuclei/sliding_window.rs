@@ -13,9 +13,9 @@ use super::{
     watershed::BlobDetector,
 };
 use crate::{
-    AnalysisError,
     colour_deconvolution::{Stains, UNIT},
     counter_grid::CellCounts,
+    error::AnalysisError,
     nucleus::{Nucleus, STEPS_PER_PIXEL},
     scaled_slide::{ScaledSlide, TileBlock},
     tissue_tile_scan::{BlockCounter, Survey},

@@ -5,9 +5,12 @@ mod overlay;
 pub(crate) use overlay::{ClassOpacity, LegendClass, overlay};
 
 use crate::{
-    Analysis, AnalysisError, Request,
     calibration::{Background, Surface},
     counter_grid::TableRegion,
+    error::AnalysisError,
+    kind::{Analysis, VERSION},
+    request::Request,
+    scaled_slide::ScaledSlide,
 };
 use serde::Serialize;
 use serde_json::{Value, json};
@@ -98,14 +101,14 @@ impl RenderedOutputs {
     }
 }
 
-/// Says what the figures rest on, so that results can be compared.
-pub(crate) fn method(analysis: Analysis, request: &Request<'_>) -> Result<Value, AnalysisError> {
+/// Says what the figures rest on, so that results can be compared. Without a `view`, they rest on the calibration's mask.
+pub(crate) fn method(request: &Request<'_>, view: Option<&ScaledSlide>) -> Result<Value, AnalysisError> {
     let calibration = request.calibration()?;
     let size = calibration.pixel_size;
-    let scale = analysis.view(request.slide).map_or(calibration.mask.scale, |view| view.scale[0]);
+    let scale = view.map_or(calibration.mask.scale, |view| view.scale[0]);
     let [red, green, blue] = calibration.glass;
     Ok(json!({
-        "version": crate::VERSION,
+        "version": VERSION,
         "pixel_um": rounded(size.mean(), 6),
         "pixel_size_source": size.source.name(),
         "resolution_um": rounded(scale * size.um[0], 2),

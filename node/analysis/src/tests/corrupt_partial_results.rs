@@ -1,7 +1,7 @@
 //! Partial results come from other machines and are untrusted.
 
 use super::{from_bytes, merge, parts, synthetic_slide, to_bytes};
-use crate::{Analysis, AnalysisError, Request, SlideShard};
+use crate::{Analysis, AnalysisError, Request, SlideShard, steps};
 use std::ops::ControlFlow;
 
 fn error_message(analysis: Analysis, slide: &microtome_slide::Slide, parts: &[Vec<u8>]) -> String {
@@ -31,7 +31,8 @@ fn missing_duplicate_and_foreign_parts_are_rejected() {
     assert!(rejected(&[first, whole]).contains("twice"));
     assert!(rejected(&[&parts(Analysis::Stain, &slide, 1)[0]]).contains("'stain'"));
     assert!(rejected(&[&parts(Analysis::Focus, &other, 1)[0]]).contains("1300 × 1900"));
-    let invalid_shard = Analysis::Focus.measure(
+    let invalid_shard = steps::measure(
+        Analysis::Focus,
         &Request::new(&slide, &std::env::temp_dir()),
         SlideShard { index: 3, count: 3 },
         &mut |_| ControlFlow::Continue(()),
@@ -81,7 +82,7 @@ fn corrupt_parts_never_panic() {
                     _ => drop(bytes.splice(at..at, [0x80; 9].into_iter().take(random(9)))),
                 }
             }
-            match from_bytes(&bytes).and_then(|part| analysis.merge(&request, vec![part])) {
+            match from_bytes(&bytes).and_then(|part| steps::merge(analysis, &request, vec![part])) {
                 Ok(_) => accepted += 1,
                 Err(AnalysisError::Parts(_)) => rejected += 1,
                 Err(error) => panic!("{error}"),

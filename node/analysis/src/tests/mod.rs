@@ -9,7 +9,7 @@ mod shards;
 mod spoilt_slides;
 mod whole_slides;
 
-use crate::{Analysis, AnalysisError, PartialResult, Request, SlideShard};
+use crate::{Analysis, AnalysisError, PartialResult, Request, SlideShard, steps};
 use microtome_slide::{
     Slide,
     synthetic::{self, Options, Truth},
@@ -28,7 +28,7 @@ fn synthetic_slide(width: u32, height: u32, seed: u64) -> (Slide, Truth) {
 fn parts(analysis: Analysis, slide: &Slide, count: u32) -> Vec<Vec<u8>> {
     let folder = tempfile::tempdir().unwrap();
     let measure = |index| {
-        analysis.measure(&Request::new(slide, folder.path()), SlideShard { index, count }, &mut |_| {
+        steps::measure(analysis, &Request::new(slide, folder.path()), SlideShard { index, count }, &mut |_| {
             ControlFlow::Continue(())
         })
     };
@@ -51,7 +51,7 @@ type MergedOutput = (Value, Vec<(String, Vec<u8>)>);
 fn merge(analysis: Analysis, slide: &Slide, parts: &[Vec<u8>]) -> Result<MergedOutput, AnalysisError> {
     let folder = tempfile::tempdir().unwrap();
     let parts = parts.iter().map(|bytes| from_bytes(bytes)).collect::<Result<_, _>>()?;
-    let output = analysis.merge(&Request::new(slide, folder.path()), parts)?;
+    let output = steps::merge(analysis, &Request::new(slide, folder.path()), parts)?;
     let read = |file: &crate::AnalysisFile| {
         assert!(file.path.starts_with(folder.path()));
         (format!("{} '{}' {}", file.output, file.name_suffix, file.media_type), std::fs::read(&file.path).unwrap())

@@ -1,7 +1,7 @@
 //! Analyses that are limited to a drawn region.
 
 use super::{analyse, synthetic_slide};
-use crate::{Analysis, Geometry, Region, Request, SlideShard, test_slides};
+use crate::{Analysis, Geometry, Region, Request, SlideShard, steps, test_slides};
 use microtome_slide::Slide;
 use serde_json::{Value, json};
 use std::ops::ControlFlow;
@@ -12,9 +12,10 @@ pub(super) fn analyse_in(analysis: Analysis, slide: &Slide, rings: &Value) -> Va
     let folder = tempfile::tempdir().unwrap();
     let mut request = Request::new(slide, folder.path());
     request.region = Some(&region);
-    let measure =
-        |index| analysis.measure(&request, SlideShard { index, count: 2 }, &mut |_| ControlFlow::Continue(())).unwrap();
-    analysis.merge(&request, vec![measure(0), measure(1)]).unwrap().result
+    let measure = |index| {
+        steps::measure(analysis, &request, SlideShard { index, count: 2 }, &mut |_| ControlFlow::Continue(())).unwrap()
+    };
+    steps::merge(analysis, &request, vec![measure(0), measure(1)]).unwrap().result
 }
 
 #[test]

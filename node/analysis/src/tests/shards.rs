@@ -1,7 +1,7 @@
 //! Results are byte-identical for any number of shards, and analyses can be cancelled.
 
 use super::{merge, parts, synthetic_slide};
-use crate::{Analysis, AnalysisError, Request, SlideShard};
+use crate::{Analysis, AnalysisError, Request, SlideShard, steps};
 use microtome_slide::{ReadAt, Slide};
 use std::{
     io,
@@ -102,7 +102,7 @@ fn a_cancelled_analysis_stops_after_the_current_block() {
             reported.push(done);
             ControlFlow::Continue(())
         };
-        analysis.measure(&Request::new(&slide, &std::env::temp_dir()), SlideShard::WHOLE, &mut step).unwrap();
+        steps::measure(analysis, &Request::new(&slide, &std::env::temp_dir()), SlideShard::WHOLE, &mut step).unwrap();
         assert!(
             reported.is_sorted() && reported[0] == 0.0 && reported.last().unwrap() > &0.999,
             "{analysis:?}: {reported:?}"
@@ -110,10 +110,11 @@ fn a_cancelled_analysis_stops_after_the_current_block() {
         for after in [1, reported.len().div_ceil(3), reported.len().div_ceil(2)] {
             let mut steps = 0;
             read.store(0, Ordering::Relaxed);
-            let result = analysis.measure(&Request::new(&slide, &std::env::temp_dir()), SlideShard::WHOLE, &mut |_| {
-                steps += 1;
-                if steps == after { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
-            });
+            let result =
+                steps::measure(analysis, &Request::new(&slide, &std::env::temp_dir()), SlideShard::WHOLE, &mut |_| {
+                    steps += 1;
+                    if steps == after { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+                });
             assert!(matches!(result, Err(AnalysisError::Stopped)));
             assert_eq!(steps, after, "{analysis:?}");
             let read = read.load(Ordering::Relaxed);

@@ -4,12 +4,16 @@
 mod tests;
 
 use crate::{
-    Analysis, AnalysisError, Calibration, PartialResult, Request, SlideShard,
-    calibration::{GLASS_TINT_MAX, Surface},
+    calibration::{Calibration, GLASS_TINT_MAX, Surface},
     colour_sample::spread,
     counter_grid::{CellGrid, REGION_CELLS, TableRegion, table_regions},
+    error::AnalysisError,
+    kind::Analysis,
     output::{OverlayShape, RenderedOutputs},
-    partial_result::{PartialResults, size},
+    partial_result::{PartialResult, PartialResults},
+    request::Request,
+    sharding::SlideShard,
+    slide_size::size,
 };
 use microtome_slide::encode;
 use serde_json::json;
@@ -18,7 +22,7 @@ use std::{fmt::Write as _, ops::ControlFlow};
 /// The most pixels along a side of the picture of the mask. The figures do not depend on it.
 const PICTURE_SIDE_MAX: f64 = 4096.0;
 
-/// See [`Analysis::measure`]. The calibration is all the work, so the result has no blocks.
+/// Measures one shard. The calibration is all the work, so the result has no blocks.
 pub(crate) fn measure(
     request: &Request<'_>,
     shard: SlideShard,
@@ -29,7 +33,7 @@ pub(crate) fn measure(
     Ok(PartialResult::new(Analysis::Tissue, request.slide, 0, 0, &[]))
 }
 
-/// See [`Analysis::merge`].
+/// Merges the results of all shards.
 pub(crate) fn merge(request: &Request<'_>, parts: Vec<PartialResult>) -> Result<RenderedOutputs, AnalysisError> {
     let slide = request.slide;
     PartialResults::new(Analysis::Tissue, slide, 0, parts)?;

@@ -4,7 +4,7 @@ mod glass;
 mod pieces;
 
 use super::{real, regions::analyse_in};
-use crate::{Analysis, CalibrationMemo, Request, SlideShard, check_scan};
+use crate::{Analysis, CalibrationMemo, Request, SlideShard, check_scan, steps};
 use glass::{PIXELS_PER_MM, Placed, scan};
 use image::RgbImage;
 use microtome_slide::Slide;
@@ -50,9 +50,10 @@ impl Figures {
         request.memo = Arc::clone(&memo);
         request.parameters.cells = false;
         let mut results = BTreeMap::new();
-        for analysis in Analysis::ALL {
-            let part = analysis.measure(&request, SlideShard::WHOLE, &mut |_| ControlFlow::Continue(())).unwrap();
-            results.insert(analysis.name(), analysis.merge(&request, vec![part]).unwrap().result);
+        for &analysis in Analysis::ALL {
+            let part =
+                steps::measure(analysis, &request, SlideShard::WHOLE, &mut |_| ControlFlow::Continue(())).unwrap();
+            results.insert(analysis.name(), steps::merge(analysis, &request, vec![part]).unwrap().result);
         }
         let patches = (slide.levels()[0].width / u64::from(PATCH)) as usize;
         let shares = request.calibration().unwrap().tissue_shares([PATCH.into(); 2], [patches; 2]);
