@@ -26,8 +26,8 @@ impl Context {
         Self { separates_files, ..self }
     }
 
-    /// Lets the upload of a single file [stop](super::put::is_postponed) while its node is away, for a caller that has
-    /// other files and comes back to it.
+    /// Lets the upload of a single file stop while its node is away, for a caller that has other files and comes back
+    /// to it. `put::is_postponed` recognises that error.
     #[must_use]
     pub fn with_postponing(self, postpones_uploads: bool) -> Self {
         Self { postpones_uploads, ..self }

@@ -1,6 +1,6 @@
 //! Lists the current files of a space, for commands that mirror it.
 
-use crate::{ClientError, fetch_all_pages, transfer::Context};
+use crate::{ClientError, fetch_all_pages, transfer::context::Context};
 use microtome_proto::{
     Code,
     material::{Material, MaterialState},

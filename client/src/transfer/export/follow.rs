@@ -5,7 +5,8 @@
 
 use super::{ExportOptions, space::SpaceTree};
 use crate::transfer::{
-    Context, OnResult, event_subscription::MaterialEvents, failure::FailureKind, source_restore::SourceRestore,
+    context::Context, event_subscription::MaterialEvents, failure::FailureKind, observer::OnResult,
+    source_restore::SourceRestore,
 };
 use microtome_proto::{MaterialId, event::Event, material::Material};
 use serde::Serialize;

@@ -13,11 +13,11 @@ mod writer;
 
 pub use follow::{ExportChange, follow};
 
-use super::failure::{FailureKind, ItemsFailed};
-use crate::{
-    fetch_all_pages,
-    transfer::{Context, failure::WrongUsage},
+use super::{
+    context::Context,
+    failure::{FailureKind, ItemsFailed, WrongUsage},
 };
+use crate::fetch_all_pages;
 use microtome_proto::{MaterialId, Timestamp, provenance::Provenance};
 use ownership::ExportOwnership;
 use serde::{Deserialize, Serialize};

@@ -7,7 +7,7 @@ use super::{
     paths::STAGING_DIR,
     writer::{ExportOutcome, ExportWriter, info_of, read},
 };
-use crate::transfer::Context;
+use crate::transfer::context::Context;
 use microtome_proto::{
     arrival::{own_path, part_paths},
     material::Material,

@@ -8,7 +8,7 @@ use super::{
     writer::{ExportOutcome, ExportWriter},
 };
 use crate::transfer::{
-    Context,
+    context::Context,
     failure::{NotFound, Refused},
     progress::TotalProgress,
     source_restore::SourceRestore,

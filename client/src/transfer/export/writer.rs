@@ -9,7 +9,7 @@ use super::{
 };
 use crate::{
     local_fs::{file_id, modified_ns},
-    transfer::Context,
+    transfer::context::Context,
 };
 use anyhow::{Context as _, bail};
 use microtome_proto::{Timestamp, material::Material, media_type};

@@ -2,7 +2,7 @@
 
 use crate::{
     local_fs::{changed_ns, file_id, modified_ns},
-    transfer::{Observer, ignore_rules::IgnoreList},
+    transfer::{ignore_rules::IgnoreList, observer::Observer},
 };
 use serde::{Deserialize, Serialize};
 use std::{

@@ -10,7 +10,7 @@ pub(crate) mod tusd;
 mod urls;
 
 use super::{
-    Context,
+    context::Context,
     failure::WrongUsage,
     keys_from_file_names::clean_key,
     put::{

@@ -4,7 +4,7 @@ use super::ImportOptions;
 use crate::{
     local_fs,
     transfer::{
-        Context,
+        context::Context,
         keys_from_file_names::sanitise_name,
         put::{
             TransferReport,

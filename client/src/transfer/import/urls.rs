@@ -2,7 +2,7 @@
 
 use super::{ImportOptions, read_text, remote::WebServer, remote_file::RemoteFile};
 use crate::transfer::{
-    Context,
+    context::Context,
     failure::WrongUsage,
     put::{
         TransferReport,

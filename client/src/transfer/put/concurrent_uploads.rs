@@ -13,7 +13,7 @@ use super::{
 };
 use crate::{
     ClientError, FileKey, FileSource, Journal, Source,
-    transfer::{Context, keys_from_file_names::name_of, progress::TotalProgress, slide_files::SlideFiles},
+    transfer::{context::Context, keys_from_file_names::name_of, progress::TotalProgress, slide_files::SlideFiles},
 };
 use anyhow::Context as _;
 use futures_util::{Stream, StreamExt as _, future::BoxFuture};

@@ -3,7 +3,7 @@
 use super::upload::is_safe;
 use crate::{
     ClientError,
-    transfer::{Context, space_file_listing::list_space},
+    transfer::{context::Context, space_file_listing::list_space},
 };
 use microtome_proto::{CaseId, Code, MaterialId, arrival::ArrivedFile, page::PageQuery};
 use std::{

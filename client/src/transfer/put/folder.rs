@@ -11,7 +11,7 @@ use super::{
 use crate::{
     local_fs,
     transfer::{
-        Context,
+        context::Context,
         failure::WrongUsage,
         folder_reading::{FolderEntry, scan},
         ignore_rules::{IgnoreList, IgnoreRule},

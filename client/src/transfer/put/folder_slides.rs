@@ -1,7 +1,7 @@
 //! Decides which groups of a folder's files are stored as one slide, and says why a group is not.
 
 use crate::transfer::{
-    Context,
+    context::Context,
     folder_reading::{FileVersion, FolderItem, SlideGroups},
     slide_files::{FoundSlide, SlideFiles},
 };

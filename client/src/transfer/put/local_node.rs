@@ -1,6 +1,6 @@
 //! Uploads to a local node by hard-linking files into its data folder.
 
-use crate::transfer::Context;
+use crate::transfer::context::Context;
 use microtome_proto::{MaterialId, NodeId, material::CreateMaterial};
 use std::{
     fmt::Debug,

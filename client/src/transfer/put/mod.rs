@@ -21,7 +21,7 @@ pub use report::TransferReport;
 pub use storage_options::StorageOptions;
 pub use upload::is_replicated;
 
-use super::{Context, keys_from_file_names::derived_key, progress::TotalProgress, slide_files::SlideFiles};
+use super::{context::Context, keys_from_file_names::derived_key, progress::TotalProgress, slide_files::SlideFiles};
 use crate::{ClientError, FileKey, FileSource, Journal, Source, upload_move::NODE_IS_AWAY};
 use anyhow::Context as _;
 use existing_files::{SpaceListing, files_in_case};

@@ -4,7 +4,7 @@
 //! cache notes which file each key came from. For a key without such a note, the key itself says where the file lay.
 
 use super::{existing_files::SpaceListing, upload_cache::cache_file};
-use crate::transfer::{Context, folder_reading::FileVersion};
+use crate::transfer::{context::Context, folder_reading::FileVersion};
 use microtome_proto::arrival::slide_path;
 use serde::{Deserialize, Serialize};
 use std::{

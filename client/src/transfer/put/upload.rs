@@ -3,7 +3,7 @@
 use super::local_node::Linkable;
 use crate::{
     Acknowledged, ClientError, FileKey, Journal, NodeNews, Progress, Source, Upload,
-    transfer::{Context, folder_reading::find_writer},
+    transfer::{context::Context, folder_reading::find_writer},
 };
 use microtome_proto::{
     Code, MaterialId,

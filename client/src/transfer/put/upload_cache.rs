@@ -3,7 +3,7 @@
 //! Each line has a digest of a file's state and destination, and the BLAKE3 of its content. The cache is only an
 //! optimisation: without it, local files are hashed and compared, and remote files are fetched again.
 
-use crate::{FileKey, state_folder, transfer::Context};
+use crate::{FileKey, state_folder, transfer::context::Context};
 use std::{
     collections::HashMap,
     fs::{self, File},

@@ -5,7 +5,7 @@ use super::{
     agreement::Agreement,
     outbox::{Outbox, send_work},
 };
-use crate::{Client, ClientError, transfer::split_into_requests};
+use crate::{Client, ClientError, transfer::annotation_requests::split_into_requests};
 use anyhow::Context as _;
 use microtome_proto::{
     Code, MaterialId,

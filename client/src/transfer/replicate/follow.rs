@@ -1,7 +1,7 @@
 //! `replicate --follow`: starts a round whenever one of the sides has changed.
 
 use super::{Replication, comparison::Sides, site_reports::Verdict};
-use crate::transfer::{Context, failure::FailureKind};
+use crate::transfer::{context::Context, failure::FailureKind};
 use microtome_outgoing_http::retry_delay;
 use microtome_proto::site::RoundResult;
 use std::time::Duration;

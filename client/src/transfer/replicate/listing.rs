@@ -2,7 +2,7 @@
 
 use crate::{
     ClientError,
-    transfer::{Context, space_file_listing::list_space},
+    transfer::{context::Context, space_file_listing::list_space},
 };
 use microtome_proto::{
     CaseId, Code, MaterialId,

@@ -31,13 +31,11 @@ mod sync_round;
 pub use status::Status;
 
 use super::{
-    OnResult,
-    failure::{FailureKind, ItemsFailed},
+    context::Context,
+    failure::{FailureKind, ItemsFailed, WrongUsage},
+    observer::OnResult,
 };
-use crate::{
-    BandwidthLimit, Client,
-    transfer::{Context, failure::WrongUsage},
-};
+use crate::{BandwidthLimit, Client};
 use agreement::Terms;
 use anyhow::{Context as _, bail};
 use comparison::Sides;

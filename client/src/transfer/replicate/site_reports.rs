@@ -1,7 +1,7 @@
 //! Tells both clusters about the replication, so that their `status` covers it and the target keeps what is replaced.
 
 use super::{AT_TARGET, ReplicateOptions, scope_name};
-use crate::transfer::Context;
+use crate::transfer::context::Context;
 use anyhow::Context as _;
 use microtome_proto::{
     ClusterId, Code, Timestamp,

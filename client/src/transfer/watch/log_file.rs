@@ -2,7 +2,7 @@
 
 use crate::{
     local_fs::{self, modified_ns},
-    transfer::Observer,
+    transfer::observer::Observer,
     upload_journal::state_folder,
 };
 use anyhow::Context as _;

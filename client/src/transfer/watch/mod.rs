@@ -14,20 +14,15 @@ pub use processed_files_log::WatchRecord;
 pub use subfolder_upload::{ProcessedFolder, subfolders};
 
 use super::{
-    OnResult,
+    context::Context,
+    failure::{FailureKind, ItemsFailed, describe},
+    folder_reading::{FileVersion, FolderItem, SlideGroups, find_files},
     ignore_rules::{IgnoreList, IgnoreRule},
+    observer::OnResult,
+    put::{is_postponed, postponed_message, upload::UploadedFile},
     slide_files::SlideFiles,
 };
-use crate::{
-    ClientError,
-    old_data::watch_logs::is_unchanged_since_log,
-    transfer::{
-        Context,
-        failure::{FailureKind, ItemsFailed, describe},
-        folder_reading::{FileVersion, FolderItem, SlideGroups, find_files},
-        put::{is_postponed, postponed_message, upload::UploadedFile},
-    },
-};
+use crate::{ClientError, old_data::watch_logs::is_unchanged_since_log};
 use anyhow::Context as _;
 use file_completeness::Completeness;
 use microtome_proto::{CaseId, Code, MaterialId, run::CreateRun};

@@ -1,7 +1,7 @@
 //! Log of processed files, so that no step is repeated. It has one JSON line per step.
 
 use super::log_file::LogFile;
-use crate::transfer::{Observer, folder_reading::FileVersion};
+use crate::transfer::{folder_reading::FileVersion, observer::Observer};
 use anyhow::Context as _;
 use microtome_proto::{MaterialId, RunId};
 use serde::{Deserialize, Serialize};

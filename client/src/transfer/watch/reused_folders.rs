@@ -2,7 +2,7 @@
 
 use crate::{
     FileSource,
-    transfer::{Context, folder_reading::FileVersion, put::upload::hash_of_start},
+    transfer::{context::Context, folder_reading::FileVersion, put::upload::hash_of_start},
 };
 use microtome_proto::Code;
 use std::{

@@ -7,11 +7,12 @@ use super::{
 use crate::{
     local_fs::{changed_ns, file_id, modified_ns},
     transfer::{
-        Context, Observer, OnResult,
+        context::Context,
         failure::{FailureKind, ItemsFailed, WrongUsage},
         folder_reading::find_files,
         ignore_rules::IgnoreList,
         import::encode_path,
+        observer::{Observer, OnResult},
         put::{FolderOptions, FolderUpload, StorageOptions, store_folder},
     },
 };

@@ -11,13 +11,16 @@ mod status;
 
 pub use status::StandbyStatus;
 
-use super::site_reports::{self, Verdict};
+use super::{
+    AT_TARGET, ReplicateOptions,
+    site_reports::{self, Verdict},
+};
 use crate::{
     Client, ClientError,
     transfer::{
-        Context, OnResult,
+        context::Context,
         failure::{Refused, describe},
-        replicate::{AT_TARGET, ReplicateOptions},
+        observer::OnResult,
     },
 };
 use anyhow::Context as _;

@@ -1,7 +1,7 @@
 //! Passes pages of records from one cluster to the other.
 
 use super::roles::Pair;
-use crate::transfer::{Context, replicate::AT_TARGET};
+use crate::transfer::{context::Context, replicate::AT_TARGET};
 use anyhow::Context as _;
 use microtome_proto::{
     Code,

@@ -3,7 +3,7 @@
 use crate::{
     BandwidthLimit, Client, ClientError,
     transfer::{
-        Context,
+        context::Context,
         progress::{FileProgress, TotalProgress},
         replicate::{
             ReplicateOptions,

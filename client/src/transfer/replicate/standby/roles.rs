@@ -2,7 +2,7 @@
 
 use super::records::Pipe;
 use crate::transfer::{
-    Context,
+    context::Context,
     failure::{Refused, WrongUsage},
     replicate::{AT_TARGET, ReplicateOptions, status::counted},
 };

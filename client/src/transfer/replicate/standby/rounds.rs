@@ -2,8 +2,8 @@
 
 use super::{StandbyStatus, records::Pipe, refills::Refills, roles::Pair};
 use crate::transfer::{
-    OnResult,
     failure::{FailureKind, describe},
+    observer::OnResult,
     replicate::{
         AT_TARGET, ReplicateOptions, check_all_verified,
         follow::{ROUND_INTERVAL, Retries},
