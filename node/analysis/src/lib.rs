@@ -11,7 +11,7 @@
 //!
 //! | modules | job |
 //! |---|---|
-//! | `error`, `kind`, `slide_size`, `pixel_size`, `damage`, `drawn_region`, `nucleus` | what all speak of |
+//! | `error`, `kind`, `slide_size`, `pixel_size`, `damage`, `drawn_region`, `nucleus` | plain types and sizes |
 //! | `colour_deconvolution`, `grid`, `varint`, `sharding` | arithmetic; shards and threads |
 //! | `scaled_slide`, `label_barcodes`, `nucleus_records` | reading pixels, labels and stored nuclei |
 //! | `calibration`, `partial_result` | glass and tissue; the result of a shard |

@@ -1,6 +1,9 @@
 //! Decides for each field of a case or file which site has changed it, from the last value that both had.
 
-use super::{Replication, outbox::Outbox};
+use super::{
+    outbox::{Outbox, list_conflict},
+    replication::Replication,
+};
 use microtome_proto::{
     Timestamp,
     copies::{Agreed, CopiedItem, ListedWork, Tie, veiled},
@@ -157,7 +160,7 @@ impl<'a> Agreement<'a> {
     }
 
     pub(super) fn conflict(&self, text: &str, outbox: &mut Outbox) {
-        self.replication.list_conflict(format!("{}: {text}", self.title), outbox);
+        list_conflict(self.replication, format!("{}: {text}", self.title), outbox);
     }
 
     /// Notes cannot be changed, so each is added, or deleted if both had it. Those that only the target has ever had stay.

@@ -1,9 +1,10 @@
 //! Copies the annotations of a file. Of two changes the later one wins, and the other stays in the history.
 
 use super::{
-    AT_TARGET, Replication,
     agreement::Agreement,
+    options::AT_TARGET,
     outbox::{Outbox, send_work},
+    replication::Replication,
 };
 use crate::{Client, ClientError, transfer::annotation_requests::split_into_requests};
 use anyhow::Context as _;
@@ -43,74 +44,74 @@ impl History {
     }
 }
 
-impl Replication<'_> {
-    pub(super) async fn copy_annotations(
-        &self,
-        [source, target]: [&ListedFile; 2],
-        agreement: &mut Agreement<'_>,
-        outbox: &mut Outbox,
-    ) -> anyhow::Result<()> {
-        if agreement.terms.only_adds && self.source_lacks_annotations([source, target]).await? {
-            agreement.withhold("the source lacks some of its annotations", outbox);
-        }
-        let versions =
-            json!({ source.file.id.as_str(): source.annotations, target.file.id.as_str(): target.annotations });
-        if source.annotations == Some(0) || (source.annotations.is_some() && agreement.has("annotations", &versions)) {
-            return Ok(());
-        }
-        let wanted = match self.source.client.all_annotations(&source.file.id).await {
-            // The file has been deleted, or is read without a login.
-            Err(error) if matches!(error.code(), Some(Code::NotFound | Code::Gone | Code::Unauthorized)) => {
-                return Ok(());
-            }
-            wanted => wanted?,
-        };
-        if wanted.is_empty() {
-            return Ok(());
-        }
-        let copy = &target.file.id;
-        let present = self.target.client.all_annotations(copy).await.context(AT_TARGET)?;
-        let mut due: Vec<_> = wanted.into_values().collect();
-        due.retain(|new| present.get(&new.id).and_then(|old| old.feature.as_ref()) != new.feature.as_ref());
-        if due.is_empty() {
-            agreement.agree("annotations", &versions);
-        }
-        if due.iter().any(|new| present.contains_key(&new.id)) {
-            let at_source = History::of(&self.source.client, &source.file.id).await?;
-            let at_target = History::of(&self.target.client, copy).await.context(AT_TARGET)?;
-            due.retain(|new| {
-                present.get(&new.id).is_none_or(|old| replaces([new, old], [&at_source, &at_target], agreement, outbox))
-            });
-        }
-        outbox.status.changes.annotated += usize::from(!due.is_empty());
-        if agreement.terms.is_dry_run {
-            return Ok(());
-        }
-        due.sort_by_key(|new| new.version);
-        let mut items = Vec::new();
-        let mut without_authors = Vec::new();
-        for AnnotationVersion { id, feature, author, at, created_by, .. } in due {
-            let change = AnnotationChange { replaces: present.get(&id).map(|old| old.version), id, feature };
-            if self.target_takes_work.get() && target.annotations.is_some() {
-                items.push(CopiedItem::Annotation { on: copy.clone(), change, author, created_by, at });
-            } else {
-                without_authors.push(change);
-            }
-        }
-        for request in split_into_requests(without_authors)? {
-            self.target.client.change_annotations(copy, &request).await.context(AT_TARGET)?;
-        }
-        send_work(&self.target.client, &self.options.to, items).await.context(AT_TARGET)
+pub(super) async fn copy_annotations(
+    replication: &Replication<'_>,
+    [source, target]: [&ListedFile; 2],
+    agreement: &mut Agreement<'_>,
+    outbox: &mut Outbox,
+) -> anyhow::Result<()> {
+    if agreement.terms.only_adds && source_lacks_annotations(replication, [source, target]).await? {
+        agreement.withhold("the source lacks some of its annotations", outbox);
     }
+    let versions = json!({ source.file.id.as_str(): source.annotations, target.file.id.as_str(): target.annotations });
+    if source.annotations == Some(0) || (source.annotations.is_some() && agreement.has("annotations", &versions)) {
+        return Ok(());
+    }
+    let wanted = match replication.source.client.all_annotations(&source.file.id).await {
+        // The file has been deleted, or is read without a login.
+        Err(error) if matches!(error.code(), Some(Code::NotFound | Code::Gone | Code::Unauthorized)) => {
+            return Ok(());
+        }
+        wanted => wanted?,
+    };
+    if wanted.is_empty() {
+        return Ok(());
+    }
+    let copy = &target.file.id;
+    let present = replication.target.client.all_annotations(copy).await.context(AT_TARGET)?;
+    let mut due: Vec<_> = wanted.into_values().collect();
+    due.retain(|new| present.get(&new.id).and_then(|old| old.feature.as_ref()) != new.feature.as_ref());
+    if due.is_empty() {
+        agreement.agree("annotations", &versions);
+    }
+    if due.iter().any(|new| present.contains_key(&new.id)) {
+        let at_source = History::of(&replication.source.client, &source.file.id).await?;
+        let at_target = History::of(&replication.target.client, copy).await.context(AT_TARGET)?;
+        due.retain(|new| {
+            present.get(&new.id).is_none_or(|old| replaces([new, old], [&at_source, &at_target], agreement, outbox))
+        });
+    }
+    outbox.status.changes.annotated += usize::from(!due.is_empty());
+    if agreement.terms.is_dry_run {
+        return Ok(());
+    }
+    due.sort_by_key(|new| new.version);
+    let mut items = Vec::new();
+    let mut without_authors = Vec::new();
+    for AnnotationVersion { id, feature, author, at, created_by, .. } in due {
+        let change = AnnotationChange { replaces: present.get(&id).map(|old| old.version), id, feature };
+        if replication.target_takes_work.get() && target.annotations.is_some() {
+            items.push(CopiedItem::Annotation { on: copy.clone(), change, author, created_by, at });
+        } else {
+            without_authors.push(change);
+        }
+    }
+    for request in split_into_requests(without_authors)? {
+        replication.target.client.change_annotations(copy, &request).await.context(AT_TARGET)?;
+    }
+    send_work(&replication.target.client, &replication.options.to, items).await.context(AT_TARGET)
+}
 
-    async fn source_lacks_annotations(&self, [source, target]: [&ListedFile; 2]) -> anyhow::Result<bool> {
-        if source.annotations.is_none() || target.annotations.unwrap_or(0) == 0 {
-            return Ok(false);
-        }
-        let known = self.source.client.all_annotations(&source.file.id).await?;
-        let present = self.target.client.all_annotations(&target.file.id).await.context(AT_TARGET)?;
-        Ok(present.values().any(|copy| copy.feature.is_some() && !known.contains_key(&copy.id)))
+async fn source_lacks_annotations(
+    replication: &Replication<'_>,
+    [source, target]: [&ListedFile; 2],
+) -> anyhow::Result<bool> {
+    if source.annotations.is_none() || target.annotations.unwrap_or(0) == 0 {
+        return Ok(false);
     }
+    let known = replication.source.client.all_annotations(&source.file.id).await?;
+    let present = replication.target.client.all_annotations(&target.file.id).await.context(AT_TARGET)?;
+    Ok(present.values().any(|copy| copy.feature.is_some() && !known.contains_key(&copy.id)))
 }
 
 fn replaces(

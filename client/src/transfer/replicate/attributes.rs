@@ -1,7 +1,10 @@
 //! Copies the attributes that were changed after an upload. They travel in a request of their own, so that they count as
 //! attached at the target too.
 
-use super::{AT_TARGET, Replication, agreement::Agreement, outbox::Outbox, replicated_from_marker::user_metadata};
+use super::{
+    agreement::Agreement, options::AT_TARGET, outbox::Outbox, replicated_from_marker::user_metadata,
+    replication::Replication,
+};
 use anyhow::{Context as _, bail};
 use microtome_proto::{
     attributes::{SetAttributes, comparable, is_protected},
@@ -36,33 +39,31 @@ fn summary(file: &Material) -> Value {
     json!(format!("{} entries with the hash {:.12}", values.len(), veiled(&json!(values).to_string())))
 }
 
-impl Replication<'_> {
-    pub(super) async fn copy_attributes(
-        &self,
-        [file, copy]: [&Material; 2],
-        agreement: &mut Agreement<'_>,
-        outbox: &mut Outbox,
-    ) -> anyhow::Result<()> {
-        let wanted = summary(file);
-        let as_sent = summary(&copy.without_attached());
-        if !agreement.takes(FIELD, [&wanted, &summary(copy)], Some(&as_sent), outbox) {
-            return Ok(());
-        }
-        let removed = String::new();
-        let mut entries = changeable(file);
-        for (form, (name, _)) in changeable(copy) {
-            entries.entry(form).or_insert((name, &removed));
-        }
-        if !agreement.terms.is_dry_run {
-            let values = entries.into_values().map(|(name, value)| (name.clone(), value.clone())).collect();
-            let request = SetAttributes::new(vec![copy.id.clone()], values);
-            let changes = self.target.client.set_attributes(&request).await.context(AT_TARGET)?;
-            if let Some(reason) = changes.refused.first.first() {
-                bail!("the target refuses its attributes: {reason}");
-            }
-        }
-        agreement.agree(FIELD, &wanted);
-        outbox.status.changes.attributes += 1;
-        Ok(())
+pub(super) async fn copy_attributes(
+    replication: &Replication<'_>,
+    [file, copy]: [&Material; 2],
+    agreement: &mut Agreement<'_>,
+    outbox: &mut Outbox,
+) -> anyhow::Result<()> {
+    let wanted = summary(file);
+    let as_sent = summary(&copy.without_attached());
+    if !agreement.takes(FIELD, [&wanted, &summary(copy)], Some(&as_sent), outbox) {
+        return Ok(());
     }
+    let removed = String::new();
+    let mut entries = changeable(file);
+    for (form, (name, _)) in changeable(copy) {
+        entries.entry(form).or_insert((name, &removed));
+    }
+    if !agreement.terms.is_dry_run {
+        let values = entries.into_values().map(|(name, value)| (name.clone(), value.clone())).collect();
+        let request = SetAttributes::new(vec![copy.id.clone()], values);
+        let changes = replication.target.client.set_attributes(&request).await.context(AT_TARGET)?;
+        if let Some(reason) = changes.refused.first.first() {
+            bail!("the target refuses its attributes: {reason}");
+        }
+    }
+    agreement.agree(FIELD, &wanted);
+    outbox.status.changes.attributes += 1;
+    Ok(())
 }

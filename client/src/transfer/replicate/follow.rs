@@ -1,13 +1,18 @@
 //! `replicate --follow`: starts a round whenever one of the sides has changed.
 
-use super::{Replication, comparison::Sides, site_reports::Verdict};
-use crate::transfer::{context::Context, failure::FailureKind};
-use microtome_outgoing_http::retry_delay;
+use super::{
+    comparison::refresh_target,
+    replication::Replication,
+    retries::{RETRY_DELAY_MAX, ROUND_INTERVAL, Retries},
+    sides::Sides,
+    site_reports::Verdict,
+    sync_round::run_round,
+};
+use crate::transfer::failure::FailureKind;
 use microtome_proto::site::RoundResult;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
-const RETRY_DELAY_MAX: Duration = Duration::from_secs(60);
 /// A cluster that is read without a token is listed whole in each round, which then takes at most one part in this many of the time.
 const PAUSE_PER_LISTING: u32 = 10;
 const PAUSE_MAX: Duration = Duration::from_secs(300);
@@ -19,7 +24,7 @@ pub(super) async fn run(replication: &Replication<'_>) -> anyhow::Result<()> {
     let mut shown = None;
     loop {
         let start = Instant::now();
-        let round = match replication.round(&mut sides, shown.is_none()).await {
+        let round = match run_round(replication, &mut sides, shown.is_none()).await {
             Err(error) if FailureKind::of(&error) == FailureKind::Unreachable => {
                 sleep(retries.after(replication.source, &error)).await;
                 continue;
@@ -59,34 +64,17 @@ async fn wait_for_change(
 ) {
     let start = Instant::now();
     // A failed upload changes the target, and is no reason to try again at once.
-    if verdict.result != RoundResult::Complete && replication.refresh_target(sides).await.is_err() {
+    if verdict.result != RoundResult::Complete && refresh_target(replication, sides).await.is_err() {
         return;
     }
     loop {
         sleep(ROUND_INTERVAL).await;
         if at_most.is_some_and(|wait| start.elapsed() >= wait)
             || sides.source.refresh(replication.source, &replication.options.from).await.unwrap_or(true)
-            || replication.refresh_target(sides).await.unwrap_or(true)
+            || refresh_target(replication, sides).await.unwrap_or(true)
         {
             return;
         }
         replication.reports.report(verdict, Duration::ZERO).await;
-    }
-}
-
-/// How often the clusters are asked what has changed.
-pub(super) const ROUND_INTERVAL: Duration = Duration::from_secs(1);
-
-/// The number of failed rounds in a row.
-#[derive(Default)]
-pub(super) struct Retries(u32);
-
-impl Retries {
-    /// Shows the error, and returns how long to wait.
-    pub(super) fn after(&mut self, context: &Context, error: &anyhow::Error) -> Duration {
-        context.observer.failure(error);
-        let delay = retry_delay(ROUND_INTERVAL, RETRY_DELAY_MAX, self.0);
-        self.0 += 1;
-        delay
     }
 }

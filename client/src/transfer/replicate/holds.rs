@@ -1,62 +1,28 @@
 //! Copies the holds of files that both sides have. It never releases one.
 
-use super::{AT_TARGET, Replication, status::Status};
+use super::{file_pair::FilePair, options::AT_TARGET, replication::Replication, status::Status};
 use anyhow::Context as _;
-use microtome_proto::{Code, MaterialId, Timestamp, hold::PatchHold, material::Material};
+use microtome_proto::Code;
 
-/// A file of the source, and the equal file at the target.
-#[derive(Debug)]
-pub(super) struct FilePair {
-    pub(super) original: MaterialId,
-    pub(super) copy: MaterialId,
-    /// The earlier copy whose place this one has just taken.
-    pub(super) completed: Option<MaterialId>,
-    /// It only adds protection: the target cannot tell its own holds from copied ones.
-    pub(super) missing_hold: Option<PatchHold>,
-    pub(super) is_held_only_at_target: bool,
-}
-
-impl FilePair {
-    pub(super) fn new(original: &Material, copy: &Material) -> Self {
-        let covered = copy.hold.keep_until.unwrap_or_default().max(Timestamp::now());
-        let mut patch = PatchHold::default();
-        if original.hold.keep_until > Some(covered) {
-            patch.keep_until = Some(original.hold.keep_until);
+pub(super) async fn copy_holds(
+    replication: &Replication<'_>,
+    pairs: &[FilePair],
+    status: &mut Status,
+) -> anyhow::Result<()> {
+    for FilePair { original, copy, missing_hold, is_held_only_at_target, .. } in pairs {
+        if *is_held_only_at_target && !replication.options.follow {
+            replication.source.note(&format!("{copy} is held at the target, but its original {original} is not"));
         }
-        if copy.hold.legal_hold.is_none() {
-            patch.legal_hold = original.hold.legal_hold.clone().map(Some);
-        }
-        Self {
-            original: original.id.clone(),
-            copy: copy.id.clone(),
-            completed: None,
-            missing_hold: (patch != PatchHold::default()).then_some(patch),
-            is_held_only_at_target: is_held(copy) && !is_held(original),
-        }
-    }
-}
-
-pub(super) fn is_held(file: &Material) -> bool {
-    file.hold.legal_hold.is_some() || file.hold.keep_until > Some(Timestamp::now())
-}
-
-impl Replication<'_> {
-    pub(super) async fn copy_holds(&self, pairs: &[FilePair], status: &mut Status) -> anyhow::Result<()> {
-        for FilePair { original, copy, missing_hold, is_held_only_at_target, .. } in pairs {
-            if *is_held_only_at_target && !self.options.follow {
-                self.source.note(&format!("{copy} is held at the target, but its original {original} is not"));
+        let Some(patch) = missing_hold else { continue };
+        match replication.target.client.patch_hold(copy, patch).await {
+            Err(error) if error.code() == Some(Code::Forbidden) => {
+                replication.source.note("holds are not copied: --to-token must be an administrator's for that");
+                break;
             }
-            let Some(patch) = missing_hold else { continue };
-            match self.target.client.patch_hold(copy, patch).await {
-                Err(error) if error.code() == Some(Code::Forbidden) => {
-                    self.source.note("holds are not copied: --to-token must be an administrator's for that");
-                    break;
-                }
-                held => drop(held.with_context(|| format!("cannot hold {copy} {AT_TARGET}"))?),
-            }
-            status.changes.held += 1;
-            status.holds_missing -= 1;
+            held => drop(held.with_context(|| format!("cannot hold {copy} {AT_TARGET}"))?),
         }
-        Ok(())
+        status.changes.held += 1;
+        status.holds_missing -= 1;
     }
+    Ok(())
 }

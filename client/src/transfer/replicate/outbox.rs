@@ -1,6 +1,6 @@
 //! Collects the notes, ties and conflicts of a round, and sends them in few requests.
 
-use super::{AT_TARGET, Replication, Status};
+use super::{options::AT_TARGET, replication::Replication, status::Status};
 use crate::{Client, ClientError};
 use anyhow::Context as _;
 use microtome_proto::{
@@ -48,32 +48,29 @@ pub(super) async fn send_work(client: &Client, scope: &SiteScope, items: Vec<Cop
     if work.items.is_empty() { Ok(()) } else { client.copy_work(&work).await }
 }
 
-impl Replication<'_> {
-    /// A source gets ties only if it is a second site itself, so that its files follow once the direction has changed again.
-    pub(super) async fn send(&self, outbox: &mut Outbox, source_has_copies: bool) -> anyhow::Result<()> {
-        let for_target = std::mem::take(&mut outbox.for_target);
-        let for_source = std::mem::take(&mut outbox.for_source);
-        if !self.target_takes_work.get() {
-            return Ok(());
-        }
-        send_work(&self.target.client, &self.options.to, for_target).await.context(AT_TARGET)?;
-        if source_has_copies && !for_source.is_empty() && takes_work(&self.source.client, &self.options.from).await? {
-            send_work(&self.source.client, &self.options.from, for_source).await?;
-        }
-        Ok(())
+/// A source gets ties only if it is a second site itself, so that its files follow once the direction has changed again.
+pub(super) async fn send_outbox(
+    replication: &Replication<'_>,
+    outbox: &mut Outbox,
+    source_has_copies: bool,
+) -> anyhow::Result<()> {
+    let for_target = std::mem::take(&mut outbox.for_target);
+    let for_source = std::mem::take(&mut outbox.for_source);
+    if !replication.target_takes_work.get() {
+        return Ok(());
     }
+    send_work(&replication.target.client, &replication.options.to, for_target).await.context(AT_TARGET)?;
+    if source_has_copies
+        && !for_source.is_empty()
+        && takes_work(&replication.source.client, &replication.options.from).await?
+    {
+        send_work(&replication.source.client, &replication.options.from, for_source).await?;
+    }
+    Ok(())
+}
 
-    pub(super) fn list_conflict(&self, text: String, outbox: &mut Outbox) {
-        outbox.status.conflicts += 1;
-        self.note_once(format!("conflict at the target: {text}"));
-        outbox.for_target.push(CopiedItem::Conflict(text));
-    }
-
-    /// With `--follow`, each round would say the same.
-    pub(super) fn note_once(&self, text: String) {
-        if !self.noted.borrow().contains(&text) {
-            self.source.note(&text);
-            self.noted.borrow_mut().insert(text);
-        }
-    }
+pub(super) fn list_conflict(replication: &Replication<'_>, text: String, outbox: &mut Outbox) {
+    outbox.status.conflicts += 1;
+    replication.note_once(format!("conflict at the target: {text}"));
+    outbox.for_target.push(CopiedItem::Conflict(text));
 }

@@ -4,14 +4,13 @@
 //! or else to any equal file, so that a target that was filled in another way is not filled again.
 
 use super::{
-    holds::FilePair,
-    moved_files::Move,
+    file_pair::FilePair,
+    names::normalised,
     replicated_from_marker::{Marker, copied_from, user_metadata},
 };
 use crate::transfer::{put::upload::is_present, space_file_listing::SpaceContents};
 use microtome_proto::{MaterialId, arrival::FollowOriginal, material::Material};
 use std::collections::{BTreeMap, BTreeSet};
-use unicode_normalization::UnicodeNormalization as _;
 
 /// The differences between two spaces.
 #[derive(Debug, Default)]
@@ -57,6 +56,15 @@ pub(super) struct MissingFile {
     pub(super) replaces_foreign_file: bool,
     /// Whether the target has any file under the key.
     pub(super) replaces: bool,
+}
+
+#[derive(Debug)]
+pub(super) struct Move {
+    pub(super) original: MaterialId,
+    pub(super) copy: MaterialId,
+    pub(super) request: FollowOriginal,
+    /// Whether `--delete` has taken the copy for that of a deleted file.
+    pub(super) is_trashed: bool,
 }
 
 impl Plan {
@@ -189,11 +197,6 @@ fn is_equal(one: &Material, other: &Material) -> bool {
 
 fn key_of(file: &Material) -> Option<String> {
     file.terms.key.as_deref().map(normalised)
-}
-
-/// Returns the form in which a cluster stores new keys and space names.
-pub(super) fn normalised(name: &str) -> String {
-    name.nfc().collect()
 }
 
 #[cfg(test)]

@@ -2,7 +2,7 @@
 //!
 //! Ties and identities say which file a copy follows. The entry does so for an unfinished upload, and for earlier versions.
 
-use super::plan::normalised;
+use super::names::normalised;
 use microtome_proto::{
     ClusterId,
     limits::{METADATA_ENTRIES_MAX, METADATA_LEN_MAX},

@@ -1,6 +1,9 @@
 //! Tells both clusters about the replication, so that their `status` covers it and the target keeps what is replaced.
 
-use super::{AT_TARGET, ReplicateOptions, scope_name};
+use super::{
+    names::scope_name,
+    options::{AT_TARGET, ReplicateOptions},
+};
 use crate::transfer::context::Context;
 use anyhow::Context as _;
 use microtome_proto::{
@@ -45,12 +48,10 @@ fn peer(cluster: &str, scope: &SiteScope) -> String {
     peer
 }
 
-impl ReplicateOptions {
-    /// It names the target by its URL, which is known even while the target is down.
-    pub(super) fn source_link(&self, to: &[String]) -> SiteLink {
-        let url = to.iter().min().map_or("", |url| url.trim_end_matches('/'));
-        SiteLink { scope: self.from.clone(), is_target: false, peer: peer(url, &self.to) }
-    }
+/// It names the target by its URL, which is known even while the target is down.
+pub(super) fn source_link(options: &ReplicateOptions, to: &[String]) -> SiteLink {
+    let url = to.iter().min().map_or("", |url| url.trim_end_matches('/'));
+    SiteLink { scope: options.from.clone(), is_target: false, peer: peer(url, &options.to) }
 }
 
 pub(super) struct SiteReports<'a> {
@@ -71,7 +72,7 @@ impl<'a> SiteReports<'a> {
         let default = if options.follow { FOLLOW_MAX_DELAY_S } else { MAX_DELAY_S };
         let max_delay_s = options.max_delay.map_or(default, |max| max.as_secs().clamp(1, LIFE_S_MAX));
         let settings = |link| SiteSettings { link, keep_s: options.keep_s, max_delay_s };
-        let at_source = settings(options.source_link(&target.servers));
+        let at_source = settings(source_link(options, &target.servers));
         let at_target = settings(SiteLink {
             scope: options.to.clone(),
             is_target: true,

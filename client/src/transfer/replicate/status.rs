@@ -1,7 +1,10 @@
 //! How far the target is behind the source.
 
-use super::{comparison::Sides, holds::is_held, plan::Plan};
-use crate::transfer::space_file_listing::awaits_hash;
+use super::{file_pair::is_held, plan::Plan, sides::Sides};
+use crate::transfer::{
+    failure::{FailureKind, ItemsFailed},
+    space_file_listing::awaits_hash,
+};
 use indicatif::HumanDuration;
 use microtome_proto::{
     MaterialId, Timestamp,
@@ -127,6 +130,17 @@ impl Status {
         let oldest = missing().map(|file| file.created_at).min();
         self.delay_s = oldest.map_or(0, |oldest| Timestamp::now().millis_since(oldest).div_ceil(1000));
     }
+}
+
+pub(super) fn check_all_verified(unverified: u64) -> anyhow::Result<()> {
+    if unverified == 0 {
+        return Ok(());
+    }
+    let text = format!(
+        "files left out, because they are not yet verified: {unverified}. 'microtome spaces sources' shows when they \
+         are ready"
+    );
+    Err(ItemsFailed { text, kind: FailureKind::PartlyDone }.into())
 }
 
 pub(super) fn is_archived(file: &Material) -> bool {

@@ -12,8 +12,8 @@ mod status;
 pub use status::StandbyStatus;
 
 use super::{
-    AT_TARGET, ReplicateOptions,
-    site_reports::{self, Verdict},
+    options::{AT_TARGET, ReplicateOptions},
+    site_reports::{self, Verdict, source_link},
 };
 use crate::{
     Client, ClientError,
@@ -54,7 +54,7 @@ pub async fn run(
         Ok(pair) => Box::pin(rounds::run(&pair, options, on_status)).await,
         Err(error) => {
             let verdict = Verdict::incomplete(Some(describe(&error)));
-            site_reports::report(source, options.source_link(&target.servers), &verdict, Duration::ZERO).await;
+            site_reports::report(source, source_link(options, &target.servers), &verdict, Duration::ZERO).await;
             Err(error)
         }
     }
@@ -98,7 +98,7 @@ pub async fn status(source: &Context, target: &Context) -> anyhow::Result<Standb
     let options = PageOptions { dry_run: Some(true), ..PageOptions::default() };
     let mut status = StandbyStatus::default();
     status.take_totals(&pair.at_source);
-    status.records_behind = records::Pipe::forwards(&pair, options).pass().await?.changed;
+    status.records_behind = records::Pipe::forwards(source, target, options).pass().await?.changed;
     let missing = target.client.missing_files(usize::MAX).await.context(AT_TARGET)?;
     status.count_missing(missing.items.iter());
     status.faults = missing.faults;

@@ -1,7 +1,6 @@
 //! Passes pages of records from one cluster to the other.
 
-use super::roles::Pair;
-use crate::transfer::{context::Context, replicate::AT_TARGET};
+use crate::transfer::{context::Context, replicate::options::AT_TARGET};
 use anyhow::Context as _;
 use microtome_proto::{
     Code,
@@ -30,12 +29,12 @@ pub(super) struct Passed {
 }
 
 impl<'a> Pipe<'a> {
-    pub(super) const fn forwards(pair: &Pair<'a>, options: PageOptions) -> Self {
-        Self { from: pair.source, to: pair.target, names: [AT_SOURCE, AT_TARGET], options, position: None }
+    pub(super) const fn forwards(source: &'a Context, target: &'a Context, options: PageOptions) -> Self {
+        Self { from: source, to: target, names: [AT_SOURCE, AT_TARGET], options, position: None }
     }
 
-    pub(super) const fn backwards(pair: &Pair<'a>, options: PageOptions) -> Self {
-        Self { from: pair.target, to: pair.source, names: [AT_TARGET, AT_SOURCE], options, position: None }
+    pub(super) const fn backwards(source: &'a Context, target: &'a Context, options: PageOptions) -> Self {
+        Self { from: target, to: source, names: [AT_TARGET, AT_SOURCE], options, position: None }
     }
 
     /// Returns when the receiver has all that the sender had at the start.

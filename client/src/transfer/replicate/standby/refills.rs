@@ -6,8 +6,8 @@ use crate::{
         context::Context,
         progress::{FileProgress, TotalProgress},
         replicate::{
-            ReplicateOptions,
-            copy::{ask_for_bytes, if_found},
+            lookups::{ask_for_bytes, if_found},
+            options::ReplicateOptions,
             remote_source::RemoteMaterial,
         },
     },

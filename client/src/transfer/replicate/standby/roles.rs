@@ -4,7 +4,10 @@ use super::records::Pipe;
 use crate::transfer::{
     context::Context,
     failure::{Refused, WrongUsage},
-    replicate::{AT_TARGET, ReplicateOptions, status::counted},
+    replicate::{
+        options::{AT_TARGET, ReplicateOptions},
+        status::counted,
+    },
 };
 use anyhow::Context as _;
 use microtome_proto::{
@@ -71,8 +74,11 @@ impl<'a> Pair<'a> {
         }
         if merges {
             let options = PageOptions { keep_s: Some(options.keep_s), ..PageOptions::default() };
-            let merged =
-                Pipe::backwards(self, options).pass().await.context("cannot merge the target's last changes")?.changed;
+            let merged = Pipe::backwards(self.source, self.target, options)
+                .pass()
+                .await
+                .context("cannot merge the target's last changes")?
+                .changed;
             if merged > 0 {
                 let records = counted(merged, "record", "records").1;
                 self.source

@@ -1,14 +1,15 @@
 //! Repeats rounds until the standby is up to date or, with `--follow`, for good.
 
-use super::{StandbyStatus, records::Pipe, refills::Refills, roles::Pair};
+use super::{records::Pipe, refills::Refills, roles::Pair, status::StandbyStatus};
 use crate::transfer::{
     failure::{FailureKind, describe},
     observer::OnResult,
     replicate::{
-        AT_TARGET, ReplicateOptions, check_all_verified,
-        follow::{ROUND_INTERVAL, Retries},
-        follow_limit,
+        bandwidth::follow_limit,
+        options::{AT_TARGET, ReplicateOptions},
+        retries::{ROUND_INTERVAL, Retries},
         site_reports::{SiteReports, Verdict},
+        status::check_all_verified,
     },
 };
 use anyhow::{Context as _, bail};
@@ -54,7 +55,7 @@ pub(super) async fn run(
     };
     let mut rounds = Rounds {
         pair,
-        records: Pipe::forwards(pair, page_options),
+        records: Pipe::forwards(source, target, page_options),
         to_target: Refills::new(source, target, options, &limit),
         to_source: Refills::new(target, source, options, &limit),
         survey_due: Instant::now(),
