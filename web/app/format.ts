@@ -1,4 +1,4 @@
-// Number formatting: SI units, a thin space between thousands, and few significant digits.
+// Formats numbers, times and sentences. Numbers get SI units, a thin space between thousands, and few significant digits.
 
 const GAP = "\u202f";
 
@@ -116,4 +116,17 @@ export function plainWords(text: string): string {
     const plain = PLAIN_WORDS.get(word.toLowerCase());
     return plain === undefined ? word : /^[A-Z]/.test(word) ? capitalise(plain) : plain;
   });
+}
+
+/** Formats a reason from the server as a sentence. */
+export function failureText(reason: string | undefined): string {
+  if (!reason) return "Failed for an unknown reason.";
+  // The input's name stands beside the reason.
+  const sentence = capitalise(reason.replace(/(?<=: )m-\w{26}: (damaged: )?/, ""));
+  return /[.!?]$/.test(sentence) ? sentence : `${sentence}.`;
+}
+
+/** The name of a single file, or else their number. */
+export function subject(files: { name: string }[]): string {
+  return (files.length === 1 && files[0]?.name) || plural(files.length, "file");
 }

@@ -1,12 +1,12 @@
 // Entry point.
 
+import { GuestPage } from "./frame/guest_page.tsx";
 import "./style/all.css";
 import { render } from "preact";
 import { followLinks } from "./account/dialog.tsx";
 import { linkPath } from "./api/credential_storage.ts";
 import { leaveLink } from "./api/session.ts";
 import { pagePath } from "./base_path.ts";
-import { GuestPage } from "./cases/consultation.tsx";
 import { reportFailover } from "./frame/failover_notices.ts";
 import { Frame } from "./frame/frame.tsx";
 import { registerServiceWorker } from "./live/service_worker_registration.ts";

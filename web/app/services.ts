@@ -22,7 +22,7 @@ import { Runs } from "./live/runs.ts";
 import { EMPTY, type State, Store } from "./live/store.ts";
 import { NodeHealth } from "./pixels/replicas.ts";
 import { startRouter } from "./router.ts";
-import { imageInAddress } from "./viewer/url_fragment.ts";
+import { imageInAddress } from "./view_address.ts";
 
 export const loginFailure = await returnFromProvider();
 export const visit = findVisit();

@@ -6,7 +6,7 @@ import { asProblem } from "../api/problem.ts";
 import { goToProvider } from "../api/provider_login.ts";
 import { takeLoginMessage } from "../api/session.ts";
 import { useRetried } from "../files/preview.tsx";
-import { failureText } from "../runs/run_format.ts";
+import { failureText } from "../format.ts";
 import { api, loginFailure } from "../services.ts";
 import { Button, type Child, ErrorText, MessageCard } from "../ui/controls.tsx";
 import { useSending } from "../ui/dialog.tsx";

@@ -9,7 +9,7 @@ import type { Child } from "../ui/controls.tsx";
 import { openForm } from "../ui/dialog.tsx";
 import { password, text } from "../ui/dialog_fields.tsx";
 import { notices } from "../ui/notices.tsx";
-import { properties, Section } from "./layout.tsx";
+import { properties, Section } from "../ui/sections.tsx";
 import { sessionsSection } from "./sessions.tsx";
 import { userProperties } from "./user_details.tsx";
 

@@ -13,8 +13,8 @@ import { api } from "../services.ts";
 import type { Actions } from "../ui/actions.tsx";
 import { type Child, ErrorText } from "../ui/controls.tsx";
 import { DayFilter, TextFilter } from "../ui/filters.tsx";
+import { Section } from "../ui/sections.tsx";
 import { Table, type TableOptions } from "../ui/table.tsx";
-import { Section } from "./layout.tsx";
 
 type Remarks = { unknown?: string[]; left_out?: string[] };
 

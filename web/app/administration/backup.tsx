@@ -8,8 +8,8 @@ import { nodeName } from "../runs/run_parts.tsx";
 import { api } from "../services.ts";
 import { type Child, ErrorText } from "../ui/controls.tsx";
 import { confirm, openForm, showMessage } from "../ui/dialog.tsx";
+import { Section, tableSection } from "../ui/sections.tsx";
 import type { TableOptions } from "../ui/table.tsx";
-import { Section, tableSection } from "./layout.tsx";
 import { ManualLink } from "../ui/manual_link.tsx";
 
 const RECOVERY = "/v1/recovery";

@@ -9,8 +9,9 @@ import { type Child, Chip } from "../ui/controls.tsx";
 import { confirm, openForm } from "../ui/dialog.tsx";
 import { text } from "../ui/dialog_fields.tsx";
 import { useLive } from "../ui/hooks.ts";
+import { properties, Section, tableSection } from "../ui/sections.tsx";
 import type { TableOptions } from "../ui/table.tsx";
-import { properties, Section, tableSection, WATCH_EVERY_MS } from "./layout.tsx";
+import { WATCH_EVERY_MS } from "./layout.tsx";
 import { ManualLink } from "../ui/manual_link.tsx";
 
 export function CoordinatorsPart(): Child {

@@ -5,7 +5,7 @@ import { serverPages } from "../api/paging.ts";
 import { api, store } from "../services.ts";
 import { type Child, Chip } from "../ui/controls.tsx";
 import { useLive } from "../ui/hooks.ts";
-import { Section } from "./layout.tsx";
+import { Section } from "../ui/sections.tsx";
 
 type Step = [title: string, address: string, isDone: boolean];
 

@@ -10,7 +10,7 @@ import { api } from "../services.ts";
 import type { Child } from "../ui/controls.tsx";
 import { confirm } from "../ui/dialog.tsx";
 import { useLoad } from "../ui/hooks.ts";
-import { tableSection } from "./layout.tsx";
+import { tableSection } from "../ui/sections.tsx";
 
 const KINDS: Record<GrantKind, string> = {
   session: "Login",

@@ -9,9 +9,9 @@ import { confirm, openForm, showSecret } from "../ui/dialog.tsx";
 import { amount, choice, DAY_S, fixed, text } from "../ui/dialog_fields.tsx";
 import { useLoad } from "../ui/hooks.ts";
 import { notices } from "../ui/notices.tsx";
-import { tableSection } from "./layout.tsx";
 import { ManualLink } from "../ui/manual_link.tsx";
 import { TEAM_ROLES } from "../people/user_and_team_lookup.ts";
+import { tableSection } from "../ui/sections.tsx";
 
 export function Invitations({ team }: { team?: Team }): Child {
   const mode = useLoad(() => api.get<Registration>("/v1/register"), []).value?.mode;

@@ -3,14 +3,13 @@
 import type { Amount, BeginMaintenance, Maintained, NoPlace, Operated } from "../api/generated.ts";
 import { inputProblem } from "../api/problem.ts";
 import type { StorageNode } from "../api/types.ts";
-import { bytes, count, duration, plainWords, plural } from "../format.ts";
-import { failureText } from "../runs/run_format.ts";
+import { bytes, count, duration, failureText, plainWords, plural } from "../format.ts";
 import { api } from "../services.ts";
 import type { Actions } from "../ui/actions.tsx";
 import type { Child } from "../ui/controls.tsx";
 import { openForm } from "../ui/dialog.tsx";
 import { amount, fixed, HOUR_S, text } from "../ui/dialog_fields.tsx";
-import { properties } from "./layout.tsx";
+import { properties } from "../ui/sections.tsx";
 
 const NO_PLACE: Record<NoPlace, string> = {
   no_node: "there is no other active node without a copy. Add a node",

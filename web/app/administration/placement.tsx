@@ -6,8 +6,9 @@ import { api } from "../services.ts";
 import { Pending } from "../ui/actions.tsx";
 import { type Child, classes } from "../ui/controls.tsx";
 import { useLive } from "../ui/hooks.ts";
+import { properties, Section } from "../ui/sections.tsx";
 import { Advice } from "./advice.tsx";
-import { properties, Section, WATCH_EVERY_MS } from "./layout.tsx";
+import { WATCH_EVERY_MS } from "./layout.tsx";
 
 const WAITS_SHOWN_MAX = 8;
 

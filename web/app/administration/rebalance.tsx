@@ -7,8 +7,9 @@ import { api } from "../services.ts";
 import type { Child } from "../ui/controls.tsx";
 import { openForm, showMessage } from "../ui/dialog.tsx";
 import { useLive } from "../ui/hooks.ts";
+import { Section } from "../ui/sections.tsx";
 import { Table, type TableOptions } from "../ui/table.tsx";
-import { Section, WATCH_EVERY_MS } from "./layout.tsx";
+import { WATCH_EVERY_MS } from "./layout.tsx";
 import { describeAmount } from "./node_actions.tsx";
 
 const PATH = "/v1/cluster/rebalance";

@@ -8,7 +8,7 @@ import { api } from "../services.ts";
 import type { Child } from "../ui/controls.tsx";
 import { confirm, openForm, showSecret } from "../ui/dialog.tsx";
 import { amount, DAY_S, text } from "../ui/dialog_fields.tsx";
-import { tableSection } from "./layout.tsx";
+import { tableSection } from "../ui/sections.tsx";
 
 export function sessionsSection(user: User): Child {
   const path = `/v1/users/${user.id}/sessions`;

@@ -7,7 +7,7 @@ import { api } from "../services.ts";
 import type { Action, Actions } from "../ui/actions.tsx";
 import type { Child } from "../ui/controls.tsx";
 import { confirm, showMessage } from "../ui/dialog.tsx";
-import { tableSection } from "./layout.tsx";
+import { tableSection } from "../ui/sections.tsx";
 
 const EVERY_MS = 5_000;
 /** The server takes no more in one request. */

@@ -8,8 +8,8 @@ import type { Child } from "../ui/controls.tsx";
 import { confirm, openForm } from "../ui/dialog.tsx";
 import { choice, fixed, type Input } from "../ui/dialog_fields.tsx";
 import { useLive } from "../ui/hooks.ts";
-import { tableSection } from "./layout.tsx";
 import { alreadyMember, personInput, teamInput, userId } from "../people/user_and_team_lookup.ts";
+import { tableSection } from "../ui/sections.tsx";
 
 const ROLES: Record<SpaceRole, string> = {
   reader: "Can read",

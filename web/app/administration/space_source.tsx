@@ -9,7 +9,8 @@ import type { Child } from "../ui/controls.tsx";
 import { confirm, openForm } from "../ui/dialog.tsx";
 import { checkbox, text } from "../ui/dialog_fields.tsx";
 import { useLive } from "../ui/hooks.ts";
-import { itemPath, properties, Section } from "./layout.tsx";
+import { properties, Section } from "../ui/sections.tsx";
+import { itemPath } from "./layout.tsx";
 import { SourceFindings } from "./source_findings.tsx";
 
 const EVERY_MS = 2_000;

@@ -16,8 +16,9 @@ import type { Child } from "../ui/controls.tsx";
 import { confirm, openForm } from "../ui/dialog.tsx";
 import { choice, DAY_S, fixed, limit, text, withNote } from "../ui/dialog_fields.tsx";
 import { useLive } from "../ui/hooks.ts";
+import { properties, Section, tableSection } from "../ui/sections.tsx";
 import type { TableOptions } from "../ui/table.tsx";
-import { itemLink, itemPath, properties, Section, tableSection } from "./layout.tsx";
+import { itemLink, itemPath } from "./layout.tsx";
 import { SpaceMembers } from "./space_members.tsx";
 import { SpaceSource } from "./space_source.tsx";
 

@@ -13,9 +13,10 @@ import type { Child } from "../ui/controls.tsx";
 import { confirm, openForm } from "../ui/dialog.tsx";
 import { choice, fixed, several, text } from "../ui/dialog_fields.tsx";
 import { useLive } from "../ui/hooks.ts";
+import { properties, Section, tableSection } from "../ui/sections.tsx";
 import type { TableOptions } from "../ui/table.tsx";
 import { Invitations } from "./invitations.tsx";
-import { itemLink, itemPath, properties, Section, tableSection } from "./layout.tsx";
+import { itemLink, itemPath } from "./layout.tsx";
 import { alreadyMember, personInput, TEAM_ROLES } from "../people/user_and_team_lookup.ts";
 
 export function TeamsPart({ me }: { me: Me }): Child {

@@ -10,7 +10,7 @@ import type { Child } from "../ui/controls.tsx";
 import { confirm, openForm, showMessage } from "../ui/dialog.tsx";
 import { checkbox, password, text } from "../ui/dialog_fields.tsx";
 import { useLive } from "../ui/hooks.ts";
-import { properties, Section } from "./layout.tsx";
+import { properties, Section } from "../ui/sections.tsx";
 import { sessionsSection } from "./sessions.tsx";
 import { UserTeams } from "./teams.tsx";
 

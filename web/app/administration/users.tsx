@@ -11,9 +11,10 @@ import { openForm } from "../ui/dialog.tsx";
 import { checkbox, DAY_S, fixed, password, several, text } from "../ui/dialog_fields.tsx";
 import { ChoiceFilter, TextFilter } from "../ui/filters.tsx";
 import { useLoad } from "../ui/hooks.ts";
+import { Section } from "../ui/sections.tsx";
 import { Table, type TableOptions } from "../ui/table.tsx";
 import { Invitations } from "./invitations.tsx";
-import { itemLink, itemPath, Section } from "./layout.tsx";
+import { itemLink, itemPath } from "./layout.tsx";
 import { joinTeam } from "./teams.tsx";
 import { userRole, userState } from "./user_details.tsx";
 

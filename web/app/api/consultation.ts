@@ -2,7 +2,6 @@
 
 import { signal } from "@preact/signals";
 import { BASE_PATH, pagePath, withBase } from "../base_path.ts";
-import type { AnnotationApi } from "../viewer/annotations/server_versions.ts";
 import type { Api } from "./api.ts";
 import type { AnnotationPage, Consultation } from "./generated.ts";
 import { visitedSlides } from "./visit.ts";
@@ -26,6 +25,9 @@ export async function unlockConsultation(api: Api, passcode: string | undefined)
 export function consultedPath(tree: "slides" | "files", name: string): string {
   return `/t/${consultationKey()}/${tree}/${encodeURIComponent(name)}`;
 }
+
+/** Where annotations are read and stored: the API itself, or what stands in for it for a guest. */
+export type AnnotationApi = Pick<Api, "get" | "post">;
 
 export function guestAnnotations(api: Api, id: string): AnnotationApi {
   const request = { key: consultationKey(), slide: consulted.value?.slides.find((slide) => slide.id === id)?.name ?? id };

@@ -1,7 +1,7 @@
 // Lists batches with their progress and failures.
 
 import type { Batch, BatchFailure } from "../api/analysis_types.ts";
-import { age, count, dotted, duration } from "../format.ts";
+import { age, count, dotted, duration, failureText } from "../format.ts";
 import { parameter } from "../router.ts";
 import { batches, navigate, runs, store } from "../services.ts";
 import { ActionButton } from "../ui/actions.tsx";
@@ -11,7 +11,7 @@ import { useLoad } from "../ui/hooks.ts";
 import { attempt } from "../ui/notices.tsx";
 import { CardBoard, StartButton } from "../runs/board.tsx";
 import { isRegion } from "../runs/form/region_parameter.ts";
-import { failureText, STATE_LABELS, type StateLabel } from "../runs/run_format.ts";
+import { STATE_LABELS, type StateLabel } from "../runs/run_format.ts";
 import { resultTitle } from "../runs/run_result_format.ts";
 import { doubtSummary, progressSegments, progressSummary } from "./batch_progress.ts";
 import { SlideList } from "../slide_list/slide_list.tsx";

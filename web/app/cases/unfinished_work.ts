@@ -6,8 +6,8 @@ import { plural } from "../format.ts";
 import { personName } from "../people/colleagues.ts";
 import { api, openCase, store } from "../services.ts";
 import { drafts } from "../ui/drafts.ts";
-import { hasShownDamage } from "../viewer/seen.ts";
 import { isFromGuest } from "./notes.tsx";
+import { hasShownDamage } from "./seen_slides.ts";
 import { type TraySlide, trayOf } from "./tray/tray_slides.ts";
 
 /** Returns nothing if all is in order. */

@@ -4,13 +4,14 @@ import { startRestore } from "../api/archive.ts";
 import { Edit } from "../api/edits.ts";
 import type { PatchHold } from "../api/generated.ts";
 import type { Material } from "../api/types.ts";
+import { changeEach, nameEdit } from "../files/changes.ts";
 import { localDate } from "../format.ts";
 import { isAdministrator } from "../live/identity.ts";
 import { api, searches } from "../services.ts";
 import { type Action, ActionButtons, type Actions, available } from "../ui/actions.tsx";
 import { Dialog, openDialog, openForm } from "../ui/dialog.tsx";
 import { choice, text } from "../ui/dialog_fields.tsx";
-import { changeEach, deleteFiles, moveFiles, nameEdit } from "./selection_actions.tsx";
+import { deleteFiles, moveFiles } from "./selection_actions.tsx";
 
 /** The server's limit. */
 const COPIES_MAX = 16;

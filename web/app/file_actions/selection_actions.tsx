@@ -1,19 +1,17 @@
 // Moves, renames and deletes any number of files, with undo.
 
-import { changeCurrent, Edit, type Write } from "../api/edits.ts";
-import type { FoundMaterial, MoveMaterial } from "../api/generated.ts";
+import type { FoundMaterial } from "../api/generated.ts";
 import { inputProblem, problemText } from "../api/problem.ts";
 import type { Material } from "../api/types.ts";
+import { changeEach, type Move, moveEach, moveToCase, nameEdit } from "../files/changes.ts";
 import { caseInput } from "./case_input.tsx";
 import { confirmCase } from "../intake/filing.tsx";
-import { plural } from "../format.ts";
+import { subject } from "../format.ts";
 import { startAnalysis } from "../runs/form/analysis_dialog.tsx";
-import { api, searches } from "../services.ts";
 import type { Actions } from "../ui/actions.tsx";
 import { type Child, Facts } from "../ui/controls.tsx";
-import { openForm, showMessage } from "../ui/dialog.tsx";
+import { openForm } from "../ui/dialog.tsx";
 import { text } from "../ui/dialog_fields.tsx";
-import { notices, offerUndo } from "../ui/notices.tsx";
 import { namesByPattern } from "./name_pattern.ts";
 import { inNaturalOrder } from "../files/slide_names.ts";
 import { correctPixelSize } from "../files/pixel_size.ts";
@@ -21,52 +19,6 @@ import { correctPixelSize } from "../files/pixel_size.ts";
 export function selectionActions(selected: (FoundMaterial & { stain: string })[]): Actions {
   const files = selected.map(({ material }) => material);
   return [["Analyse", () => startAnalysis({ inputs: files.map(({ id }) => id) })], ["Move to a case", () => moveFiles(files)], ["Rename by pattern", () => renameByPattern(selected)], ["Correct pixel size", () => correctPixelSize(files.map(({ id }) => id))], ["Delete", () => deleteFiles(files)]];
-}
-
-type Change<T = Material> = (file: T) => Promise<unknown>;
-
-export function subject(files: { name: string }[]): string {
-  return (files.length === 1 && files[0]?.name) || plural(files.length, "file");
-}
-
-/** One refusal does not stop the others. Throws if nothing was changed. */
-export async function changeEach<T extends Pick<Material, "id" | "name">>(files: T[], outcome: string, change: Change<T>, undo?: Change<T>): Promise<void> {
-  const [done, failures] = [[] as T[], new Map<T, unknown>()];
-  for (const [at, file] of files.entries()) {
-    if (at > 0) notices.show(`${at} of ${files.length} done …`, "plain", "progress");
-    await change(file).then(() => done.push(file), (thrown: unknown) => failures.set(file, thrown));
-  }
-  notices.hide("progress");
-  searches.refresh("now");
-  if (!done[0]) throw [...failures.values()][0];
-  const message = `${subject(done)} ${done.length === 1 ? "was" : "were"} ${outcome}.`;
-  const { id } = done[0];
-  // After the dialog has returned the focus.
-  setTimeout(() => (undo ? offerUndo(message, id, () => changeEach(done, "restored", undo)) : notices.show(message, "plain", id)));
-  if (failures.size > 0) await showMessage(`Not changed: ${plural(failures.size, "file")}`, ...[...failures].map(([{ name }, thrown]) => `${name}: ${problemText(thrown)}`));
-}
-
-type Move = (file: Material) => Write;
-
-export function moveIfStillIn(id: string, seenCase: string | undefined, move: Write): Promise<Material> {
-  return changeCurrent<Material>(api, `/v1/materials/${id}`, (now) => {
-    if (now.case !== seenCase) throw inputProblem("Not moved", "somebody has moved it meanwhile", "Look where it is now.");
-    return move;
-  });
-}
-
-/** Like `changeEach`, for a move between cases. Neither it nor its Undo overrules where a colleague has put a file since. */
-export function moveEach(files: Material[], outcome: string, move: Move, moveBack?: Move): Promise<void> {
-  const places = new Map(files.map((file) => [file.id, file.case]));
-  const unlessMoved = (write: Move): Change => async (file) => {
-    await moveIfStillIn(file.id, places.get(file.id), write(file));
-    places.set(file.id, await api.get<Material>(`/v1/materials/${file.id}`).then((moved) => moved.case, () => "unknown"));
-  };
-  return changeEach(files, outcome, unlessMoved(move), moveBack && unlessMoved(moveBack));
-}
-
-export function moveToCase(id: string, caseId: string | undefined): Write {
-  return { method: "PUT", path: `/v1/materials/${id}/case`, body: { case: caseId ?? null } satisfies MoveMaterial };
 }
 
 export async function moveFiles(files: Material[]): Promise<void> {
@@ -82,10 +34,6 @@ export async function moveFiles(files: Material[]): Promise<void> {
       await moveEach(files, target ? `moved to ${target.name}` : "moved out of the case", ({ id }) => moveToCase(id, target?.id), undo);
     },
   });
-}
-
-export function nameEdit(id: string, shown: string): Edit<Material, { name: string }> {
-  return new Edit(api, `/v1/materials/${id}`, { name: shown }, ({ name }: Material) => ({ name }));
 }
 
 function renameFiles(files: Material[], newNames: string[]): Promise<void> {

@@ -1,18 +1,8 @@
 // Says when the server in the address bar has stopped responding or the cluster has no majority, and how to go on.
 
-import { pagePath } from "../base_path.ts";
-import { api, store } from "../services.ts";
+import { store } from "../services.ts";
 import { type Child, FreshLink } from "../ui/controls.tsx";
-import { copyText } from "../ui/notices.tsx";
-
-/** The address of the current view on a coordinator that responds. */
-function workingLink(): string {
-  return store.state.originDown ? api.server + pagePath() + location.search + location.hash : location.href;
-}
-
-export function copyLink(): void {
-  void copyText(workingLink());
-}
+import { workingLink } from "../viewer/share/working_link.ts";
 
 export function ConnectionBanner(): Child {
   const { offline, originDown, slide } = store.state;

@@ -1,7 +1,7 @@
 // The whole page of a visit.
 
 import { type Visit, visitedSlides } from "../api/visit.ts";
-import { failureText } from "../runs/run_format.ts";
+import { failureText } from "../format.ts";
 import { store } from "../services.ts";
 import { type Child, MessageCard } from "../ui/controls.tsx";
 import { galleryPath } from "../visits/address.ts";

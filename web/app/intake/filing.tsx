@@ -4,7 +4,7 @@ import type { Write } from "../api/edits.ts";
 import type { Case, LookupMatch, Mismatch, NumberReading, NumberSource, ScanDefect, SlideIntake } from "../api/generated.ts";
 import { findCases } from "../api/search.ts";
 import type { Material } from "../api/types.ts";
-import { moveEach } from "../file_actions/selection_actions.tsx";
+import { moveEach } from "../files/changes.ts";
 import { capitalise, plural } from "../format.ts";
 import { api } from "../services.ts";
 import { type Action, ActionButtons } from "../ui/actions.tsx";

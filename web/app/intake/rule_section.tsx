@@ -1,11 +1,10 @@
 // A team's intake rule: set by example, with what it would do shown beforehand.
 
-import { properties, tableSection } from "../administration/layout.tsx";
 import { changeCurrent, Edit } from "../api/edits.ts";
 import type { IntakeRule, IntakeSource, NameExample, PlannedFiling } from "../api/generated.ts";
 import { Problem } from "../api/problem.ts";
 import { NEEDS_A_CASE } from "../api/search.ts";
-import { changeEach } from "../file_actions/selection_actions.tsx";
+import { changeEach } from "../files/changes.ts";
 import { capitalise, dotted, plural } from "../format.ts";
 import { api } from "../services.ts";
 import { ActionButtons } from "../ui/actions.tsx";
@@ -13,6 +12,7 @@ import { type Child, Chip } from "../ui/controls.tsx";
 import { openForm } from "../ui/dialog.tsx";
 import { checkbox, text } from "../ui/dialog_fields.tsx";
 import { useLive, useLoad } from "../ui/hooks.ts";
+import { properties, tableSection } from "../ui/sections.tsx";
 import { type Column, Table, type TableOptions } from "../ui/table.tsx";
 import { fileSlide, readingText } from "./filing.tsx";
 

@@ -1,18 +1,18 @@
 // Details of a run: state, inputs, results and log.
 
 import { isFinal, type Run } from "../api/analysis_types.ts";
-import { bytes, localTime, plural } from "../format.ts";
+import { bytes, failureText, localTime, plural } from "../format.ts";
 import { isAdministrator } from "../live/identity.ts";
 import { api, downloads, names, store } from "../services.ts";
 import { Button, type Child, Chip, Disclosure, Facts, IconButton, ProgressBar } from "../ui/controls.tsx";
 import { useLoad } from "../ui/hooks.ts";
 import { Icon } from "../ui/icons.tsx";
 import { attempt } from "../ui/notices.tsx";
-import { showOnSlide } from "../viewer/overlays/overlays_in_url.ts";
+import { showOnSlide } from "./result_link.ts";
 import { overlaysOf } from "./shape_outputs.ts";
 import { startAnalysis } from "./form/analysis_dialog.tsx";
 import { describeRegion, isAbridged, isRegion } from "./form/region_parameter.ts";
-import { customName, elapsedText, failureText, runProgress, stateLabel } from "./run_format.ts";
+import { customName, elapsedText, runProgress, stateLabel } from "./run_format.ts";
 import { RunLog } from "./run_log.tsx";
 import { Findings, IntendedUse, nodeName, progressText, RunActions } from "./run_parts.tsx";
 import { RunProvenance } from "./run_provenance.tsx";

@@ -2,7 +2,7 @@
 
 import { isFinal, type Run, type RunState } from "../api/analysis_types.ts";
 import type { Tone } from "../files/material_state.ts";
-import { capitalise, duration, percent, plural } from "../format.ts";
+import { duration, failureText, percent, plural } from "../format.ts";
 import type { RunAction } from "../live/runs.ts";
 
 export interface StateLabel {
@@ -65,12 +65,4 @@ export function elapsedText({ started_at: started, ended_at: ended }: Run, nowMs
   if (started === undefined) return undefined;
   const seconds = ((ended === undefined ? nowMs : Date.parse(ended)) - Date.parse(started)) / 1000;
   return seconds < 1 ? "Under 1 s" : duration(seconds);
-}
-
-/** Formats a reason from the server as a sentence. */
-export function failureText(reason: string | undefined): string {
-  if (!reason) return "Failed for an unknown reason.";
-  // The input's name stands beside the reason.
-  const sentence = capitalise(reason.replace(/(?<=: )m-\w{26}: (damaged: )?/, ""));
-  return /[.!?]$/.test(sentence) ? sentence : `${sentence}.`;
 }

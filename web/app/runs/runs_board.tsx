@@ -2,7 +2,7 @@
 
 import { useRef, useState } from "preact/hooks";
 import type { Run } from "../api/analysis_types.ts";
-import { age, dotted, plural } from "../format.ts";
+import { age, dotted, failureText, plural } from "../format.ts";
 import { names, runs, store } from "../services.ts";
 import { Button, type Child, Chip, classes, ProgressBar } from "../ui/controls.tsx";
 import { filterItems } from "../ui/filters.tsx";
@@ -10,7 +10,7 @@ import { useLoad, useNow } from "../ui/hooks.ts";
 import { attempt } from "../ui/notices.tsx";
 import { StartButton } from "./board.tsx";
 import { RunDetails } from "./run_details.tsx";
-import { customName, failureText, runProgress, STATE_LABELS, stateLabel } from "./run_format.ts";
+import { customName, runProgress, STATE_LABELS, stateLabel } from "./run_format.ts";
 import { nodeName, progressText, RunActions } from "./run_parts.tsx";
 import { resultTitle } from "./run_result_format.ts";
 

@@ -1,7 +1,7 @@
 // An annotation is a GeoJSON feature in level-0 pixels, with the properties that QuPath uses.
 
 import { fromHex, type Rgb, toHex } from "../pixels/adjustment.ts";
-import type { Point } from "../viewer/position_encoding.ts";
+import type { Point } from "./point.ts";
 
 export type Geometry = { isEllipse?: boolean; plane?: { z?: number; t?: number } } & (
   | { type: "Point"; coordinates: Point }

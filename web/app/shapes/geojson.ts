@@ -2,9 +2,9 @@
 
 import { count } from "../format.ts";
 import { type Rgb, fromHex, unpackRgb } from "../pixels/adjustment.ts";
-import type { Point } from "../viewer/position_encoding.ts";
 import { distance, isArea, isPoints, pathsOf } from "./geometry.ts";
 import { type Classification, type Geometry, type Annotation } from "./annotation.ts";
+import type { Point } from "./point.ts";
 
 export const ANNOTATIONS_MAX = 250_000;
 const COORDINATE_MAX = 1e9;

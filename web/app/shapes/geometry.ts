@@ -1,8 +1,8 @@
 // Bounds, hit tests and changes of geometries.
 
 import type { BBox } from "rbush";
-import type { Point } from "../viewer/position_encoding.ts";
 import type { Geometry } from "./annotation.ts";
+import type { Point } from "./point.ts";
 
 export function isArea({ type }: Geometry): boolean {
   return type === "Polygon" || type === "MultiPolygon";

@@ -4,8 +4,7 @@ import type { DeletedMaterial, DeleteMaterials, FoundCase, ResultCounts } from "
 import { inputProblem, Problem, problemText } from "../api/problem.ts";
 import { deletionInSource } from "../api/sources.ts";
 import type { Material } from "../api/types.ts";
-import { subject } from "../file_actions/selection_actions.tsx";
-import { plural } from "../format.ts";
+import { plural, subject } from "../format.ts";
 import { api, navigate } from "../services.ts";
 import { openForm, showMessage } from "../ui/dialog.tsx";
 import { text } from "../ui/dialog_fields.tsx";

@@ -5,8 +5,8 @@ import type { Case, Mismatch, SlideIntake } from "../api/generated.ts";
 import { problemText } from "../api/problem.ts";
 import { findCases, NEEDS_A_CASE } from "../api/search.ts";
 import type { Material } from "../api/types.ts";
+import { moveIfStillIn } from "../files/changes.ts";
 import { fileSlide, readingText } from "../intake/filing.tsx";
-import { moveIfStillIn } from "../file_actions/selection_actions.tsx";
 
 /** Waits between requests while a node reads the file: a minute in all. */
 const READ_WAITS_MS = [100, 200, 200, 500, 500, 500, 1_000, 2_000, 5_000, 10_000, 20_000, 20_000];

@@ -2,8 +2,8 @@
 
 import { useLayoutEffect } from "preact/hooks";
 import type { Material } from "../api/types.ts";
+import { moveIfStillIn, moveToCase } from "../files/changes.ts";
 import { RuleOffer } from "../intake/rule_offer.tsx";
-import { moveIfStillIn, moveToCase } from "../file_actions/selection_actions.tsx";
 import { count, plural } from "../format.ts";
 import { api, searches, store } from "../services.ts";
 import { ActionButton } from "../ui/actions.tsx";

@@ -1,7 +1,7 @@
 // Offers clicks and drags on the slide to tools, in level-0 pixels. What no tool takes moves the view.
 
 import OpenSeadragon from "openseadragon";
-import type { Point } from "./position_encoding.ts";
+import type { Point } from "../shapes/point.ts";
 
 /** In screen pixels. A shorter movement is a click, however long it takes. */
 const DRAG_MIN_PX = 5;

@@ -3,6 +3,7 @@
 
 import { isRestarting, PLACE_KEYS } from "../api/session.ts";
 import type { SlideInfo } from "../api/types.ts";
+import { imageInAddress } from "../view_address.ts";
 import { prepareNextSlide } from "./next_slide.ts";
 import { parseSelection, type PlaneSelection, selectionQuery } from "../pixels/plane_selection.ts";
 import { openMaterial, store } from "../services.ts";
@@ -15,7 +16,7 @@ import type { Pane } from "./pane.tsx";
 import { formatPosition, parsePosition } from "./position_encoding.ts";
 import { followResults } from "./slide_results.ts";
 import type { SlideViewer } from "./slide_viewer.ts";
-import { imageInAddress, writePosition } from "./url_fragment.ts";
+import { writePosition } from "./url_fragment.ts";
 
 const viewKey = ({ id, image = 0 }: SlideInfo): string => `${PLACE_KEYS}${id}.${image}`;
 

@@ -10,9 +10,10 @@ import { Button, type Child } from "../ui/controls.tsx";
 import { Labelled, Select, Slider } from "../ui/fields.tsx";
 import { follow } from "../ui/hooks.ts";
 import { namesHidden } from "../ui/privacy.ts";
+import { imageInAddress } from "../view_address.ts";
 import { ChannelRow } from "./colour_panel.tsx";
 import type { PaneProps } from "./pane_controls.tsx";
-import { imageInAddress, writeAddress } from "./url_fragment.ts";
+import { writeAddress } from "./url_fragment.ts";
 
 const AXES = [["z", "Focal plane"], ["t", "Time point"]] as const;
 

@@ -1,8 +1,5 @@
 // Encodes the view in the URL fragment, so that a copied link opens the same view.
 
-/** In pixels of level 0, from the top left. */
-export type Point = [x: number, y: number];
-
 export interface Position {
   /** Centre in pixels of level 0. */
   x: number;

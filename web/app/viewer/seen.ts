@@ -1,9 +1,9 @@
-// Marks a slide as seen once its reader has had a sharp view of it, and remembers where the reader has met damage.
+// Marks a slide as seen once its reader has had a sharp view of it, and notes where the reader has met damage.
 
-import { signal } from "@preact/signals";
 import { Problem } from "../api/problem.ts";
-import { SealedStorage, sealingKey } from "../api/sealed_storage.ts";
+import { sealingKey } from "../api/sealed_storage.ts";
 import { isRestarting } from "../api/session.ts";
+import { hasShownDamage, markDamaged, markSeenByGuest } from "../cases/seen_slides.ts";
 import { api, isGuest, searches, store } from "../services.ts";
 import { attempt } from "../ui/notices.tsx";
 import type { SlideViewer } from "./slide_viewer.ts";
@@ -12,27 +12,10 @@ import type { SlideViewer } from "./slide_viewer.ts";
 const SEEN_AFTER_MS = 1_000;
 const CHECK_EVERY_MS = 100;
 const RETRY_DELAY_MS = 2_000;
-const DAMAGED_SLIDES_MAX = 100;
-
-/** The server keeps no record of what a guest has seen. */
-const ofGuests = new SealedStorage(localStorage, "seen");
-const guestChanges = signal(0);
-
-export function seenByGuest(): string[] {
-  void guestChanges.value;
-  return ofGuests.getItem("slides")?.split(" ") ?? [];
-}
-
-const withDamage = new SealedStorage(localStorage, "damage", DAMAGED_SLIDES_MAX);
-
-/** The check on arrival reads only some of the tiles. */
-export function hasShownDamage(id: string): boolean {
-  return withDamage.getItem(id) !== null;
-}
 
 export function noteDamage({ slide, state }: SlideViewer): void {
   if (slide && sealingKey.value && state.gaps.some(({ isDamaged }) => isDamaged) && !hasShownDamage(slide.id))
-    attempt(() => withDamage.setItem(slide.id, ""));
+    attempt(() => markDamaged(slide.id));
 }
 
 export function isLookedAt({ state, element }: SlideViewer): boolean {
@@ -57,10 +40,8 @@ export function markWhenSeen(viewer: SlideViewer): void {
 
 async function markSeen(id: string): Promise<void> {
   try {
-    if (isGuest) {
-      ofGuests.setItem("slides", [...new Set([...seenByGuest(), id])].join(" "));
-      guestChanges.value += 1;
-    } else if (!isRestarting()) await searches.after(api.put(`/v1/materials/${id}/seen`, undefined));
+    if (isGuest) markSeenByGuest(id);
+    else if (!isRestarting()) await searches.after(api.put(`/v1/materials/${id}/seen`, undefined));
   } catch (thrown) {
     if (thrown instanceof Problem && thrown.retryable) setTimeout(() => markSeen(id), RETRY_DELAY_MS);
   }

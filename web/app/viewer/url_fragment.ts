@@ -5,15 +5,6 @@ import type { SlideViewer } from "./slide_viewer.ts";
 
 const POSITION_KEYS = ["x", "y", "zoom", "rotation"];
 
-export function readAddress(key: string): string[] {
-  return new URLSearchParams(location.hash.slice(1)).getAll(key);
-}
-
-/** Which of the file's images the address names. */
-export function imageInAddress(): number {
-  return Math.max(0, Number.parseInt(readAddress("image")[0] ?? "") || 0);
-}
-
 /** Calls `listener` when a slide opens or closes, and when the user changes the fragment. */
 export function onAddress(viewer: SlideViewer, listener: () => void): void {
   viewer.onSlide(listener);

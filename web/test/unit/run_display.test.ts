@@ -1,9 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Run, RunState } from "../../app/api/analysis_types.ts";
+import { failureText } from "../../app/format.ts";
 import { TimeEstimator } from "../../app/live/time_estimator.ts";
 import { doubtSummary, progressSegments, progressSummary } from "../../app/batches/batch_progress.ts";
-import { allowedActions, customName, failureText, outcomeText, pipelineTitle } from "../../app/runs/run_format.ts";
+import { allowedActions, customName, outcomeText, pipelineTitle } from "../../app/runs/run_format.ts";
 import { findings, headline, legendOf } from "../../app/runs/run_result_format.ts";
 
 const GAP = "\u202f";

@@ -11,7 +11,7 @@ import { api, isGuest, openCase, store } from "../../services.ts";
 import { type Child, Chip, ProgressBar } from "../../ui/controls.tsx";
 import { useLoad } from "../../ui/hooks.ts";
 import { fileName, namesHidden } from "../../ui/privacy.ts";
-import { PANES_MAX } from "../../viewer/compare/comparison.ts";
+import { PANES_MAX } from "../../view_address.ts";
 import { missingCount } from "../unfinished_work.ts";
 import { compareBlocks, nameSaysMore, type TraySlide, trayLabel } from "./tray_slides.ts";
 

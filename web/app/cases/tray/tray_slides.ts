@@ -10,7 +10,7 @@ import { dotted } from "../../format.ts";
 import { api, isGuest, openCase } from "../../services.ts";
 import { follow } from "../../ui/hooks.ts";
 import { fileName, namesHidden } from "../../ui/privacy.ts";
-import { seenByGuest } from "../../viewer/seen.ts";
+import { seenByGuest } from "../seen_slides.ts";
 
 export interface TraySlide {
   material: Material;

@@ -3,7 +3,7 @@
 import type { Pipeline } from "../../api/analysis_types.ts";
 import type { Tone } from "../../files/material_state.ts";
 import { useRetried } from "../../files/preview.tsx";
-import { percent } from "../../format.ts";
+import { failureText, percent } from "../../format.ts";
 import { saveBlob } from "../../live/downloads.ts";
 import { isAdministrator } from "../../live/identity.ts";
 import { isInstalling } from "../../live/pipelines.ts";
@@ -13,7 +13,7 @@ import { Dialog, openDialog } from "../../ui/dialog.tsx";
 import { Icon } from "../../ui/icons.tsx";
 import { attempt } from "../../ui/notices.tsx";
 import { startAnalysis } from "../form/analysis_dialog.tsx";
-import { failureText, pipelineTitle } from "../run_format.ts";
+import { pipelineTitle } from "../run_format.ts";
 import { Markdown } from "./markdown.tsx";
 
 const KINDS = { process: "Program", wasm: "WebAssembly", container: "Container" };

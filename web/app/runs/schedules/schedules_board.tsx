@@ -1,14 +1,14 @@
 // Lists schedules with their trigger, inputs and enabled state.
 
 import type { NewBatch, Schedule } from "../../api/analysis_types.ts";
-import { duration, localTime, plural } from "../../format.ts";
+import { duration, failureText, localTime, plural } from "../../format.ts";
 import { batches, navigate, store } from "../../services.ts";
 import { Button, type Child, classes, ConfirmButton } from "../../ui/controls.tsx";
 import { filterItems } from "../../ui/filters.tsx";
 import { attempt, notices } from "../../ui/notices.tsx";
 import { CardBoard } from "../board.tsx";
 import { startAnalysis } from "../form/analysis_dialog.tsx";
-import { failureText, pipelineTitle } from "../run_format.ts";
+import { pipelineTitle } from "../run_format.ts";
 import { describeCron, splitZone } from "./cron.ts";
 
 export function SchedulesBoard(): Child {

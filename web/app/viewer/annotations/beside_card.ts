@@ -2,7 +2,7 @@
 
 import type { Annotation } from "../../shapes/annotation.ts";
 import { boundsOf, mapPoints } from "../../shapes/geometry.ts";
-import type { Point } from "../position_encoding.ts";
+import type { Point } from "../../shapes/point.ts";
 import type { SlideViewer } from "../slide_viewer.ts";
 import { extentOf } from "./spatial_index.ts";
 

@@ -5,7 +5,7 @@ import { dotted, plural } from "../../format.ts";
 import { type PixelSize, pixelSize } from "../../pixels/scale.ts";
 import { type Annotation, classOf, type Geometry, SHAPE } from "../../shapes/annotation.ts";
 import { boundsOf, isArea, isInside, isPoints, pathsOf } from "../../shapes/geometry.ts";
-import type { Point } from "../position_encoding.ts";
+import type { Point } from "../../shapes/point.ts";
 import { shapeOf } from "./drawing_tools.ts";
 import { digits, measure } from "./measure.ts";
 

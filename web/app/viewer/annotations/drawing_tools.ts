@@ -1,9 +1,9 @@
 // The drawing tools, and the geometries that they make and change.
 
 import { union } from "polyclip-ts";
-import type { Point } from "../position_encoding.ts";
 import { boundsOf, distance, isArea, isPoints, mapPoints, pathsOf } from "../../shapes/geometry.ts";
 import type { Geometry } from "../../shapes/annotation.ts";
+import type { Point } from "../../shapes/point.ts";
 
 /** `points` is the number of clicks that complete the shape. */
 export const TOOLS = {

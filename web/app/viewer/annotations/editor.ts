@@ -1,7 +1,7 @@
 // Turns clicks and drags into new, selected and changed annotations.
 
+import type { Point } from "../../shapes/point.ts";
 import type { Drag, GestureHandler } from "../gestures.ts";
-import type { Point } from "../position_encoding.ts";
 import type { SlideViewer } from "../slide_viewer.ts";
 import { type Annotation, ARROWHEAD, type Classification, newId, SHAPE } from "../../shapes/annotation.ts";
 import { finished, handlesOf, moveHandle, shapeOf, type Tool, TOOLS } from "./drawing_tools.ts";

@@ -1,7 +1,7 @@
 // Saves the annotations that the page shows, also those that the server does not have.
 
+import type { Point } from "../../shapes/point.ts";
 import type { Pane } from "../pane.tsx";
-import type { Point } from "../position_encoding.ts";
 import { saveFile } from "../save_file.ts";
 import type { Annotation } from "../../shapes/annotation.ts";
 import { writeGeoJson } from "../../shapes/geojson.ts";

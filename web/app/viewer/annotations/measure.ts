@@ -2,9 +2,9 @@
 
 import { count, length, plural } from "../../format.ts";
 import type { PixelSize } from "../../pixels/scale.ts";
-import type { Point } from "../position_encoding.ts";
 import { type Annotation, ARROWHEAD, SHAPE } from "../../shapes/annotation.ts";
 import { distance, edgesOf, isArea, isPoints, mapPoints, pathsOf } from "../../shapes/geometry.ts";
+import type { Point } from "../../shapes/point.ts";
 
 export type Kind = "Point" | "Length" | "Angle" | "Arrow" | "Region";
 

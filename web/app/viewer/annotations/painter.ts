@@ -1,7 +1,7 @@
 // Draws annotations, their captions and their handles on a canvas.
 
 import type { PixelSize } from "../../pixels/scale.ts";
-import type { Point } from "../position_encoding.ts";
+import type { Point } from "../../shapes/point.ts";
 import type { Transform } from "../slide_viewer.ts";
 import { type Annotation, ARROWHEAD, type Geometry } from "../../shapes/annotation.ts";
 import { handlesOf } from "./drawing_tools.ts";

@@ -1,9 +1,10 @@
 // Keeps the selected annotation in the address, and shows the one that a link names.
 
 import { notices } from "../../ui/notices.tsx";
+import { readAddress } from "../../view_address.ts";
 import type { Pane } from "../pane.tsx";
 import { parsePosition } from "../position_encoding.ts";
-import { onAddress, readAddress, writeAddress } from "../url_fragment.ts";
+import { onAddress, writeAddress } from "../url_fragment.ts";
 import { goToAnnotation } from "./list.tsx";
 
 export function linkSelection({ editor, storage, viewer }: Pane): void {

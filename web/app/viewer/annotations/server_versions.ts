@@ -1,14 +1,12 @@
 // Reads the versions of annotations that the server stores.
 
-import type { Api } from "../../api/api.ts";
+import type { AnnotationApi } from "../../api/consultation.ts";
 import type { AnnotationPage, AnnotationVersion } from "../../api/generated.ts";
 import { readFeatures } from "../../shapes/geojson.ts";
 import type { Annotation } from "../../shapes/annotation.ts";
 
 /** Stored ids have no control characters. */
 const PART_SEPARATOR = "\n";
-
-export type AnnotationApi = Pick<Api, "get" | "post">;
 
 export function annotationsPath(slideId: string): string {
   return `/v1/materials/${slideId}/annotations`;

@@ -1,9 +1,9 @@
 // Finds annotations by position.
 
 import RBush, { type BBox } from "rbush";
-import type { Point } from "../position_encoding.ts";
 import { boundsOf, isInside, isOnOutline } from "../../shapes/geometry.ts";
 import { type Annotation, colourOf } from "../../shapes/annotation.ts";
+import type { Point } from "../../shapes/point.ts";
 import type { AnnotationChange, AnnotationModel } from "./model.ts";
 
 /** Beyond this, building a new tree is quicker than removing entries. */

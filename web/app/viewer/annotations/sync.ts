@@ -1,11 +1,12 @@
 // Exchanges one slide's annotations with the server. It goes on sending after the model has moved to another slide.
 
+import type { AnnotationApi } from "../../api/consultation.ts";
 import type { AnnotationPage, AnnotationVersion, ChangedAnnotations } from "../../api/generated.ts";
 import { type Problem, asProblem, inputProblem } from "../../api/problem.ts";
 import { type Annotation, conflictingCopy } from "../../shapes/annotation.ts";
 import type { AnnotationChange, AnnotationModel } from "./model.ts";
 import { type Edit, Outbox } from "./outbox.ts";
-import { type AnnotationApi, annotationsPath, shapesOf, storedIdOf } from "./server_versions.ts";
+import { annotationsPath, shapesOf, storedIdOf } from "./server_versions.ts";
 
 const TOO_LARGE = inputProblem("Too large", "a single annotation is larger than 1 MiB", "Simplify its shape.");
 

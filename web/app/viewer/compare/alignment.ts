@@ -1,7 +1,8 @@
 // How a place on the open slide maps to a compared slide: scaled, rotated, then shifted.
 
 import type { SlideInfo } from "../../api/types.ts";
-import type { Point, Position } from "../position_encoding.ts";
+import type { Point } from "../../shapes/point.ts";
+import type { Position } from "../position_encoding.ts";
 
 export interface Alignment {
   scale: number;

@@ -4,15 +4,14 @@ import { OpenMaterial } from "../../live/open_material.ts";
 import { EMPTY, Store } from "../../live/store.ts";
 import { api, health, isGuest, tokens } from "../../services.ts";
 import { notices } from "../../ui/notices.tsx";
+import { PANES_MAX, readAddress } from "../../view_address.ts";
 import { Pane } from "../pane.tsx";
 import type { Position } from "../position_encoding.ts";
 import type { SlideViewer } from "../slide_viewer.ts";
-import { onAddress, readAddress, writeAddress } from "../url_fragment.ts";
+import { onAddress, writeAddress } from "../url_fragment.ts";
 import type { ViewerLayout } from "../viewer_layout.ts";
 import { type Alignment, formatAlignment, fromViews, initialAlignment, inverse, mapPosition, parseAlignment } from "./alignment.ts";
 
-/** Besides the open slide. */
-export const PANES_MAX = 3;
 const MATERIAL_ID = /^[a-z0-9-]{1,64}$/;
 
 /** Side by side and moved together or separately, or one over the other. */

@@ -14,12 +14,13 @@ import { Labelled, SearchInput, Slider } from "../../ui/fields.tsx";
 import { follow, useLoad, useRetry } from "../../ui/hooks.ts";
 import { attempt } from "../../ui/notices.tsx";
 import { caseNameOf, fileName, folderOf, namesHidden } from "../../ui/privacy.ts";
+import { PANES_MAX } from "../../view_address.ts";
 import { orderedSlides } from "../../visits/address.ts";
 import { choose } from "../../visits/choice.ts";
 import type { Pane } from "../pane.tsx";
 import type { PaneProps } from "../pane_controls.tsx";
 import { alignAutomatically } from "./align_actions.ts";
-import { type Mode, PANES_MAX } from "./comparison.ts";
+import type { Mode } from "./comparison.ts";
 
 const MODES: [Mode, string][] = [
   ["together", "Side by side, moved together"],

@@ -1,6 +1,6 @@
 // Aligns two slides by the outline of their tissue, which does not depend on the stain.
 
-import type { Point } from "../position_encoding.ts";
+import type { Point } from "../../shapes/point.ts";
 import { type Alignment, mapPoint, through } from "./alignment.ts";
 
 /** A pixel is tissue if one of its channels differs this much from the glass. */

@@ -11,6 +11,7 @@ import { runProgress } from "../../runs/run_format.ts";
 import { Warnings } from "../../runs/run_parts.tsx";
 import { warningsOf } from "../../runs/run_result_format.ts";
 import { downloads, runs } from "../../services.ts";
+import type { Point } from "../../shapes/point.ts";
 import { Button, type Child, ErrorText, ProgressBar, Swatch } from "../../ui/controls.tsx";
 import { useSending } from "../../ui/dialog.tsx";
 import { Slider } from "../../ui/fields.tsx";
@@ -19,7 +20,6 @@ import { type Annotation, type Geometry, withProperties } from "../../shapes/ann
 import { readFeatures } from "../../shapes/geojson.ts";
 import { addShapeOverlay, ShapeSet } from "../annotations/shape_overlay.ts";
 import type { Pane } from "../pane.tsx";
-import type { Point } from "../position_encoding.ts";
 import type { SlideViewer } from "../slide_viewer.ts";
 
 export const PREVIEW_NAME = "Preview of thresholds";

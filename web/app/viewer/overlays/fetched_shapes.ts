@@ -6,8 +6,8 @@ import { asProblem } from "../../api/problem.ts";
 import type { Rgb } from "../../pixels/adjustment.ts";
 import type { MaterialSource } from "../../pixels/material_reader.ts";
 import type { Annotation } from "../../shapes/annotation.ts";
+import type { Point } from "../../shapes/point.ts";
 import { ShapeLayer, ShapeSet } from "../annotations/shape_overlay.ts";
-import type { Point } from "../position_encoding.ts";
 import type { OverlayHandle, SlideViewer } from "../slide_viewer.ts";
 import { coloursOf, WindowDecoder } from "./shape_window.ts";
 

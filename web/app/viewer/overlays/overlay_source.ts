@@ -2,6 +2,7 @@
 
 import type { Output, Pipeline, Run } from "../../api/analysis_types.ts";
 import { isMask } from "../../pixels/overlay_resampling.ts";
+import { overlayKey } from "../../runs/result_link.ts";
 import { type Finding, findings, type LegendClass, legendOf, resultTitle, warningsOf } from "../../runs/run_result_format.ts";
 import { hasShapes } from "../../runs/shape_outputs.ts";
 
@@ -18,10 +19,6 @@ export interface OverlaySource {
   classes: LegendClass[];
   /** What the run's result says about the image's size and downsample. */
   geometry: unknown;
-}
-
-export function overlayKey(run: Run, output: Output): string {
-  return `${run.id}/${output.name}`;
 }
 
 export function overlaySource(run: Run, output: Output, pipelines: Pipeline[] | undefined): OverlaySource {

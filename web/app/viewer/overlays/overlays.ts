@@ -3,13 +3,13 @@
 import type { Output, Run } from "../../api/analysis_types.ts";
 import { asProblem, inputProblem } from "../../api/problem.ts";
 import { downsampleOf, drawOverlay } from "../../pixels/overlay_resampling.ts";
+import { showOnSlide } from "../../runs/result_link.ts";
 import { downloads, runs, store } from "../../services.ts";
+import type { Point } from "../../shapes/point.ts";
 import { notices } from "../../ui/notices.tsx";
-import type { Point } from "../position_encoding.ts";
 import type { OverlayHandle, SlideViewer } from "../slide_viewer.ts";
 import { FetchedShapes } from "./fetched_shapes.ts";
 import { type OverlaySource, overlaySource } from "./overlay_source.ts";
-import { showOnSlide } from "./overlays_in_url.ts";
 import { firstOverlaysOf, hasShapes, overlaysOf } from "../../runs/shape_outputs.ts";
 
 const IMAGE_BYTES_MAX = 100e6;

@@ -1,37 +1,14 @@
 // Keeps the overlays in the address, and shows those that a link names.
 
-import type { Run } from "../../api/analysis_types.ts";
-import { regionBounds, regionOf } from "../../runs/form/region_parameter.ts";
-import { navigate, runs, store } from "../../services.ts";
+import { runs, store } from "../../services.ts";
 import { notices } from "../../ui/notices.tsx";
+import { readAddress } from "../../view_address.ts";
 import type { Pane } from "../pane.tsx";
-import { onAddress, readAddress, writeAddress } from "../url_fragment.ts";
-import { overlayKey } from "./overlay_source.ts";
+import { onAddress, writeAddress } from "../url_fragment.ts";
 import { MASK_COLOURS, type Overlays } from "./overlays.ts";
-import { firstOverlaysOf } from "../../runs/shape_outputs.ts";
 
-/** The share of the window that a linked region fills. Panels take the rest. */
-const REGION_SHARE = 0.55;
 /** The first tiles come first. */
 const PREPARE_AFTER_MS = 1_000;
-
-/** The fragment that shows a run's slide at its region and with its overlays. */
-export function fragmentOfRun(run: Run): string {
-  const region = regionOf(run.parameters) as { plane?: { z?: number; t?: number } } | undefined;
-  const entries = firstOverlaysOf(run, store.state.pipelines).map((output) => ["overlay", overlayKey(run, output)]);
-  const bounds = region && regionBounds(region);
-  if (bounds) {
-    const { minX, minY, maxX, maxY } = bounds;
-    const zoom = REGION_SHARE * Math.min(innerWidth / (maxX - minX), innerHeight / (maxY - minY));
-    const view = { x: (minX + maxX) / 2, y: (minY + maxY) / 2, zoom, z: region.plane?.z, t: region.plane?.t };
-    entries.unshift(...Object.entries(view).flatMap(([key, value]) => (value === undefined ? [] : [[key, String(value)]])));
-  }
-  return `#${new URLSearchParams(entries)}`;
-}
-
-export function showOnSlide(run: Run): void {
-  navigate(`/view/${run.inputs[0]}${fragmentOfRun(run)}`);
-}
 
 export function linkOverlays({ viewer, overlays }: Pane): void {
   /** They wait until the runs and pipelines are loaded. */

@@ -4,7 +4,7 @@ import type { ShapeClass } from "../../api/generated.ts";
 import { fromHex, type Rgb, toHex, unpackRgb } from "../../pixels/adjustment.ts";
 import { createContext } from "../../pixels/canvas_helpers.ts";
 import { type Annotation, CLASS_COLOURS, classColour, type Geometry } from "../../shapes/annotation.ts";
-import type { Point } from "../position_encoding.ts";
+import type { Point } from "../../shapes/point.ts";
 import type { Transform } from "../slide_viewer.ts";
 
 const STEPS_PER_PIXEL = 8;

@@ -5,7 +5,6 @@ import type { Me } from "../../api/generated.ts";
 import { findMaterials } from "../../api/search.ts";
 import type { Material } from "../../api/types.ts";
 import { SHARE_ACTION, shareFiles } from "../../files/share_dialog.ts";
-import { copyLink } from "../../frame/connection_banner.tsx";
 import { api, isGuest, store, visit } from "../../services.ts";
 import { Button, type Child } from "../../ui/controls.tsx";
 import { useSending } from "../../ui/dialog.tsx";
@@ -16,6 +15,7 @@ import { namesHidden } from "../../ui/privacy.ts";
 import type { PaneProps } from "../pane_controls.tsx";
 import { saveFile } from "../save_file.ts";
 import { takePicture } from "./picture.ts";
+import { copyLink } from "./working_link.ts";
 
 const WIDTHS = { "0": "As on the screen", "1000": "1000 pixels wide", "2000": "2000 pixels wide", "4000": "4000 pixels wide" };
 const width = signal<keyof typeof WIDTHS>("0");
