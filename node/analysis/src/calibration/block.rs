@@ -1,11 +1,14 @@
 //! Finds the surfaces of one block of the mask. It is seen with a margin, so that its borders change nothing.
 
 use super::{
-    Background, Cells, Surface, fat, ink,
+    cells::Cells,
+    fat,
+    glass::Background,
+    ink,
     mask::Block,
     overview::Overview,
     reading::{Damage, Picture, Window},
-    surfaces,
+    surfaces::{self, Surface},
 };
 use crate::{colour_deconvolution::Densities, damage::Area, grid::Grid, scaled_slide::ScaledSlide};
 use microtome_slide::{Slide, SlideError};

@@ -1,6 +1,6 @@
 //! Signs that the glass or the mask of a slide is not to be trusted.
 
-use super::{Calibration, Surface, edges::UNSCANNED_MAX, glass};
+use super::{edges::UNSCANNED_MAX, findings::Calibration, glass, surfaces::Surface};
 use crate::{drawn_region::Region, grid::Grid};
 
 /// Under a film that lets less of the light through, a score is several points too high.

@@ -1,7 +1,7 @@
 //! Finds what belongs to the scan and not to the specimen: the edge of the glass, its shadow, and black that was not scanned.
 
 use super::{
-    Cells,
+    cells::Cells,
     glass::{brightest, brightness},
     surfaces::{NEAR_UM, SMEAR_UM, Tint, VIVID_MIN},
 };

@@ -1,6 +1,6 @@
 //! Finds fat, of which a section shows only the walls: wide clear spaces in a net of thin tissue.
 
-use super::{Cells, Surface};
+use super::{cells::Cells, surfaces::Surface};
 use crate::grid::Grid;
 
 /// Half the width from which tissue is no wall. The lumen of a gland or a vessel lies in such tissue.

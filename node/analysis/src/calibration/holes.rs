@@ -1,9 +1,9 @@
 //! Finds the tiles that a file lacks where they matter. Scanners leave out those of bare glass.
 
-use super::{Calibration, Surface};
+use super::{mask::Mask, overview::Overview, surfaces::Surface};
 use crate::{
     damage::{Area, is_of_the_file},
-    grid::Patch,
+    grid::{Grid, Patch},
     slide_size::size,
 };
 use microtome_slide::{Slide, SlideError};
@@ -12,8 +12,16 @@ const HOLES_MAX: usize = 10_000;
 /// A smaller gap may be rectangular by chance. In cells.
 const SIDE_MIN: usize = 5;
 
-/// Without a calibration, everything counts as tissue.
-pub(crate) fn near_tissue(slide: &Slide, calibration: Option<&Calibration>) -> Result<Vec<Area>, SlideError> {
+/// Where the tissue of the slide is.
+#[derive(Clone, Copy)]
+pub(crate) struct Surroundings<'a> {
+    pub(super) overview: &'a Overview,
+    pub(super) mask: &'a Mask,
+    pub(super) surfaces: &'a Grid<Surface>,
+}
+
+/// Without surroundings, everything counts as tissue.
+pub(crate) fn near_tissue(slide: &Slide, around: Option<Surroundings<'_>>) -> Result<Vec<Area>, SlideError> {
     let mut holes = match slide.holes(HOLES_MAX) {
         // The tiles of a damaged table fail by themselves.
         Err(error) if is_of_the_file(&error) => Vec::new(),
@@ -21,10 +29,10 @@ pub(crate) fn near_tissue(slide: &Slide, calibration: Option<&Calibration>) -> R
     };
     let (width, height) = size(slide);
     let unsearched = holes.get(HOLES_MAX - 1).map(|&[_, top, ..]| [0, top, width, height.saturating_sub(top)]);
-    if let Some(calibration) = calibration {
-        let margin = 2 * calibration.overview.squares.scale[0].ceil() as u64;
+    if let Some(around) = around {
+        let margin = 2 * around.overview.squares.scale[0].ceil() as u64;
         holes.retain(|&[x, y, width, height]| {
-            calibration.mask.has_tissue_in([
+            around.mask.has_tissue_in([
                 x.saturating_sub(margin),
                 y.saturating_sub(margin),
                 width + 2 * margin,
@@ -32,7 +40,7 @@ pub(crate) fn near_tissue(slide: &Slide, calibration: Option<&Calibration>) -> R
             ])
         });
         if holes.is_empty() {
-            holes = white_rectangles(calibration);
+            holes = white_rectangles(around);
         }
     }
     holes.extend(unsearched);
@@ -40,9 +48,9 @@ pub(crate) fn near_tissue(slide: &Slide, calibration: Option<&Calibration>) -> R
 }
 
 /// Only Aperio's files tell a lost tile from one of glass. In others, it is whiter than the glass, and has tissue on most sides.
-fn white_rectangles(Calibration { overview, surfaces, glass, .. }: &Calibration) -> Vec<Area> {
+fn white_rectangles(Surroundings { overview, surfaces, .. }: Surroundings<'_>) -> Vec<Area> {
     let cells = &overview.squares;
-    if *glass == [u8::MAX; 3] {
+    if overview.glass == [u8::MAX; 3] {
         return Vec::new();
     }
     let beside_tissue = surfaces.map(|surface| surface == Surface::Tissue).grown(1);

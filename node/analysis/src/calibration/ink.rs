@@ -1,6 +1,6 @@
 //! Finds pen marks: wide areas in a colour that no usual stain has, through which no light passes unchanged.
 
-use super::{Cells, glass::brightest_of};
+use super::{cells::Cells, glass::brightest_of};
 use crate::{
     colour_deconvolution::Densities,
     damage::is_of_the_file,

@@ -1,6 +1,6 @@
 //! The surface of each cell of a slide. It is kept in blocks, and bare glass has none.
 
-use super::{Surface, reading::Damage};
+use super::{reading::Damage, surfaces::Surface};
 use crate::{damage::Area, drawn_region::Region, grid::Grid, scaled_slide::ScaledSlide, slide_size::size};
 use microtome_slide::Slide;
 use std::sync::Arc;

@@ -1,7 +1,8 @@
 //! Keeps what calibrating a slide has found, so that each part of it is read once.
 
 use super::{
-    Calibration, block,
+    block,
+    findings::Calibration,
     mask::{BLOCK_CELLS, Block, Mask},
     overview::Overview,
     reading::Window,

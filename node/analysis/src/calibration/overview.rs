@@ -1,8 +1,9 @@
 //! What only the whole slide shows: the colour of its glass, the edges of the scan, and where there may be more than glass.
 
 use super::{
-    Background, Cells, edges,
-    glass::{self, Colour, brightness},
+    cells::Cells,
+    edges,
+    glass::{self, Background, Colour, brightness},
     ink,
     reading::{self, Damage, Picture, Window},
     scales::{self, OVERVIEW_UM_MAX},

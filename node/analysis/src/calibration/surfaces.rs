@@ -1,7 +1,7 @@
 //! Sorts what is not glass into tissue, ink and debris.
 
 use super::{
-    Cells,
+    cells::Cells,
     glass::{Background, Colour, brightest, darkest, even_cells},
 };
 use crate::grid::Grid;

@@ -1,10 +1,10 @@
 //! Finds the square of a given area with the highest share of positive nuclei.
 
-use super::percent;
 use crate::{
     counter_grid::{CellCounts, CellGrid},
     error::AnalysisError,
     nuclei::FoundNuclei,
+    output::percent,
     pixel_size::PixelSize,
     request::Request,
 };

@@ -9,7 +9,7 @@ use crate::{
     error::AnalysisError,
     kind::Analysis,
     nuclei::{CellClass, FoundNuclei, square_feature, write_cells},
-    output::{ClassOpacity, LegendClass, RenderedOutputs, overlay, rounded, table},
+    output::{ClassOpacity, LegendClass, RenderedOutputs, overlay, percent, rounded, table},
     partial_result::PartialResult,
     request::Request,
     slide_size::size,
@@ -78,8 +78,4 @@ pub(crate) fn merge(request: &Request<'_>, parts: Vec<PartialResult>) -> Result<
     let mut doubts = doubts::about_positives(request, &nuclei, &counts)?;
     doubts.extend(doubts::about_gaps(request, &nuclei)?);
     Ok(RenderedOutputs { result, doubts, image, table, places: counts.typical_places(0), cell_files })
-}
-
-fn percent(part: u64, all: u64) -> Option<f64> {
-    (all > 0).then(|| rounded(100.0 * part as f64 / all as f64, 2))
 }

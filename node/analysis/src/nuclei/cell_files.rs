@@ -1,6 +1,6 @@
 //! Writes each nucleus into a table, and as a GeoJSON feature with the properties of a detection in QuPath.
 
-use super::FoundNuclei;
+use super::found::FoundNuclei;
 use crate::{
     drawn_region::Region, error::AnalysisError, kind::Analysis, nucleus::Nucleus, output::AnalysisFile,
     request::Request, slide_size::size,

@@ -1,6 +1,9 @@
 //! `nuclei`: the number of nuclei, and a map of their density.
 
-use super::{COUNTS, FoundNuclei, NUCLEI, TISSUE, write_cells};
+use super::{
+    cell_files::write_cells,
+    found::{COUNTS, FoundNuclei, NUCLEI, TISSUE},
+};
 use crate::{
     counter_grid::{CellGrid, table_regions},
     error::AnalysisError,

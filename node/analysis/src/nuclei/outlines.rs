@@ -1,7 +1,10 @@
 //! Measures the blobs of a watershed: centre, outline and stains.
 
-use super::{sliding_window::NUCLEUS_RADIUS, watershed::BlobDetector};
+use super::watershed::BlobDetector;
 use crate::nucleus::{RAYS, STEPS_PER_PIXEL};
+
+/// Maximum radius of a nucleus around its peak, in pixels. Anything beyond it is ignored.
+pub(super) const NUCLEUS_RADIUS: usize = 12;
 
 /// The outline lies where the contrast has fallen to this share of the peak.
 const EDGE_SHARE: f32 = 0.3;

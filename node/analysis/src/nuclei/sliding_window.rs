@@ -5,9 +5,9 @@
 //! have already been read. At the slide's edges, that area ends at the edge.
 
 use super::{
-    COUNTS, NUCLEI,
     contrast::{Contrast, SURROUNDINGS},
-    outlines::BlobImage,
+    found::{COUNTS, NUCLEI},
+    outlines::{BlobImage, NUCLEUS_RADIUS},
     record_file::RecordWriter,
     staining::Staining,
     watershed::BlobDetector,
@@ -23,8 +23,6 @@ use crate::{
 use microtome_slide::{Rgb, SlideError};
 use std::ops::Range;
 
-/// Maximum radius of a nucleus around its peak, in pixels. Anything beyond it is ignored.
-pub(super) const NUCLEUS_RADIUS: usize = 12;
 /// Margin required around a peak.
 const REACH: usize = SURROUNDINGS + NUCLEUS_RADIUS;
 /// Rows that are kept from above, and columns from the left.

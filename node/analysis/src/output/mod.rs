@@ -2,7 +2,7 @@
 
 mod overlay;
 
-pub(crate) use overlay::{ClassOpacity, LegendClass, overlay};
+pub(crate) use overlay::{ClassOpacity, LegendClass, OverlayShape, overlay};
 
 use crate::{
     calibration::{Background, Surface},
@@ -12,7 +12,6 @@ use crate::{
     request::Request,
     scaled_slide::ScaledSlide,
 };
-use serde::Serialize;
 use serde_json::{Value, json};
 use std::{
     fmt::Write as _,
@@ -52,17 +51,6 @@ impl AnalysisFile {
     ) -> Self {
         Self { output, name_suffix: format!("{} {name}", analysis.name()), media_type, path: folder.join(name) }
     }
-}
-
-/// Dimensions of an image that covers the whole slide.
-#[derive(Debug, Clone, Copy, PartialEq, Serialize)]
-pub(crate) struct OverlayShape {
-    /// Width in its own pixels.
-    pub(crate) width: u32,
-    /// Height in its own pixels.
-    pub(crate) height: u32,
-    /// Width of one image pixel in level-0 pixels.
-    pub(crate) downsample: f64,
 }
 
 /// Outputs that have not been written yet.
@@ -120,6 +108,11 @@ pub(crate) fn method(request: &Request<'_>, view: Option<&ScaledSlide>) -> Resul
         "fat_mm2": rounded(calibration.mm2(Surface::Fat), 4),
         "glass_mm2": rounded(calibration.mm2(Surface::Glass), 4),
     }))
+}
+
+/// To two decimal places. `None` if there is no whole.
+pub(crate) fn percent(part: u64, all: u64) -> Option<f64> {
+    (all > 0).then(|| rounded(100.0 * part as f64 / all as f64, 2))
 }
 
 /// Rounds to `decimals` decimal places.

@@ -1,6 +1,5 @@
 //! Overlay images. Each grid cell has the colour of its class or is transparent.
 
-use super::OverlayShape;
 use crate::counter_grid::CellGrid;
 use image::{
     ExtendedColorType, ImageEncoder,
@@ -8,6 +7,17 @@ use image::{
 };
 use serde::Serialize;
 use std::io;
+
+/// Dimensions of an image that covers the whole slide.
+#[derive(Debug, Clone, Copy, PartialEq, Serialize)]
+pub(crate) struct OverlayShape {
+    /// Width in its own pixels.
+    pub(crate) width: u32,
+    /// Height in its own pixels.
+    pub(crate) height: u32,
+    /// Width of one image pixel in level-0 pixels.
+    pub(crate) downsample: f64,
+}
 
 /// Opacity of a class. The slide always remains visible.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
