@@ -11,7 +11,7 @@ use super::{
     replicated_from_marker::user_metadata,
     replication::Replication,
 };
-use crate::{Client, ClientError, transfer::failure::Refused};
+use crate::{ClientError, transfer::failure::Refused};
 use anyhow::{Context as _, bail};
 use microtome_proto::{Code, MaterialId, deletion::DeleteOptions, material::Material, site::SiteScope};
 use std::{sync::Arc, time::Duration};
