@@ -134,7 +134,7 @@ impl Bearer {
             (Role::Uploader, PathKind::Space) if *method == Method::PUT => Ok(Allowed::DependsOnState),
             (Role::Uploader, PathKind::Candidates) if reads => Ok(Allowed::Always),
             (Role::Uploader, _) => Err(Denied::UploadsOnly),
-            (Role::Ticket, _) => self.ticket.as_ref().ok_or(Denied::OtherMaterial)?.may(method, path),
+            (Role::Ticket, kind) => self.ticket.as_ref().ok_or(Denied::OtherMaterial)?.may(method, path, kind),
             (Role::Metrics, _) if reads && path == "/metrics" => Ok(Allowed::Always),
             (Role::Metrics, _) => Err(Denied::MetricsOnly),
         }
@@ -142,18 +142,18 @@ impl Bearer {
 }
 
 impl Ticket {
-    fn may(&self, method: &Method, path: &str) -> Result<Allowed, Denied> {
+    fn may(&self, method: &Method, path: &str, kind: PathKind<'_>) -> Result<Allowed, Denied> {
         let own = self.material.as_str();
         if self.gives(Right::Upload) {
             // POST may carry a method override.
             let writes = matches!(*method, Method::HEAD | Method::PATCH | Method::DELETE | Method::POST);
-            let is_own = PathKind::of(path) == PathKind::Upload(own);
+            let is_own = kind == PathKind::Upload(own);
             return if writes && is_own { Ok(Allowed::Always) } else { Err(Denied::WritesOnly) };
         }
         if !matches!(*method, Method::GET | Method::HEAD) {
             return Err(Denied::ReadsOnly);
         }
-        match PathKind::of(path) {
+        match kind {
             PathKind::Material(id) if id == own => match rights_for(path) {
                 rights if rights.iter().any(|right| self.gives(*right)) => Ok(Allowed::Always),
                 rights => Err(Denied::OutsideScope(rights[0])),

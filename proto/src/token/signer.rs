@@ -2,6 +2,7 @@
 
 use super::{
     Grantor, InvalidKey, Key, Link, Role, Ticket,
+    grantor::ByClaim,
     pass::{AUDIENCE, PASS_PREFIX, Pass, PassClaims},
 };
 use crate::SessionId;
@@ -136,9 +137,12 @@ impl Signer {
     /// # Errors
     /// As [`Signer::sign`].
     pub fn sign_grant(&self, claims: &Claims, by: &Grantor) -> Result<String, InvalidKey> {
+        let suits_older_servers = claims.ticket.as_ref().is_none_or(Ticket::suits_older_servers);
+        let by = if suits_older_servers { ByClaim::long(by) } else { ByClaim::short(by) };
         let mut claims = json!(claims);
         claims["by"] = json!(by);
-        self.encode(&claims)
+        // `typ` is optional (RFC 7519, 5.1), and would lengthen every tile's address.
+        self.encode_with(&Header { typ: None, ..self.header.clone() }, &claims)
     }
 
     /// Signs the token of a link that is sent by e-mail.
@@ -150,7 +154,11 @@ impl Signer {
     }
 
     fn encode(&self, claims: &impl Serialize) -> Result<String, InvalidKey> {
-        jsonwebtoken::encode(&self.header, claims, &self.encoding)
+        self.encode_with(&self.header, claims)
+    }
+
+    fn encode_with(&self, header: &Header, claims: &impl Serialize) -> Result<String, InvalidKey> {
+        jsonwebtoken::encode(header, claims, &self.encoding)
             .map_err(|error| InvalidKey(format!("the token cannot be signed: {error}")))
     }
 

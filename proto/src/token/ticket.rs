@@ -62,13 +62,14 @@ impl FromStr for Right {
     }
 }
 
-/// What a ticket passes on, and to whom.
+/// What a ticket passes on, and to whom. Each field is a claim of the token.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Ticket {
-    /// Tells it from all others. Empty in one that another program has signed.
-    #[serde(default)]
+    /// Tells it from all others. One that another program has signed may lack it.
+    #[serde(default, rename = "jti")]
     pub id: String,
     /// The file.
+    #[serde(rename = "file")]
     pub material: MaterialId,
     /// What it gives.
     pub scope: BTreeSet<Right>,
@@ -118,38 +119,55 @@ impl Ticket {
     }
 
     pub(super) fn of_claims(claims: &Map<String, Value>) -> Result<Self, TokenError> {
-        match (claims.get("ticket"), claims.get("material").and_then(Value::as_str)) {
-            (Some(ticket), _) => Self::deserialize(ticket).map_err(|_| TokenError::NoRights("its ticket is invalid")),
-            (None, Some(id)) => {
-                id.parse().map(Self::for_whole_file).map_err(|_| TokenError::NoRights("its material id is invalid"))
-            }
-            (None, None) => Err(TokenError::NoRights("a ticket must name a material")),
+        // Either name alone may be a claim of another program that signs tickets for whole files.
+        if claims.contains_key("file") && claims.contains_key("scope") {
+            return Self::deserialize(claims).map_err(|_| TokenError::NoRights("its ticket is invalid"));
         }
+        let text = |name: &str| claims.get(name).and_then(Value::as_str);
+        let material = text("material").ok_or(TokenError::NoRights("a ticket must name a material"))?;
+        let material = material.parse().map_err(|_| TokenError::NoRights("its material id is invalid"))?;
+        Ok(Self { id: text("jti").unwrap_or_default().to_owned(), ..Self::for_whole_file(material) })
     }
 }
 
 /// A ticket among the fields of a token or bearer. Servers before protocol 11 read only `material`, and refuse a ticket
-/// without it. They so cannot take a narrow ticket for a wide one.
+/// without it. They so cannot take a narrow ticket, which says `file` instead, for a wide one.
+///
+/// A ticket is part of every tile's address, so one for just the whole file has nothing but `material` and its id.
 pub(super) mod as_claims {
     use super::*;
 
     #[derive(Serialize)]
-    struct Claims<'a> {
-        #[serde(skip_serializing_if = "Option::is_none")]
-        material: Option<&'a MaterialId>,
-        #[serde(skip_serializing_if = "Option::is_none")]
-        ticket: Option<&'a Ticket>,
+    #[serde(untagged)]
+    enum Claims<'a> {
+        NoTicket {},
+        WholeFile {
+            material: &'a MaterialId,
+            jti: &'a str,
+        },
+        WholeFileAndMore {
+            material: &'a MaterialId,
+            #[serde(flatten)]
+            ticket: &'a Ticket,
+        },
+        Narrow(&'a Ticket),
     }
 
     pub(in crate::token) fn serialize<S: Serializer>(ticket: &Option<Ticket>, to: S) -> Result<S::Ok, S::Error> {
-        let ticket = ticket.as_ref();
-        let material = ticket.filter(|ticket| ticket.suits_older_servers()).map(|ticket| &ticket.material);
-        Claims { material, ticket }.serialize(to)
+        let claims = match ticket {
+            None => Claims::NoTicket {},
+            Some(ticket) if !ticket.suits_older_servers() => Claims::Narrow(ticket),
+            Some(ticket) if ticket.scope.len() == Right::WHOLE_FILE.len() => {
+                Claims::WholeFile { material: &ticket.material, jti: &ticket.id }
+            }
+            Some(ticket) => Claims::WholeFileAndMore { material: &ticket.material, ticket },
+        };
+        claims.serialize(to)
     }
 
     pub(in crate::token) fn deserialize<'de, D: serde::Deserializer<'de>>(from: D) -> Result<Option<Ticket>, D::Error> {
         let claims = Map::deserialize(from)?;
-        if ["ticket", "material"].into_iter().all(|name| claims.get(name).is_none_or(Value::is_null)) {
+        if ["file", "material"].into_iter().all(|name| claims.get(name).is_none_or(Value::is_null)) {
             return Ok(None);
         }
         Ticket::of_claims(&claims).map(Some).map_err(D::Error::custom)

@@ -28,7 +28,7 @@ pub fn new_ticket(
 }
 
 fn new_id() -> String {
-    format!("t-{}", BASE64_URL_SAFE_NO_PAD.encode(rand::random::<[u8; 12]>()))
+    format!("t-{}", BASE64_URL_SAFE_NO_PAD.encode(rand::random::<[u8; 9]>()))
 }
 
 impl Auth {

@@ -1,8 +1,10 @@
 //! What each scope gives, when a ticket ends, and what older servers make of one.
 
 use super::*;
+use crate::Timestamp;
 use Right::{Label, Original, Pixels, Results, Upload};
 use http::Method;
+use jsonwebtoken::dangerous::insecure_decode_claims;
 
 fn ticket(scope: &[Right], user: Option<&str>) -> Ticket {
     let scope = scope.iter().copied().collect();
@@ -78,6 +80,7 @@ fn a_ticket_ends_when_it_says() {
 fn older_servers_find_a_material_only_in_a_ticket_for_the_whole_file() {
     for (ticket, material) in [
         (ticket(&Right::WHOLE_FILE, None), json!("m-1")),
+        (ticket(&[Pixels, Label, Original, Results], None), json!("m-1")),
         (ticket(&Right::WHOLE_FILE, Some("ada")), Value::Null),
         (ticket(&[Pixels, Label, Results], None), Value::Null),
         (ticket(&[Upload], None), Value::Null),
@@ -87,6 +90,49 @@ fn older_servers_find_a_material_only_in_a_ticket_for_the_whole_file() {
         assert_eq!(json!(claims_of(&ticket))["material"], material);
         assert_eq!(json!(bearer)["material"], material);
         assert_eq!(serde_json::from_value::<Bearer>(json!(bearer)).unwrap(), bearer);
+    }
+}
+
+fn maker(ends_at_ms: i64) -> Grantor {
+    let token = Some(blake3::hash(b"a token").to_string());
+    let parent = Parent { token, ends_at: Some(Timestamp::from_millis(ends_at_ms)), ..Parent::default() };
+    Grantor { parent, ..Grantor::default() }
+}
+
+#[test]
+fn a_ticket_gives_back_its_maker_in_a_spelling_that_its_readers_know() {
+    let signer = Signer::from_secret(SECRET).unwrap();
+    for by in [maker(NOW.cast_signed() * 1000), maker(1_234), Grantor::default()] {
+        let narrow = signer.sign_grant(&claims_of(&ticket(&[Pixels], Some("ada"))), &by).unwrap();
+        assert_eq!(Grantor::of_verified(&narrow).as_ref(), Some(&by));
+        let whole = signer.sign_grant(&claims_of(&ticket(&Right::WHOLE_FILE, None)), &by).unwrap();
+        assert_eq!(Grantor::of_verified(&whole).as_ref(), Some(&by));
+        // Older servers would miss the maker's end and revocation in the short spelling.
+        assert_eq!(insecure_decode_claims::<Value>(&whole).unwrap()["by"], json!(by));
+    }
+}
+
+/// The time of a tile grows with the length of its address.
+#[test]
+fn a_ticket_for_pixels_is_no_longer_than_the_token_that_it_replaces() {
+    const LEN_IN_0_9_0: usize = 462;
+    let material = "m-01mb9t9srr8sm08refpzrb2b4r".parse().unwrap();
+    let ticket = Ticket { id: "t-Zk3vQ0m9cXr1".to_owned(), material, ..ticket(&[Pixels], Some("ada")) };
+    let claims = Claims { sub: "administrator".to_owned(), ..claims_of(&ticket) };
+    let signer = Signer::derived_from(SECRET).unwrap();
+    let token = signer.sign_grant(&claims, &maker(NOW.cast_signed() * 1000)).unwrap();
+    assert!(token.len() <= LEN_IN_0_9_0, "{}", token.len());
+    assert_eq!(KeyRing::new(vec![signer.key()], []).check(&token, NOW).unwrap().ticket, Some(ticket));
+}
+
+#[test]
+fn another_programs_own_claims_leave_its_ticket_as_it_is() {
+    for claims in [
+        json!({ "material": "m-1", "scope": "openid", "user": "ada", "jti": 7 }),
+        json!({ "material": "m-1", "file": "a.svs" }),
+    ] {
+        let read = Ticket::of_claims(claims.as_object().unwrap());
+        assert_eq!(read, Ok(Ticket::for_whole_file("m-1".parse().unwrap())));
     }
 }
 
