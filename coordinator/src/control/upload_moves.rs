@@ -71,12 +71,12 @@ impl Control {
         preference: NodePreference,
     ) -> Result<UploadPlace, Problem> {
         let Some(here) = self.assigned(material)? else { return Ok(UploadPlace::Unchanged) };
-        let failed = self.group.peers().node_calls.failure_now(&here.url).await;
+        let failed = self.group.peers().node_calls.failure_from_now_on(&here.url).await;
         let now_ms = self.now_ms();
         let absence_ms = self.observe(|observed| observed.absence_ms(&here.node, now_ms, self.timing()));
         let absence = Duration::from_millis(absence_ms.max(failed.as_ref().map_or(0, |failed| failed.first_age_ms)));
         if absence < Duration::from_millis(self.timing().unreachable_after_ms) {
-            return Ok(UploadPlace::Unchanged);
+            return Ok(if failed.is_some() { UploadPlace::Awaited } else { UploadPlace::Unchanged });
         }
         // The second node has all of it, and completes it.
         let file = self.record(material)?;

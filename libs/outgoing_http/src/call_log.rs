@@ -206,6 +206,25 @@ impl CallLog {
         Some(callee.seen.lock().outage.as_ref()?.report())
     }
 
+    /// Like [`Self::failure_now`], for a caller who has reason to doubt the server. An answer counts only if its test
+    /// call has begun after this question.
+    pub async fn failure_from_now_on(&self, url: &str) -> Option<FailedCall> {
+        let asked_at = Instant::now();
+        let callee = self.callee(url);
+        let mut ended_at = callee.turn.lock().await;
+        let is_known = {
+            let seen = callee.seen.lock();
+            match seen.outage {
+                Some(_) => ended_at.is_some_and(|at| at.elapsed() < FRESH_FOR),
+                None => seen.tried_at.is_some_and(|at| at >= asked_at),
+            }
+        };
+        if !is_known {
+            *ended_at = Some(self.call(&callee).await);
+        }
+        Some(callee.seen.lock().outage.as_ref()?.report())
+    }
+
     /// Waits for `work` until its server has missed this many test calls in a row.
     ///
     /// # Errors
@@ -245,9 +264,13 @@ impl CallLog {
         if ended_at.is_some_and(|at| at.elapsed() < fresh_for) && !callee.seen.lock().is_in_doubt() {
             return;
         }
+        *ended_at = Some(self.call(callee).await);
+    }
+
+    /// Makes a test call, for which the caller holds the turn. Returns when it has ended.
+    async fn call(&self, callee: &Callee) -> Instant {
         let started_at = Instant::now();
         let answer = self.ask_identity(&callee.url).await;
-        *ended_at = Some(Instant::now());
         let mut seen = callee.seen.lock();
         let mut now = Seen { tried_at: Some(started_at), ..Seen::default() };
         match answer {
@@ -255,6 +278,7 @@ impl CallLog {
             Err(failure) => now.outage = Some(Outage::after(seen.outage.as_ref(), &callee.url, failure, started_at)),
         }
         *seen = now;
+        Instant::now()
     }
 
     /// Sends no token. A coordinator answers with an error, which shows as well that it can be called.

@@ -300,6 +300,8 @@ def test_only_its_sender_moves_an_upload_and_its_demands_count(lab):
 
     assert move(own) == 204
     lab.kill(0)
+    # For its first seconds, a dead node once seemed to be there.
+    assert move(own, node="node-0!") in {202, 409}
     eventually(lambda: move(own, node="node-0!") == 409)
     assert [move(other), move(own), move(own)] == [404, 201, 204]
 
