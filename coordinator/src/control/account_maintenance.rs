@@ -30,7 +30,9 @@ use crate::{
 };
 use microtome_data_folders::durable_fs;
 use microtome_incoming_http::{Auth, auth::ISSUED_BEFORE};
-use microtome_proto::{Timestamp, UserId, limits::PASSWORD_LEN_MIN, protocol::ENDED_LINKS_GO, token::Secret};
+use microtome_proto::{
+    Timestamp, UserId, internal::timer::Timer, limits::PASSWORD_LEN_MIN, protocol::ENDED_LINKS_GO, token::Secret,
+};
 use std::{fs, io, path::Path, sync::Arc, time::Duration};
 use tokio::time::{MissedTickBehavior, interval, sleep};
 use tokio_util::sync::CancellationToken;
@@ -38,7 +40,7 @@ use tokio_util::sync::CancellationToken;
 /// Polling interval for the first user and for revoked tokens.
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// Interval between checks for expired records.
-const CLEANUP_INTERVAL: Duration = Duration::from_secs(30);
+const CLEANUP_INTERVAL: Timer = Timer::from_secs(30).in_tests_of("cleanup", 1);
 /// The first user's name.
 const FIRST_USER_NAME: &str = "admin";
 /// Letters and digits that are hard to confuse.
@@ -202,7 +204,7 @@ pub(crate) async fn clean_up(
 /// Purges expired sessions, links and tokens. Pauses while the clocks disagree, because a revoked token could become valid
 /// again.
 async fn purge_expired(control: &Control, group: &RaftGroup, stop: &CancellationToken) {
-    let mut timer = LeaderTimer::every(CLEANUP_INTERVAL, control, Job::upkeep("Removing expired sessions"));
+    let mut timer = LeaderTimer::every(CLEANUP_INTERVAL.get(), control, Job::upkeep("Removing expired sessions"));
     while timer.tick(stop).await {
         let can_expire = control.expiry_paused().is_none();
         if !can_expire || !group.read(has_expired_records).unwrap_or(false) {

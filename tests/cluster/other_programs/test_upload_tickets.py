@@ -4,6 +4,8 @@ import base64
 import hmac
 import json
 import os
+import struct
+import subprocess
 import time
 from collections.abc import Iterator
 from pathlib import Path
@@ -12,7 +14,7 @@ from typing import Any
 import pytest
 import requests
 from node_rack import Rack
-from servers import eventually
+from servers import eventually, quick_session
 
 BYTES = {"Content-Type": "application/offset+octet-stream"}
 
@@ -166,6 +168,46 @@ def test_a_ticket_ends_with_its_revocation_or_a_logout(app: Application) -> None
     app.request("/v1/logout", "POST", ada).raise_for_status()
     wait_for_refusal(own)
     assert patch(passed_on, 0, b"slides") == 204
+
+
+@pytest.mark.needs("cc")
+def test_the_ticket_of_a_complete_upload_stays_revoked(tmp_path: Path) -> None:
+    """After 15 minutes, it answered HEAD again."""
+    source = Path(__file__).parents[2] / "support/clock.c"
+    subprocess.run(["cc", "-shared", "-fPIC", "-o", tmp_path / "clock.so", source], check=True)
+    (tmp_path / "offset").write_bytes(struct.pack("q", 30 * 86_400 * 10**9))
+    with Application(tmp_path) as app:
+        revoked = app.create()
+        kept = app.create()
+        assert [patch(url, 0, b"slides") for url in (revoked, kept)] == [204, 204]
+        eventually(lambda: app.show(material(revoked))["state"] == "ready")
+        app.request("/v1/tokens/revoke", "POST", app.backend, json={"token": ticket(revoked)}).raise_for_status()
+
+        def is_refused(url: str) -> bool:
+            answer = requests.head(f"{app.url}/v1/uploads/{material(url)}?token={ticket(url)}", timeout=60)
+            return answer.status_code in (401, 403)
+
+        app.kill(0)
+        app.kill("coordinator")
+        later = {"LD_PRELOAD": str(tmp_path / "clock.so"), "MICROTOME_CLOCK": str(tmp_path / "offset")}
+        app.start("coordinator", "coordinators", "serve", TEST_SHORT_TIMERS="cleanup", **later)
+        app.wait_until_ready("coordinator", app.url)
+        time.sleep(3)  # Until the coordinator has dropped the revocations that have ended.
+        assert is_refused(revoked) and not is_refused(kept)
+
+
+def test_the_tickets_of_complete_uploads_leave_room_to_revoke_others(tmp_path: Path) -> None:
+    with Application(tmp_path) as app, quick_session() as session:
+
+        def revoke(token: str) -> int:
+            return app.request("/v1/tokens/revoke", "POST", session=session, json={"token": token}).status_code
+
+        complete = app.create()
+        assert patch(complete, 0, b"slides") == 204
+        eventually(lambda: app.show(material(complete))["state"] == "ready")
+        assert {revoke(app.uploader(3600 + number)) for number in range(1024)} == {204}
+        assert revoke(ticket(complete)) == 429
+        assert revoke(ticket(app.create())) == 204
 
 
 def test_a_ticket_outlasts_its_makers_token_and_the_coordinators_but_not_their_rights(tmp_path: Path) -> None:

@@ -3,6 +3,7 @@
 use crate::{
     core::{
         access::{Action, Place, Resource, Subject},
+        accounts::records::Revoked,
         materials::records::Materials,
         replicas::records::IncomingReplicas,
         state::reader::{StateError, StateReader, TableReader as _},
@@ -14,14 +15,18 @@ use microtome_incoming_http::auth::{Caller, new_ticket, time_of};
 use microtome_proto::{
     Code, MaterialId, Problem,
     internal::{SINGLE_REQUEST, relay::DIRECT},
+    limits::REVOKED_MAX,
     material::{Owner, StorageOptions},
     protocol::TICKETS,
     proxy,
-    token::{Bearer, Grantor, Right, Role, TICKET_S_MAX, Ticket, now_s},
+    token::{Bearer, Grantor, Right, Role, Ticket, now_s},
 };
 
 /// A ticket writes only while its upload lasts. This end in its claims is beyond that of any upload.
 const UPLOAD_TICKET_S: u64 = 365 * 86_400;
+/// The ticket of a complete upload is revoked only while the list has fewer entries. A backend that revoked each one
+/// would otherwise fill the list for a year, and nobody could revoke a token that matters.
+const REVOKED_FOR_COMPLETE_MAX: usize = REVOKED_MAX / 4;
 
 /// Whether the creator of an upload will use its address as it is. A server does not, nor does a client that finds its
 /// own way to the node: they send their own token.
@@ -89,12 +94,18 @@ impl App {
 
     /// Returns until when a revoked token must stay on the list, if tickets for uploads change the `usual_s`.
     ///
-    /// The list is short, so an entry lasts as long as such a ticket only while that could still write.
+    /// # Errors
+    /// `too_many_requests` if the list has no room for the ticket of a complete upload.
     pub(crate) fn revocation_end_s(&self, revoked: &Bearer, usual_s: u64) -> Result<u64, Problem> {
         if let Some(ticket) = revoked.ticket.as_ref().filter(|ticket| ticket.gives(Right::Upload)) {
             let record = self.read_state(|view| view.get_record::<Materials>(&ticket.material))?;
             let is_unfinished = record.is_some_and(|record| record.uploaded_to().is_some());
-            return Ok(if is_unfinished { usual_s } else { now_s() + TICKET_S_MAX });
+            if !is_unfinished && !self.read_state(has_room_for_complete_uploads)? {
+                let detail = "too many tokens are revoked already. Leave this ticket as it is: its upload has ended, so \
+                              it tells only the file's size";
+                return Err(Problem::new(Code::TooManyRequests, detail));
+            }
+            return Ok(usual_s);
         }
         if self.may_have_upload_tickets(revoked)? {
             return Ok(usual_s.max(now_s() + UPLOAD_TICKET_S));
@@ -107,6 +118,10 @@ impl App {
         let may_upload = !matches!(maker.role, Role::Ticket | Role::Metrics);
         Ok(may_upload && self.read_state(|view| has_unfinished_upload(view, maker.owner().as_ref()))?)
     }
+}
+
+fn has_room_for_complete_uploads(view: &dyn StateReader) -> Result<bool, StateError> {
+    Ok(view.scan_keys::<Revoked>(&[], None).nth(REVOKED_FOR_COMPLETE_MAX - 1).transpose()?.is_none())
 }
 
 fn has_unfinished_upload(view: &dyn StateReader, owner: Option<&Owner>) -> Result<bool, StateError> {
