@@ -1,5 +1,6 @@
 // Client for the control API. Fails over between coordinators and stays with the last one that responded.
 
+import { signal } from "@preact/signals";
 import { Problem, asProblem, problemFrom, refuseSignOnPage } from "./problem.ts";
 import { authorization, token } from "./credential_storage.ts";
 import { DIRECT, isLoopback } from "./node_ways.ts";
@@ -26,8 +27,8 @@ interface CallOptions {
 const asText = (response: Response): Promise<string> => response.text();
 
 export class Api {
-  /** Called after failing over from an unresponsive coordinator. */
-  onFailover: (from: string, to: string) => void = () => {};
+  /** The last move away from an unresponsive coordinator. */
+  readonly lastFailover = signal({ from: "", to: "" });
   /** Called when a read fails because of its token. The read is repeated if this returns true. */
   onRejectedToken: (rejected: string) => Promise<boolean> = async () => false;
   private servers: string[];
@@ -190,7 +191,7 @@ export class Api {
     // It has responded to another call since, so it is still up.
     if (failure === "silent" && (this.lastResponse.get(before) ?? 0) > startSequence) return;
     this.servers = [server, ...this.servers.filter((other) => other !== server)];
-    if (failure === "silent") this.onFailover(before, server);
+    if (failure === "silent") this.lastFailover.value = { from: before, to: server };
   }
 }
 

@@ -2,11 +2,12 @@
 
 import { isAdministrator } from "../live/identity.ts";
 import { api, health, openMaterial, store } from "../services.ts";
+import { whenChanged } from "../signals.ts";
 import { notices } from "../ui/notices.tsx";
 
 export function reportFailover(): void {
   const nodeName = (url: string): string => store.state.nodes.find((node) => node.url === url)?.name ?? url;
-  health.onChange = (url, healthy) => {
+  whenChanged(health.lastChange, ({ url, healthy }) => {
     openMaterial.refreshNow();
     const { material } = store.state;
     if (!material?.replicas.some((replica) => replica.url === url)) return;
@@ -20,9 +21,9 @@ export function reportFailover(): void {
     const now = next ? `switched to ${nodeName(next.url)}.` : "no other server has the slide available yet. Retrying.";
     const plain = next ? "A server has failed. Trying another." : "The server with this slide has failed. Retrying.";
     notices.show(isAdministrator() ? `${nodeName(url)} is not responding; ${now}` : plain, "warn", isAdministrator() ? url : "failover");
-  };
-  api.onFailover = (from, to) => {
+  });
+  whenChanged(api.lastFailover, ({ from, to }) => {
     if (isAdministrator()) notices.show(`The coordinator at ${from} is not responding; switched to ${to}.`, "warn", "api");
-  };
+  });
   window.addEventListener("online", () => health.resetBackoff());
 }

@@ -4,6 +4,7 @@ import type { Api } from "../api/api.ts";
 import type { PatchSchedule } from "../api/generated.ts";
 import type { Page } from "../api/types.ts";
 import type { Batch, NewBatch, NewSchedule, Schedule } from "../api/analysis_types.ts";
+import { whenChanged } from "../signals.ts";
 import { type Poll, poll } from "./poll.ts";
 import { SyncedList } from "./synced_list.ts";
 import type { State, Store } from "./store.ts";
@@ -14,14 +15,14 @@ const HIDDEN_EVERY_MS = 60_000;
 const PAGE = 1_000;
 
 export class Batches {
-  private readonly synced: SyncedList<Batch>;
+  private readonly synced = new SyncedList<Batch>();
   private readonly polls: Poll[];
 
   constructor(
     private readonly api: Api,
     private readonly store: Store<State>,
   ) {
-    this.synced = new SyncedList((batches) => store.patch({ batches }));
+    whenChanged(this.synced.sorted, (batches) => store.patch({ batches }));
     const intervalMs = (): number => {
       const { live, route } = store.state;
       if (route.board !== "batches" && route.board !== "schedules") return HIDDEN_EVERY_MS;

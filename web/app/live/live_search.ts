@@ -1,11 +1,13 @@
 // One page of a search on the server, kept up to date. A search is expensive, so events are applied in place where
 // possible, and cause a limited number of requests otherwise.
 
+import { signal } from "@preact/signals";
 import type { Api } from "../api/api.ts";
 import type { FoundMaterial } from "../api/generated.ts";
 import { type Problem, asProblem } from "../api/problem.ts";
 import { type Found, type MaterialQuery, type Queries, type SearchPage, searchPath } from "../api/search.ts";
 import type { Material } from "../api/types.ts";
+import { raise } from "../signals.ts";
 
 /** The shortest time between two requests that events cause. */
 export const THROTTLE_MS = 2_000;
@@ -22,12 +24,12 @@ export class LiveSearch<S extends keyof Queries> {
   problem: Problem | undefined;
   /** Whether `page` still belongs to an earlier query or cursor. */
   outdated = false;
+  readonly revision = signal(0);
   private query: Queries[S] | undefined;
   /** The cursors that led to the current page. */
   private cursors: string[] = [];
   /** The search returns here if it is started with the same query. */
   stopped: SearchPlace | undefined;
-  private readonly listeners: (() => void)[] = [];
   private loading = false;
   private wanted: "now" | "soon" | undefined;
   private pause: ReturnType<typeof setTimeout> | undefined;
@@ -49,10 +51,6 @@ export class LiveSearch<S extends keyof Queries> {
   get materials(): FoundMaterial[] {
     const items: Found[keyof Found][] = this.page?.items ?? [];
     return items.flatMap((item) => ("slides" in item ? item.slides : [item]));
-  }
-
-  onChange(listener: () => void): void {
-    this.listeners.push(listener);
   }
 
   /** Undefined stops the search and forgets its results. The same query then returns to its page, and others to the first. */
@@ -83,7 +81,7 @@ export class LiveSearch<S extends keyof Queries> {
     // A response that is on its way may be older than this event.
     if (this.loading || searchedFields(listed.material) !== searchedFields(material)) this.refresh("soon");
     listed.material = material;
-    this.notify();
+    raise(this.revision);
   }
 
   applyDeletion(id: string): void {
@@ -103,7 +101,7 @@ export class LiveSearch<S extends keyof Queries> {
     this.cursors = cursors;
     this.outdated = this.query !== undefined;
     this.problem = undefined;
-    this.notify();
+    raise(this.revision);
     this.refresh("now");
   }
 
@@ -126,7 +124,7 @@ export class LiveSearch<S extends keyof Queries> {
       void this.loadIfWanted();
     }, THROTTLE_MS);
     void this.loadIfWanted();
-    this.notify();
+    raise(this.revision);
   }
 
   private accept(page: SearchPage<Found[S]>): void {
@@ -144,10 +142,6 @@ export class LiveSearch<S extends keyof Queries> {
     if (problem.retryable) this.wanted ??= "soon";
     this.problem = problem;
     this.outdated = false;
-  }
-
-  private notify(): void {
-    for (const listener of this.listeners) listener();
   }
 }
 

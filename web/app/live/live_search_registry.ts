@@ -1,14 +1,18 @@
 // All live searches of the page. Passes events to them, and publishes what they list as the store's `materials`.
 
+import { signal } from "@preact/signals";
 import type { Api } from "../api/api.ts";
 import type { Queries } from "../api/search.ts";
 import type { Material } from "../api/types.ts";
+import { raise, whenChanged } from "../signals.ts";
 import { LiveSearch, THROTTLE_MS } from "./live_search.ts";
 import type { State, Store } from "./store.ts";
 
 export class Searches {
+  /** For lists that are no searches. They hear that some file may have changed, but not of each event. */
+  readonly revision = signal(0, { watched: () => (this.isFollowed = true) });
   private readonly all: LiveSearch<keyof Queries>[] = [];
-  private readonly listeners: (() => void)[] = [];
+  private isFollowed = false;
   private pause: ReturnType<typeof setTimeout> | undefined;
 
   constructor(
@@ -21,13 +25,8 @@ export class Searches {
   create<S extends keyof Queries>(subject: S): LiveSearch<S> {
     const search = new LiveSearch(this.api, subject);
     this.all.push(search);
-    search.onChange(() => this.publish());
+    whenChanged(search.revision, () => this.publish());
     return search;
-  }
-
-  /** For lists that are no searches. They hear that some file may have changed, but not of each event. */
-  onChange(listener: () => void): void {
-    this.listeners.push(listener);
   }
 
   refresh(when: "now" | "soon"): void {
@@ -52,13 +51,13 @@ export class Searches {
   }
 
   private notifySoon(): void {
-    if (this.listeners.length > 0) this.pause ??= setTimeout(() => this.notify(), THROTTLE_MS);
+    if (this.isFollowed) this.pause ??= setTimeout(() => this.notify(), THROTTLE_MS);
   }
 
   private notify(): void {
     clearTimeout(this.pause);
     this.pause = undefined;
-    for (const listener of this.listeners) listener();
+    raise(this.revision);
   }
 
   private publish(): void {

@@ -6,6 +6,7 @@ import { asProblem } from "../api/problem.ts";
 import type { Page } from "../api/types.ts";
 import type { Pipeline } from "../api/analysis_types.ts";
 import { type Progress, FileUpload, keyOf } from "../api/upload/file_upload.ts";
+import { whenChanged } from "../signals.ts";
 import { type Poll, poll } from "./poll.ts";
 import type { State, Store } from "./store.ts";
 
@@ -41,12 +42,12 @@ export class Pipelines {
       const key = keyOf(file);
       if (this.uploads.has(key)) continue;
       const upload: FileUpload = new FileUpload(file, this.api, {
-        // Packages have no queue to wait in.
-        changed: ({ state }) => (state === "waiting" ? upload.start() : this.publish()),
         moved: () => {},
         created: () => {},
         done: (material) => void this.installUploaded(upload, material),
       });
+      // Packages have no queue to wait in.
+      whenChanged(upload.reported, ({ state }) => (state === "waiting" ? upload.start() : this.publish()));
       this.rejected.delete(key);
       this.uploads.set(key, upload);
       upload.start();

@@ -4,6 +4,7 @@ import type { Api } from "../api/api.ts";
 import type { Page } from "../api/types.ts";
 import type { SlideResult } from "../api/generated.ts";
 import { type NewRun, type Run, isFinal } from "../api/analysis_types.ts";
+import { whenChanged } from "../signals.ts";
 import { TimeEstimator } from "./time_estimator.ts";
 import { type Poll, poll } from "./poll.ts";
 import { SyncedList } from "./synced_list.ts";
@@ -29,7 +30,7 @@ export class Runs {
   /** Ids of finished runs that were too old for the list. They are no news when they appear. */
   readonly foundLater = new Set<string>();
   readonly estimator = new TimeEstimator();
-  private readonly synced: SyncedList<Run>;
+  private readonly synced = new SyncedList<Run>();
   private readonly list: Poll;
   /** By slide, the finished runs that the server has not named as its results. */
   private readonly superseded = new Map<string, Set<string>>();
@@ -40,7 +41,7 @@ export class Runs {
     private readonly api: Api,
     private readonly store: Store<State>,
   ) {
-    this.synced = new SyncedList((runs) => store.patch({ runs: runs.filter((run) => run.pipeline !== INSTALL) }));
+    whenChanged(this.synced.sorted, (runs) => store.patch({ runs: runs.filter((run) => run.pipeline !== INSTALL) }));
     const active = (): boolean => store.state.runs?.some((run) => !isFinal(run.state)) === true;
     const everyMs = (): number => (store.state.live ? LIVE_EVERY_MS : active() ? ACTIVE_EVERY_MS : QUIET_EVERY_MS);
     this.list = poll(() => this.refresh(), everyMs);

@@ -7,6 +7,7 @@ import type { Problem } from "../api/problem.ts";
 import type { Cluster, Material, SlideInfo, StorageNode } from "../api/types.ts";
 import type { Route } from "../router.ts";
 import type { Progress } from "../api/upload/file_upload.ts";
+import { whenChanged } from "../signals.ts";
 
 export interface State {
   route: Route;
@@ -77,8 +78,6 @@ export const EMPTY: State = {
 };
 
 export class Store<T extends object> {
-  private readonly watchers = new Set<(changed: Set<keyof T>) => void>();
-  private pending: Set<keyof T> | undefined;
   private readonly signals = {} as Record<keyof T, Signal<unknown>>;
   readonly state = {} as Readonly<T>;
 
@@ -89,30 +88,25 @@ export class Store<T extends object> {
     }
   }
 
-  /** Applies changes. Watchers are notified once, in a microtask. */
   patch(changes: Partial<T>): void {
     const changed = (Object.keys(changes) as (keyof T)[]).filter((key) => !Object.is(this.value[key], changes[key]));
     if (changed.length === 0) return;
     this.value = { ...this.value, ...changes };
-    if (this.pending === undefined) {
-      this.pending = new Set();
-      queueMicrotask(() => this.notify());
-    }
-    for (const key of changed) this.pending.add(key);
     batch(() => changed.forEach((key) => (this.signals[key].value = this.value[key])));
   }
 
-  /** For code outside components. Calls `listener` now and whenever one of the keys changes. */
+  /** For code outside components. Calls `listener` now, and in a microtask after the keys have changed, once for all. */
   watch(keys: (keyof T)[], listener: (state: Readonly<T>) => void): void {
-    this.watchers.add((changed) => {
-      if (keys.some((key) => changed.has(key))) listener(this.value);
-    });
+    let isDue = false;
+    const schedule = (): void => {
+      if (isDue) return;
+      isDue = true;
+      queueMicrotask(() => {
+        isDue = false;
+        listener(this.value);
+      });
+    };
+    for (const key of keys) whenChanged(this.signals[key], schedule);
     listener(this.value);
-  }
-
-  private notify(): void {
-    const changed = this.pending ?? new Set();
-    this.pending = undefined;
-    for (const watcher of this.watchers) watcher(changed);
   }
 }

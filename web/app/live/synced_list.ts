@@ -1,11 +1,15 @@
 // A list, newest first, that is kept up to date by polling and events.
 
+import { signal } from "@preact/signals";
+
 interface ListItem {
   id: string;
   created_at: string;
 }
 
 export class SyncedList<T extends ListItem> {
+  /** First set when a fetch has completed. */
+  readonly sorted = signal<T[]>([]);
   private readonly items = new Map<string, T>();
   /** Ids changed by events during a fetch, whose response may be stale. */
   private updatedDuringFetch = new Set<string>();
@@ -13,9 +17,6 @@ export class SyncedList<T extends ListItem> {
   private changed = false;
   /** Whether a fetch has completed. Until then the items are incomplete. */
   private loaded = false;
-
-  /** @param onChange called with all items after each change */
-  constructor(private readonly onChange: (items: T[]) => void) {}
 
   get(id: string): T | undefined {
     return this.items.get(id);
@@ -66,7 +67,7 @@ export class SyncedList<T extends ListItem> {
 
   private publish(): void {
     this.changed = true;
-    if (this.loaded) this.onChange([...this.items.values()].sort(newestFirst));
+    if (this.loaded) this.sorted.value = [...this.items.values()].sort(newestFirst);
   }
 }
 

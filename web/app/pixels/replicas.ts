@@ -1,6 +1,7 @@
 // Replica selection. Tiles are spread over live replicas, and each tile always goes to the same one so that the
 // browser's cache works. A failed node is avoided for a while, then probed with a single request.
 
+import { signal } from "@preact/signals";
 import type { Holder } from "../api/sources.ts";
 
 const BACKOFF_MIN_MS = 1_000;
@@ -10,14 +11,14 @@ interface Backoff {
   failures: number;
   /** Until this time the node is only a last resort. */
   untilMs: number;
-  /** Whether `onChange` was called. Nodes that are merely slow are not reported. */
+  /** Whether `lastChange` has named it. Nodes that are merely slow are not reported. */
   reported: boolean;
 }
 
 /** Node health as observed by this page. The cluster's view lags by seconds. */
 export class NodeHealth {
-  /** Called when a node stops responding, and when it recovers. */
-  onChange: (url: string, healthy: boolean) => void = () => {};
+  /** The last node that has stopped responding, or has recovered. */
+  readonly lastChange = signal({ url: "", healthy: true });
   private readonly backoffs = new Map<string, Backoff>();
   private readonly lastSuccess = new Map<string, number>();
 
@@ -26,7 +27,7 @@ export class NodeHealth {
     const backoff = this.backOff(url, nowMs);
     if (backoff.reported) return;
     backoff.reported = true;
-    this.onChange(url, false);
+    this.lastChange.value = { url, healthy: false };
   }
 
   /** Records a slow response or a server error. Other nodes are preferred for a while. */
@@ -38,7 +39,7 @@ export class NodeHealth {
     this.lastSuccess.set(url, nowMs);
     const backoff = this.backoffs.get(url);
     this.backoffs.delete(url);
-    if (backoff?.reported) this.onChange(url, true);
+    if (backoff?.reported) this.lastChange.value = { url, healthy: true };
   }
 
   isHealthy(url: string): boolean {

@@ -1,8 +1,10 @@
 // The rows of a selection, loaded in blocks around those that are on the screen.
 
+import { signal } from "@preact/signals";
 import type { Api } from "../api/api.ts";
 import type { SelectionPage, SelectionRow } from "../api/generated.ts";
 import { problemText } from "../api/problem.ts";
+import { raise } from "../signals.ts";
 import { type Query, withQuery } from "../studies/selection.ts";
 
 const BLOCK_ROWS = 100;
@@ -16,10 +18,10 @@ export class Rows {
   /** A response names only the results of its own rows, so these add up. */
   readonly resultColumns = new Set<string>();
   readonly query: Query;
+  readonly revision = signal(0);
   readonly #api: Pick<Api, "get">;
   readonly #blocks = new Map<number, SelectionRow[]>();
   readonly #fresh = new Set<number>();
-  readonly #listeners: (() => void)[] = [];
   #wanted = [0];
   /** Rises when what is on its way from the server has become too old. */
   #epoch = 0;
@@ -32,10 +34,6 @@ export class Rows {
 
   get total(): number {
     return this.page?.total ?? 0;
-  }
-
-  onChange(listener: () => void): void {
-    this.#listeners.push(listener);
   }
 
   at(index: number): SelectionRow | undefined {
@@ -76,7 +74,7 @@ export class Rows {
     for (const row of this.loaded()) {
       if (row.material.id === id) row.cells = { ...row.cells, [column]: value };
     }
-    this.#notify();
+    raise(this.revision);
   }
 
   /** One request at a time, so that dragging the scroll bar does not ask for all that it passes. */
@@ -94,7 +92,7 @@ export class Rows {
       for (let block = this.#missing(); block !== undefined; block = this.#missing()) await this.#loadBlock(block);
     } catch (thrown) {
       this.error = problemText(thrown);
-      this.#notify();
+      raise(this.revision);
     }
     this.#loading = undefined;
   }
@@ -112,10 +110,6 @@ export class Rows {
     this.page = page;
     this.error = undefined;
     for (const column of page.result_columns ?? []) this.resultColumns.add(column);
-    this.#notify();
-  }
-
-  #notify(): void {
-    for (const listener of this.#listeners) listener();
+    raise(this.revision);
   }
 }

@@ -1,24 +1,15 @@
 // The ways in which components follow requests, events, the clock and models that change in place.
 
-import { type Signal, signal } from "@preact/signals";
+import type { ReadonlySignal } from "@preact/signals";
 import { useLayoutEffect, useMemo, useState } from "preact/hooks";
 import { problemText } from "../api/problem.ts";
 import type { Queries } from "../api/search.ts";
 import type { LiveSearch } from "../live/live_search.ts";
 import { poll } from "../live/poll.ts";
 
-interface Model {
-  onChange(listener: () => void): void;
-}
-
-const revisions = new WeakMap<Model, Signal<number>>();
-
 /** Renders the calling component again whenever the model changes. Returns a number that rises then. */
-export function follow(model: Model): number {
-  const revision = revisions.get(model) ?? signal(0);
-  if (!revisions.has(model)) model.onChange(() => (revision.value = revision.peek() + 1));
-  revisions.set(model, revision);
-  return revision.value;
+export function follow(model: { revision: ReadonlySignal<number> }): number {
+  return model.revision.value;
 }
 
 export interface Loaded<T> {

@@ -5,8 +5,9 @@ import type { Api } from "../api/api.ts";
 import { isRestarting } from "../api/session.ts";
 import { linkToken } from "../api/credential_storage.ts";
 import type { State, Store } from "../live/store.ts";
-import { type Destination, type Listeners, type Progress, FileUpload, keyOf } from "../api/upload/file_upload.ts";
+import { type Destination, type Progress, type Steps, FileUpload, keyOf } from "../api/upload/file_upload.ts";
 import { requestOptions } from "../api/upload/tus_requests.ts";
+import { whenChanged } from "../signals.ts";
 
 /** Whose unfinished uploads this browser remembers. */
 const OWNER_KEY = "microtome.uploader";
@@ -52,19 +53,20 @@ export class Uploads {
       const to = destination ?? this.interruptedCase(file);
       const key = keyOf(file, to);
       if (this.uploads.has(key)) continue;
-      let warned = false;
-      const listeners: Listeners = {
-        changed: ({ problem, state }) => {
-          if (problem && !warned) this.events.warn(`${problem.title} (${file.name}): ${problem.detail}.`, key);
-          warned = problem !== undefined;
-          if (state === "failed" || state === "waiting") this.next();
-          else this.publish();
-        },
+      const steps: Steps = {
         created: (material) => alone && this.events.show(material),
         moved: () => this.events.warn(`The server stays away, so ${file.name} begins again on another.`, `${key} moved`),
         done: (material) => this.done(key, file, material),
       };
-      this.uploads.set(key, new FileUpload(file, this.api, listeners, to));
+      const upload = new FileUpload(file, this.api, steps, to);
+      let warned = false;
+      whenChanged(upload.reported, ({ problem, state }) => {
+        if (problem && !warned) this.events.warn(`${problem.title} (${file.name}): ${problem.detail}.`, key);
+        warned = problem !== undefined;
+        if (state === "failed" || state === "waiting") this.next();
+        else this.publish();
+      });
+      this.uploads.set(key, upload);
       this.interrupted.delete(key);
     }
     this.next();

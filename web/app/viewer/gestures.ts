@@ -1,5 +1,6 @@
 // Offers clicks and drags on the slide to tools, in level-0 pixels. What no tool takes moves the view.
 
+import { signal } from "@preact/signals";
 import OpenSeadragon from "openseadragon";
 import type { Point } from "../shapes/point.ts";
 
@@ -22,8 +23,9 @@ export interface GestureHandler {
 }
 
 export class Gestures {
+  /** Set at each click, before the handler gets it. */
+  readonly clicked = signal<Point | undefined>(undefined);
   private handlers: GestureHandler[] = [];
-  private readonly clickListeners: ((at: Point) => void)[] = [];
   private press: { at: OpenSeadragon.Point; moved: boolean; drag: Drag | undefined } | undefined;
 
   constructor(osd: OpenSeadragon.Viewer, slideWidth: () => number) {
@@ -62,13 +64,8 @@ export class Gestures {
     });
   }
 
-  /** Called for each click, before the handler gets it. */
-  onClick(listener: (at: Point) => void): void {
-    this.clickListeners.push(listener);
-  }
-
   private click(at: Point): void {
-    for (const listener of this.clickListeners) listener(at);
+    this.clicked.value = at;
     this.handler?.click(at);
   }
 

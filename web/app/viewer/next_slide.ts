@@ -3,6 +3,7 @@
 import type { Material } from "../api/types.ts";
 import { SlideTileSource } from "../pixels/tile_source.ts";
 import { isGuest, openCase, openMaterial, store } from "../services.ts";
+import { whenChanged } from "../signals.ts";
 import { tileQuery } from "./slide_colours.ts";
 import type { SlideViewer } from "./slide_viewer.ts";
 import { openTray } from "../cases/tray/tray_slides.ts";
@@ -28,8 +29,8 @@ export function prepareNextSlide(viewer: SlideViewer): void {
     if (next && next.state !== "archived") fetchAhead(next, viewer, abort.signal).catch(() => undefined);
   };
   store.watch(["slide"], follow);
-  openCase.slides.onChange(follow);
-  openCase.summary.onChange(follow);
+  whenChanged(openCase.slides.revision, follow);
+  whenChanged(openCase.summary.revision, follow);
 }
 
 async function fetchAhead(material: Material, viewer: SlideViewer, signal: AbortSignal): Promise<void> {

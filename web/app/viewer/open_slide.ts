@@ -3,6 +3,7 @@
 
 import { isRestarting, PLACE_KEYS } from "../api/session.ts";
 import type { SlideInfo } from "../api/types.ts";
+import { whenChanged } from "../signals.ts";
 import { imageInAddress } from "../view_address.ts";
 import { prepareNextSlide } from "./next_slide.ts";
 import { parseSelection, type PlaneSelection, selectionQuery } from "../pixels/plane_selection.ts";
@@ -33,7 +34,7 @@ export function followAddress(pane: Pane, comparison: Comparison): void {
     // A cut file can open and still lack tiles.
     if (material?.content?.kind === "unreadable") notices.show(material.content.reason, "warn");
   });
-  viewer.onIdle(() => writePosition(viewer));
+  whenChanged(viewer.stops, () => writePosition(viewer));
   window.addEventListener("hashchange", ({ newURL }) => {
     openMaterial.showImage(imageInAddress());
     const position = parsePosition(new URL(newURL).hash);

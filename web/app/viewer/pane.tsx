@@ -5,13 +5,13 @@ import { render } from "preact";
 import type { Material, SlideInfo } from "../api/types.ts";
 import type { OpenMaterial } from "../live/open_material.ts";
 import type { Point } from "../shapes/point.ts";
+import { whenChanged } from "../signals.ts";
 import { fileName } from "../ui/privacy.ts";
 import { AnnotationEditor } from "./annotations/editor.ts";
 import { FileImport } from "./annotations/import_file.ts";
 import { AnnotationLayer } from "./annotations/layer.ts";
 import { AnnotationModel } from "./annotations/model.ts";
 import { OriginChoice } from "./annotations/origin_choice.tsx";
-import { SpatialIndex } from "./annotations/spatial_index.ts";
 import { AnnotationStorage } from "./annotations/sync_scheduler.ts";
 import type { Alignment } from "./compare/alignment.ts";
 import { Hatching } from "./hatching.ts";
@@ -54,27 +54,26 @@ export class Pane {
     layout.element.appendChild(this.element).append(canvas, this.controls);
     const [viewer, model] = [(this.viewer = new SlideViewer(canvas, navigator)), new AnnotationModel()];
     this.storage = new AnnotationStorage(model);
-    const index = new SpatialIndex(model);
-    this.editor = new AnnotationEditor(model, index, viewer);
-    new AnnotationLayer(this.editor, index, viewer);
+    this.editor = new AnnotationEditor(model, viewer);
+    new AnnotationLayer(this.editor, viewer);
     this.hatching = new Hatching(viewer);
     this.origins = new OriginChoice(viewer);
     this.importer = new FileImport(model, this.storage, this.origins, viewer);
     this.overlays = new Overlays(viewer);
     viewer.gestures.add(this.editor);
-    viewer.gestures.onClick((at) => {
-      if (viewer.gestures.handler === this.editor && this.editor.tool === "select") this.overlays.chooseShapes(at);
+    whenChanged(viewer.gestures.clicked, (at) => {
+      if (at && viewer.gestures.handler === this.editor && this.editor.tool === "select") this.overlays.chooseShapes(at);
     });
     const describe = (): void => void (this.described.value = viewer.slide);
-    viewer.onSlide(() => {
+    whenChanged(viewer.slideRevision, () => {
       // Stored annotations belong to the first image of a file.
-      model.open(viewer.slide?.image ? undefined : viewer.slide?.id);
+      this.storage.open(viewer.slide?.image ? undefined : viewer.slide?.id);
       this.editor.setTool("select");
       this.slide.value = viewer.slide;
       setTimeout(describe, DESCRIBE_AFTER_MS_MAX);
     });
-    viewer.onChange(() => this.described.peek() !== viewer.slide && viewer.state.isSettled && setTimeout(describe));
-    viewer.onChange(() => {
+    whenChanged(viewer.revision, () => this.described.peek() !== viewer.slide && viewer.state.isSettled && setTimeout(describe));
+    whenChanged(viewer.revision, () => {
       if (this.element.dataset["view"] !== viewer.state.name) this.element.dataset["view"] = viewer.state.name;
       this.warning.value = viewer.slide && viewWarning(viewer.state);
       noteDamage(viewer);

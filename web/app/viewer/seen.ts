@@ -5,6 +5,7 @@ import { sealingKey } from "../api/sealed_storage.ts";
 import { isRestarting } from "../api/session.ts";
 import { hasShownDamage, markDamaged, markSeenByGuest } from "../cases/seen_slides.ts";
 import { api, isGuest, searches, store } from "../services.ts";
+import { whenChanged } from "../signals.ts";
 import { attempt } from "../ui/notices.tsx";
 import type { SlideViewer } from "./slide_viewer.ts";
 
@@ -24,7 +25,7 @@ export function isLookedAt({ state, element }: SlideViewer): boolean {
 
 export function markWhenSeen(viewer: SlideViewer): void {
   let timer: ReturnType<typeof setInterval> | undefined;
-  viewer.onSlide(() => {
+  whenChanged(viewer.slideRevision, () => {
     clearInterval(timer);
     const id = viewer.slide?.id;
     if (id === undefined) return;

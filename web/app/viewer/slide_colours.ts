@@ -1,12 +1,14 @@
 // A viewer's plane, channels, colour profile and adjustments. Nodes apply the first three. Adjustments are applied once to
 // each tile, so panning costs no more, and overlays keep the colours of their legend.
 
+import { signal } from "@preact/signals";
 import type OpenSeadragon from "openseadragon";
 import type { SlideInfo } from "../api/types.ts";
 import { type Adjustment, NEUTRAL, adjust, isNeutral } from "../pixels/adjustment.ts";
 import type { MaterialSource } from "../pixels/material_reader.ts";
 import { type PlaneSelection, defaultSelection, selectionQuery } from "../pixels/plane_selection.ts";
 import { SlideTileSource } from "../pixels/tile_source.ts";
+import { raise } from "../signals.ts";
 
 /** Limits the work while a slider is dragged. */
 const REDRAW_DELAY_MS = 60;
@@ -25,7 +27,7 @@ export class SlideColours {
   adjustment = NEUTRAL;
   profile: ProfileState = "absent";
   selection: PlaneSelection = { z: 0, t: 0, channels: [] };
-  private readonly listeners: (() => void)[] = [];
+  readonly revision = signal(0);
   private current: { slide: SlideInfo; source: MaterialSource } | undefined;
   private timer: ReturnType<typeof setTimeout> | undefined;
   private reloadTimer: ReturnType<typeof setTimeout> | undefined;
@@ -40,10 +42,6 @@ export class SlideColours {
       context.putImageData(image, 0, 0);
       await event.setData(context, "context2d");
     });
-  }
-
-  onChange(listener: () => void): void {
-    this.listeners.push(listener);
   }
 
   /** Each slide starts unadjusted, so that nobody judges a stain with the settings of another. */
@@ -63,7 +61,7 @@ export class SlideColours {
 
   setAdjustment(adjustment: Adjustment): void {
     this.adjustment = adjustment;
-    this.notify();
+    raise(this.revision);
     this.timer ??= setTimeout(() => {
       this.timer = undefined;
       void this.osd.requestInvalidate();
@@ -72,7 +70,7 @@ export class SlideColours {
 
   setSelection(selection: PlaneSelection): void {
     this.selection = selection;
-    this.notify();
+    raise(this.revision);
     this.reloadTimer ??= setTimeout(() => {
       this.reloadTimer = undefined;
       this.reload();
@@ -82,12 +80,8 @@ export class SlideColours {
   setProfile(state: ProfileState): void {
     if (!this.current || state === this.profile) return;
     this.profile = state;
-    this.notify();
+    raise(this.revision);
     this.reload();
-  }
-
-  private notify(): void {
-    for (const listener of this.listeners) listener();
   }
 
   private reload(): void {

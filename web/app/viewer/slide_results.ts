@@ -2,6 +2,7 @@
 
 import { warningsOf } from "../runs/run_result_format.ts";
 import { runs, store } from "../services.ts";
+import { whenChanged } from "../signals.ts";
 import type { Pane } from "./pane.tsx";
 
 export function followResults({ viewer, overlays }: Pane): void {
@@ -26,7 +27,7 @@ export function followResults({ viewer, overlays }: Pane): void {
       // The cluster poll reports outages, and the next change asks again.
     }
   };
-  viewer.onSlide(() => {
+  whenChanged(viewer.slideRevision, () => {
     asked = "";
     void load();
   });

@@ -1,10 +1,12 @@
 // Wrapper around OpenSeadragon that works in level-0 pixels.
 
+import { signal } from "@preact/signals";
 import OpenSeadragon from "openseadragon";
 import type { SlideInfo } from "../api/types.ts";
 import { magnificationSteps, nativeMagnification, pixelSize, type Step } from "../pixels/scale.ts";
 import type { MaterialSource } from "../pixels/material_reader.ts";
 import type { PlaneSelection } from "../pixels/plane_selection.ts";
+import { raise, whenChanged } from "../signals.ts";
 import { chooseDrawer } from "./canvas_or_webgl.ts";
 import { Gestures } from "./gestures.ts";
 import type { Position } from "./position_encoding.ts";
@@ -53,10 +55,14 @@ export class SlideViewer {
   readonly colours: SlideColours;
   /** From top to bottom. */
   readonly layers = new Set<Layer>();
+  /** Rises after each change of the view. */
+  readonly revision = signal(0);
+  /** Rises when a slide has opened or closed. */
+  readonly slideRevision = signal(0);
+  /** Rises when the view stops moving. */
+  readonly stops = signal(0);
   private readonly osd: OpenSeadragon.Viewer;
   private readonly retry: TileRetry;
-  private readonly listeners: (() => void)[] = [];
-  private readonly slideListeners: (() => void)[] = [];
   private opening: { slide: SlideInfo; position: Position | undefined } | undefined;
 
   constructor(
@@ -103,6 +109,7 @@ export class SlideViewer {
     const interpolate = (isOn: boolean): void => void (this.osd.drawer.getType() === "canvas" && this.osd.drawer.setImageSmoothingEnabled(isOn));
     this.osd.addHandler("animation-start", () => interpolate(false));
     this.osd.addHandler("animation-finish", () => interpolate(true));
+    this.osd.addHandler("animation-finish", () => raise(this.stops));
     zoomByWheel(this.osd);
     this.retry = new TileRetry(this.osd);
     this.colours = new SlideColours(this.osd);
@@ -113,28 +120,13 @@ export class SlideViewer {
   refitOnResize(): void {
     const { viewport } = this.osd;
     let [homeZoom, needsRefit] = [NaN, false];
-    this.onChange(() => (homeZoom = viewport.getHomeZoom()));
+    whenChanged(this.revision, () => (homeZoom = viewport.getHomeZoom()));
     // The zoom may have changed since the last frame. The home zoom is already that of the new size.
     this.osd.addHandler("resize", () => void (needsRefit = Math.abs(viewport.getZoom() / homeZoom - 1) < 1e-6));
     this.osd.addHandler("viewport-change", () => {
       if (needsRefit) viewport.goHome(true);
       needsRefit = false;
     });
-  }
-
-  /** Called when a slide has opened or closed. */
-  onSlide(listener: () => void): void {
-    this.slideListeners.push(listener);
-  }
-
-  /** Called after each change of the view. */
-  onChange(listener: () => void): void {
-    this.listeners.push(listener);
-  }
-
-  /** Called when the view stops moving. */
-  onIdle(listener: () => void): void {
-    this.osd.addHandler("animation-finish", listener);
   }
 
   show(slide: SlideInfo, source: MaterialSource, position: Position | undefined, selection?: PlaneSelection): void {
@@ -149,7 +141,7 @@ export class SlideViewer {
     this.retry.clear();
     this.colours.close();
     this.osd.close();
-    for (const listener of this.slideListeners) listener();
+    raise(this.slideRevision);
     this.notify();
   }
 
@@ -316,7 +308,7 @@ export class SlideViewer {
     this.limitZoom();
     if (position) this.goTo(position, true);
     else this.osd.viewport.goHome(true);
-    for (const listener of this.slideListeners) listener();
+    raise(this.slideRevision);
     this.notify();
   }
 
@@ -343,6 +335,6 @@ export class SlideViewer {
 
   private notify(): void {
     for (const layer of this.layers) layer.draw();
-    for (const listener of this.listeners) listener();
+    raise(this.revision);
   }
 }

@@ -2,6 +2,7 @@
 
 import { SealedStorage, sealingKey } from "../api/sealed_storage.ts";
 import { createContext } from "../pixels/canvas_helpers.ts";
+import { whenChanged } from "../signals.ts";
 import { isLookedAt } from "./seen.ts";
 import type { SlideViewer } from "./slide_viewer.ts";
 
@@ -33,7 +34,7 @@ export class Trail {
     overview?.setAttribute("title", "Green: what you have looked at. Darker is closer.");
     overview?.append(Object.assign(this.context.canvas, { className: "trail" }));
     overview?.append(Object.assign(document.createElement("span"), { className: "trail-key", textContent: "seen" }));
-    viewer.onSlide(() => this.open());
+    whenChanged(viewer.slideRevision, () => this.open());
   }
 
   private open(): void {

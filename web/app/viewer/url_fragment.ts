@@ -1,5 +1,6 @@
 // The URL fragment holds the position, overlays, selected annotation and comparison. Each feature changes only its own keys.
 
+import { whenChanged } from "../signals.ts";
 import { formatPosition, type Position } from "./position_encoding.ts";
 import type { SlideViewer } from "./slide_viewer.ts";
 
@@ -7,7 +8,7 @@ const POSITION_KEYS = ["x", "y", "zoom", "rotation"];
 
 /** Calls `listener` when a slide opens or closes, and when the user changes the fragment. */
 export function onAddress(viewer: SlideViewer, listener: () => void): void {
-  viewer.onSlide(listener);
+  whenChanged(viewer.slideRevision, listener);
   window.addEventListener("hashchange", listener);
 }
 

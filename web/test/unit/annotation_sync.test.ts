@@ -3,6 +3,7 @@ import { test } from "node:test";
 import type { AnnotationVersion } from "../../app/api/generated.ts";
 import { Problem } from "../../app/api/problem.ts";
 import type { Annotation } from "../../app/shapes/annotation.ts";
+import { whenChanged } from "../../app/signals.ts";
 import { AnnotationModel, type Conflict, isSameJson } from "../../app/viewer/annotations/model.ts";
 import { type Edit, Outbox } from "../../app/viewer/annotations/outbox.ts";
 import { AnnotationSync } from "../../app/viewer/annotations/sync.ts";
@@ -46,8 +47,8 @@ function connect(server = new Server()) {
   const [model, conflicts] = [new AnnotationModel(), [] as Conflict[]];
   const sync = new AnnotationSync("m-1", server, model);
   model.open("m-1");
-  model.onLocalChange((change) => sync.add(change));
-  model.onConflict = (conflict) => conflicts.push(conflict);
+  model.save = (change) => sync.add(change);
+  whenChanged(model.conflict, (conflict) => conflict && conflicts.push(conflict));
   const namesAfterExchange = async (): Promise<unknown[]> => {
     await sync.exchange();
     return model.all().map(({ properties }) => properties.name);

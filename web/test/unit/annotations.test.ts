@@ -5,7 +5,6 @@ import { type Geometry, type Annotation, SHAPE, withProperties } from "../../app
 import { measure, measureText } from "../../app/viewer/annotations/measure.ts";
 import { type AnnotationChange, AnnotationModel } from "../../app/viewer/annotations/model.ts";
 import { finished, moveHandle, shapeOf } from "../../app/viewer/annotations/drawing_tools.ts";
-import { SpatialIndex } from "../../app/viewer/annotations/spatial_index.ts";
 
 const annotation = (geometry: Geometry, id = "a"): Annotation => ({ type: "Feature", id, geometry, properties: { objectType: "annotation" } });
 const square = (from: number, to: number, id?: string): Annotation => annotation(shapeOf("rectangle", [[from, from], [to, to]], 0), id);
@@ -35,7 +34,7 @@ test("shapes without length or area are dropped", () => {
 
 test("edits, undo and redo are local changes, but remote changes and opening a slide are not", () => {
   const [model, a, local] = [new AnnotationModel(), square(0, 1), [] as AnnotationChange[]];
-  model.onLocalChange((change) => local.push(change));
+  model.save = (change) => local.push(change);
   model.edit({ put: [a] });
   model.undo();
   model.redo();
@@ -56,7 +55,7 @@ test("undo spares an annotation that someone else has changed, but not one that 
 
 test("the smallest annotation at a point is found, after small and large changes", () => {
   const model = new AnnotationModel();
-  const index = new SpatialIndex(model);
+  const { index } = model;
   model.edit({ put: [square(0, 100, "large"), square(40, 60, "small")] });
   assert.equal(index.at([50, 50], 1)?.id, "small");
   model.edit({ put: [square(200, 210, "small")] });

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Api } from "../../app/api/api.ts";
 import { Problem } from "../../app/api/problem.ts";
+import { whenChanged } from "../../app/signals.ts";
 
 const [ONE, TWO, THREE] = ["http://one:7400", "http://two:7400", "http://three:7400"] as const;
 
@@ -29,7 +30,7 @@ test("calls fail over to the next coordinator and stay there", async () => {
     return json({ leader: 2 });
   });
   const failovers: string[][] = [];
-  client.onFailover = (from, to) => failovers.push([from, to]);
+  whenChanged(client.lastFailover, ({ from, to }) => failovers.push([from, to]));
   await client.get("/v1/cluster");
   await client.get("/v1/nodes");
   assert.deepEqual(requests.map(([url]) => url), [`${ONE}/v1/cluster`, `${TWO}/v1/cluster`, `${TWO}/v1/nodes`]);
@@ -48,7 +49,7 @@ test("a coordinator without a majority is heard over the silence of the others",
 
 function recordFailovers(client: Api): string[][] {
   const failovers: string[][] = [];
-  client.onFailover = (from, to) => failovers.push([from, to]);
+  whenChanged(client.lastFailover, ({ from, to }) => failovers.push([from, to]));
   return failovers;
 }
 

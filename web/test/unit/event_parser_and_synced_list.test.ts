@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { EventParser } from "../../app/api/event_parser.ts";
 import { SyncedList } from "../../app/live/synced_list.ts";
+import { whenChanged } from "../../app/signals.ts";
 
 test("events are parsed at any chunk size", () => {
   const text = ': alive\n\nevent: run\r\ndata: {"a":1}\r\n\r\ndata: first\ndata:second\nid: 7\n\nevent: nothing\n\n';
@@ -28,7 +29,8 @@ const item = (id: number, state = "old"): Item => ({ id: `r-${id}`, created_at: 
 
 test("events during a fetch take precedence over its response", async () => {
   let published: Item[] = [];
-  const list = new SyncedList<Item>((current) => (published = current));
+  const list = new SyncedList<Item>();
+  whenChanged(list.sorted, (current) => (published = current));
   list.put(item(9));
   assert.deepEqual(published, [], "nothing is published before the first fetch");
   await list.refresh(async () => {
@@ -47,7 +49,8 @@ test("events during a fetch take precedence over its response", async () => {
 
 test("a partial list keeps older items and removes deleted ones", async () => {
   let published: Item[] = [];
-  const list = new SyncedList<Item>((current) => (published = current));
+  const list = new SyncedList<Item>();
+  whenChanged(list.sorted, (current) => (published = current));
   await list.refresh(async () => ({ items: [item(4), item(3), item(2), item(1)], whole: true }));
   await list.refresh(async () => ({ items: [item(5), item(3)], whole: false }));
   assert.deepEqual(
@@ -58,7 +61,8 @@ test("a partial list keeps older items and removes deleted ones", async () => {
 
 test("an unchanged list is ignored unless an event arrived in between", async () => {
   let times = 0;
-  const list = new SyncedList<Item>(() => (times += 1));
+  const list = new SyncedList<Item>();
+  whenChanged(list.sorted, () => (times += 1));
   const items = [item(1)];
   const fetchList = async (): Promise<{ items: Item[]; whole: boolean }> => ({ items, whole: true });
   await list.refresh(fetchList);

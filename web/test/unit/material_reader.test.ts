@@ -4,6 +4,7 @@ import { setImmediate } from "node:timers/promises";
 import type { Replica } from "../../app/api/types.ts";
 import { NodeHealth } from "../../app/pixels/replicas.ts";
 import { MaterialSource } from "../../app/pixels/material_reader.ts";
+import { whenChanged } from "../../app/signals.ts";
 
 Object.assign(globalThis, { sessionStorage: { getItem: () => null } });
 const { fetch: realFetch } = globalThis;
@@ -19,7 +20,7 @@ function source(a: () => Response): { source: MaterialSource; changes: [string, 
   globalThis.fetch = async (url) => (String(url).startsWith(A) ? a() : Response.json("fine"));
   const health = new NodeHealth();
   const changes: [string, boolean][] = [];
-  health.onChange = (url, healthy) => changes.push([url, healthy]);
+  whenChanged(health.lastChange, ({ url, healthy }) => changes.push([url, healthy]));
   const reader = new MaterialSource(health);
   reader.update(REPLICAS);
   return { source: reader, changes };

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Replica } from "../../app/api/types.ts";
 import { NodeHealth, replicaOrder } from "../../app/pixels/replicas.ts";
+import { whenChanged } from "../../app/signals.ts";
 
 const [A, B, C] = ["http://a:7500", "http://b:7500", "http://c:7500"] as const;
 
@@ -42,7 +43,7 @@ test("unverified replicas are skipped and unreachable ones come last", () => {
 test("a failed node is probed once after its backoff and recovers on success", () => {
   const health = new NodeHealth();
   const changes: [string, boolean][] = [];
-  health.onChange = (url, healthy) => changes.push([url, healthy]);
+  whenChanged(health.lastChange, ({ url, healthy }) => changes.push([url, healthy]));
   const replicas = [replica(A), replica(B)];
   health.recordFailure(A, 0);
   health.recordFailure(A, 10);
@@ -74,7 +75,7 @@ test("a link neither uses a failed node nor consumes its probe", () => {
 test("a slow node is not reported and an unreachable one is reported once", () => {
   const health = new NodeHealth();
   const changes: [string, boolean][] = [];
-  health.onChange = (url, healthy) => changes.push([url, healthy]);
+  whenChanged(health.lastChange, ({ url, healthy }) => changes.push([url, healthy]));
   const replicas = [replica(A), replica(B)];
   health.recordSlow(A, 0);
   for (const key of KEYS) assert.deepEqual(replicaOrder(replicas, health, key, 500, true), [B, A]);

@@ -1,5 +1,6 @@
 // Resumable upload of one file with tus.
 
+import { type Signal, signal } from "@preact/signals";
 import { DetailedError, Upload, defaultOptions } from "tus-js-client";
 import type { Api } from "../api.ts";
 import { Problem, asProblem, problemFrom } from "../problem.ts";
@@ -56,8 +57,8 @@ export interface Progress {
   problem?: Problem;
 }
 
-export interface Listeners {
-  changed: (progress: Progress) => void;
+/** What the upload's owner does at its steps. */
+export interface Steps {
   /** Called when the upload's material exists. */
   created: (material: string) => void;
   /** Called when the upload begins again on another node. */
@@ -72,6 +73,8 @@ export function keyOf(file: File, to?: Destination): string {
 }
 
 export class FileUpload {
+  /** Follows `progress`, a few times a second. */
+  readonly reported: Signal<Progress>;
   private state: UploadState = "waiting";
   private sent: number | undefined;
   private problem: Problem | undefined;
@@ -86,9 +89,11 @@ export class FileUpload {
   constructor(
     private readonly file: File,
     private readonly api: Api,
-    private readonly listeners: Listeners,
+    private readonly steps: Steps,
     private readonly to?: Destination,
-  ) {}
+  ) {
+    this.reported = signal(this.progress);
+  }
 
   get progress(): Progress {
     const { name, size } = this.file;
@@ -144,7 +149,7 @@ export class FileUpload {
     if (!this.upload) {
       const content = await withChecksums(this.file, (read) => {
         if (generation !== this.generation) throw new Error("the upload was stopped");
-        this.listeners.changed({ ...this.progress, read });
+        this.reported.value = { ...this.progress, read };
       });
       // Fail over to a live coordinator before creating the upload.
       await this.api.get("/v1/cluster");
@@ -179,11 +184,11 @@ export class FileUpload {
       fingerprint: () => Promise.resolve(keyOf(this.file, this.to)),
       removeFingerprintOnSuccess: true,
       ...requestOptions(() => this.upload?.url),
-      onUploadUrlAvailable: () => this.listeners.created(this.material()),
+      onUploadUrlAvailable: () => this.steps.created(this.material()),
       onProgress: (sent) => this.onProgress(sent),
       onSuccess: () => {
         this.problem = undefined;
-        this.listeners.done(this.material());
+        this.steps.done(this.material());
       },
     };
   }
@@ -195,7 +200,7 @@ export class FileUpload {
   private reportStall(): void {
     if (this.state !== "sending") return;
     this.problem = STALLED;
-    this.listeners.changed(this.progress);
+    this.reported.value = this.progress;
     void this.askForNode();
   }
 
@@ -224,7 +229,7 @@ export class FileUpload {
     // Other files go first while the node is away.
     if (status === 202) return this.setState("failed");
     upload.url = headers.get("Location") ?? upload.url;
-    if (status === 201) this.listeners.moved();
+    if (status === 201) this.steps.moved();
     this.problem = undefined;
     this.wait();
   }
@@ -250,7 +255,7 @@ export class FileUpload {
     this.rate.add(now, sent);
     if (now - this.reportedAtMs < REPORT_EVERY_MS) return;
     this.reportedAtMs = now;
-    this.listeners.changed(this.progress);
+    this.reported.value = this.progress;
   }
 
   private fail(generation: number, problem: Problem): void {
@@ -263,7 +268,7 @@ export class FileUpload {
   private setState(state: UploadState): void {
     clearTimeout(this.stallTimer);
     this.state = state;
-    this.listeners.changed(this.progress);
+    this.reported.value = this.progress;
   }
 }
 

@@ -1,13 +1,14 @@
 // Turns clicks and drags into new, selected and changed annotations.
 
+import { signal } from "@preact/signals";
 import type { Point } from "../../shapes/point.ts";
+import { raise, whenChanged } from "../../signals.ts";
 import type { Drag, GestureHandler } from "../gestures.ts";
 import type { SlideViewer } from "../slide_viewer.ts";
 import { type Annotation, ARROWHEAD, type Classification, newId, SHAPE } from "../../shapes/annotation.ts";
 import { finished, handlesOf, moveHandle, shapeOf, type Tool, TOOLS } from "./drawing_tools.ts";
 import { distance, isOnOutline, mapPoints } from "../../shapes/geometry.ts";
 import { type AnnotationModel, isSameJson } from "./model.ts";
-import type { SpatialIndex } from "./spatial_index.ts";
 
 /** How near a click must be, in screen pixels. */
 const TOLERANCE_PX = 8;
@@ -25,27 +26,24 @@ export class AnnotationEditor implements GestureHandler {
   wantsText = false;
   /** The annotation being drawn or changed. It enters the model when it is finished. */
   draft: Annotation | undefined;
+  /** Rises when the model or the editor's state changes. */
+  readonly revision = signal(0);
+  /** Tells a selected annotation that has been deleted from one that is still to be loaded. */
+  private hadSelected = false;
   private points: Point[] = [];
   /** A drag that the keyboard has begun, and that the next click ends. */
   private held: Drag | undefined;
-  private readonly listeners: (() => void)[] = [];
 
   constructor(
     readonly model: AnnotationModel,
-    private readonly index: SpatialIndex,
     private readonly viewer: SlideViewer,
   ) {
     model.finishDrawing = () => this.finishDraft();
-    model.onChange((change) => (change.delete.includes(this.selectedId ?? "") ? this.select(undefined) : this.notify()));
+    whenChanged(model.revision, () => this.followModel());
   }
 
   get selected(): Annotation | undefined {
     return this.model.get(this.selectedId ?? "");
-  }
-
-  /** Called when the model or the editor's state changes. */
-  onChange(listener: () => void): void {
-    this.listeners.push(listener);
   }
 
   setTool(tool: Tool): void {
@@ -59,7 +57,7 @@ export class AnnotationEditor implements GestureHandler {
     const { visible } = this;
     this.setTool("select");
     this.visible = !visible;
-    this.notify();
+    raise(this.revision);
   }
 
   toggleEditing(): void {
@@ -70,12 +68,19 @@ export class AnnotationEditor implements GestureHandler {
   select(id: string | undefined, isEditing = this.isEditing && id === this.selectedId): void {
     this.isEditing = isEditing;
     this.selectedId = id;
+    this.hadSelected = this.selected !== undefined;
     this.wantsText = false;
-    this.notify();
+    raise(this.revision);
   }
 
   deleteSelected(): void {
     if (this.selected) this.model.edit({ delete: [this.selected.id] });
+  }
+
+  private followModel(): void {
+    if (this.hadSelected && !this.selected) return this.select(undefined);
+    this.hadSelected = this.selected !== undefined;
+    raise(this.revision);
   }
 
   private finishDraft(): void {
@@ -100,7 +105,7 @@ export class AnnotationEditor implements GestureHandler {
       this.held.move(at);
       return this.held.end();
     }
-    if (this.tool === "select") return this.select(this.visible ? this.index.at(at, this.tolerance)?.id : undefined);
+    if (this.tool === "select") return this.select(this.visible ? this.model.index.at(at, this.tolerance)?.id : undefined);
     const repeats = [this.points[0], this.points.at(-1)].some((point) => point && distance(point, at) < this.tolerance / 2);
     if (!repeats) this.points.push(at);
     this.preview(this.points);
@@ -144,7 +149,7 @@ export class AnnotationEditor implements GestureHandler {
       const geometry = handle ? moveHandle(annotation.geometry, handle, shift(handle)) : mapPoints(annotation.geometry, shift);
       const nucleus = !handle && annotation.nucleusGeometry && { nucleusGeometry: mapPoints(annotation.nucleusGeometry, shift) };
       this.draft = { ...annotation, geometry, ...nucleus };
-      this.notify();
+      raise(this.revision);
     };
     return { move, end: () => this.commit(annotation), cancel: () => this.discard() };
   }
@@ -154,7 +159,7 @@ export class AnnotationEditor implements GestureHandler {
     const metadata = this.tool === "angle" ? { [SHAPE]: "angle" } : this.tool === "arrow" ? { [ARROWHEAD]: ">" } : undefined;
     const properties = { objectType: "annotation", classification: this.classification, metadata };
     this.draft = { type: "Feature", id: this.draft?.id ?? newId(), geometry, properties };
-    this.notify();
+    raise(this.revision);
   }
 
   private commit(original?: Annotation): void {
@@ -176,14 +181,10 @@ export class AnnotationEditor implements GestureHandler {
   private discard(): void {
     this.points = [];
     this.draft = this.held = undefined;
-    this.notify();
+    raise(this.revision);
   }
 
   private get tolerance(): number {
     return TOLERANCE_PX / this.viewer.zoom;
-  }
-
-  private notify(): void {
-    for (const listener of this.listeners) listener();
   }
 }

@@ -6,6 +6,7 @@ import { asProblem, inputProblem } from "../../api/problem.ts";
 import { count, percent, plural } from "../../format.ts";
 import { api } from "../../services.ts";
 import type { Point } from "../../shapes/point.ts";
+import { whenChanged } from "../../signals.ts";
 import { notices } from "../../ui/notices.tsx";
 import type { SlideViewer } from "../slide_viewer.ts";
 import type { AnnotationModel } from "./model.ts";
@@ -27,7 +28,7 @@ export class FileImport {
     private readonly origins: OriginChoice,
     private readonly viewer: SlideViewer,
   ) {
-    model.onOpen(() => this.show(""));
+    whenChanged(viewer.slideRevision, () => this.show(""));
   }
 
   private show(text: string, slideId = this.model.slideId): void {

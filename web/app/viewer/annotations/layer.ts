@@ -4,12 +4,13 @@
 import { pixelSize } from "../../pixels/scale.ts";
 import { clearContext, createContext } from "../../pixels/canvas_helpers.ts";
 import type { Point } from "../../shapes/point.ts";
+import { whenChanged } from "../../signals.ts";
 import type { SlideViewer, Transform } from "../slide_viewer.ts";
 import type { AnnotationEditor } from "./editor.ts";
 import { boundsOf } from "../../shapes/geometry.ts";
 import type { PackedShapes } from "./packed_shapes.ts";
 import { Painter } from "./painter.ts";
-import { entryOf, extentOf, type SpatialIndex } from "./spatial_index.ts";
+import { entryOf, extentOf } from "./spatial_index.ts";
 
 const FRAME_BUDGET_MS = 8;
 /** Annotations drawn between two looks at the clock. */
@@ -28,7 +29,7 @@ export class AnnotationLayer {
   private frontTransform = new DOMMatrix();
   /** Identifies the annotations and view of the picture that was begun last. */
   private begun = "";
-  private revision = 0;
+  private underlayRevision = 0;
   private job: Generator<void, void> | undefined;
   private frame = 0;
   private opacity = 1;
@@ -36,12 +37,10 @@ export class AnnotationLayer {
   private underlay: PackedShapes["paint"] | undefined;
 
   constructor(
-    private readonly editor: Pick<AnnotationEditor, "model" | "visible" | "draft" | "selected" | "isEditing" | "onChange">,
-    private readonly index: SpatialIndex,
+    private readonly editor: Pick<AnnotationEditor, "model" | "visible" | "draft" | "selected" | "isEditing" | "revision">,
     private readonly viewer: SlideViewer,
   ) {
-    editor.model.onChange(() => (this.revision += 1));
-    editor.onChange(() => this.schedule());
+    whenChanged(editor.revision, () => this.schedule());
     this.element.append(this.front.canvas, this.top.canvas);
     viewer.layers.add(this);
     viewer.element.after(this.element);
@@ -55,7 +54,7 @@ export class AnnotationLayer {
   /** Sets what is painted below the annotations. */
   setUnderlay(underlay: PackedShapes["paint"]): void {
     this.underlay = underlay;
-    this.revision += 1;
+    this.underlayRevision += 1;
     this.draw();
   }
 
@@ -103,7 +102,7 @@ export class AnnotationLayer {
   }
 
   private advance(transform: Transform): void {
-    const wanted = [this.revision, this.editor.draft?.id, this.viewer.size.x, this.viewer.size.y, ...transform].join();
+    const wanted = [this.editor.model.revision.peek(), this.underlayRevision, this.editor.draft?.id, this.viewer.size.x, this.viewer.size.y, ...transform].join();
     // The viewer and the layer's own request may both call in one frame.
     if (this.workedAt !== document.timeline.currentTime) {
       if (!this.job && wanted !== this.begun) {
@@ -138,7 +137,7 @@ export class AnnotationLayer {
     const corners = [-MARGIN_PX, size.x + MARGIN_PX].flatMap((x) => [-MARGIN_PX, size.y + MARGIN_PX].map((y) => inverse.transformPoint({ x, y })));
     const box = boundsOf({ type: "MultiPoint", coordinates: corners.map(({ x, y }): Point => [x, y]) });
     if (this.underlay) yield* this.underlay(context, transform, box, size);
-    const entries = this.index.within(box);
+    const entries = this.editor.model.index.within(box);
     const painter = new Painter(context, transform, pixelSize(slide));
     const editedId = this.editor.draft?.id;
     const bold = [];

@@ -1,6 +1,9 @@
 // The annotations of the open slide, with undo. It knows nothing of drawing or storage.
 
+import { signal } from "@preact/signals";
 import { type Annotation, conflictingCopy } from "../../shapes/annotation.ts";
+import { raise } from "../../signals.ts";
+import { SpatialIndex } from "./spatial_index.ts";
 
 const UNDO_STEPS_MAX = 200;
 
@@ -25,17 +28,20 @@ export class AnnotationModel {
   slideId: string | undefined;
   /** Edits of locked annotations are ignored. */
   isLocked: (id: string) => boolean = () => false;
-  onConflict: (conflict: Conflict) => void = () => {};
+  /** Stores one of this user's edits, including undo and redo. A signal would merge two edits, and lose the first. */
+  save: (change: AnnotationChange) => void = () => {};
   /** Applies text that is still being typed. Called before the slide or the page is left. */
   finishInput: () => void = () => {};
   /** Keeps an outline that is only begun. Called when the page is left. */
   finishDrawing: () => void = () => {};
+  /** Rises after every change, whatever its source. */
+  readonly revision = signal(0);
+  /** The latest one. */
+  readonly conflict = signal<Conflict | undefined>(undefined);
+  readonly index = new SpatialIndex();
   private readonly annotations = new Map<string, Annotation>();
   private undoSteps: Step[] = [];
   private redoSteps: Step[] = [];
-  private readonly listeners: ((change: AnnotationChange) => void)[] = [];
-  private readonly localListeners: ((change: AnnotationChange) => void)[] = [];
-  private readonly openListeners: (() => void)[] = [];
 
   get size(): number {
     return this.annotations.size;
@@ -57,21 +63,6 @@ export class AnnotationModel {
     return [...this.annotations.values()];
   }
 
-  /** Called after every change, whatever its source. */
-  onChange(listener: (change: AnnotationChange) => void): void {
-    this.listeners.push(listener);
-  }
-
-  /** Called after this user's edits, including undo and redo. */
-  onLocalChange(listener: (change: AnnotationChange) => void): void {
-    this.localListeners.push(listener);
-  }
-
-  /** Called when `slideId` has changed and the model is empty. */
-  onOpen(listener: () => void): void {
-    this.openListeners.push(listener);
-  }
-
   /** Forgets the previous slide's annotations. This is not a local change. */
   open(slideId: string | undefined): void {
     if (slideId !== undefined && slideId === this.slideId) return;
@@ -80,7 +71,6 @@ export class AnnotationModel {
     this.undoSteps = [];
     this.redoSteps = [];
     this.apply(stepOf({ delete: [...this.annotations.keys()] }));
-    for (const listener of this.openListeners) listener();
   }
 
   /** Applies this user's change as one undo step. */
@@ -95,7 +85,7 @@ export class AnnotationModel {
   /** Adds this user's version beside the one that arrived while they typed or dragged. */
   keepBoth(annotation: Annotation): void {
     this.edit({ put: [conflictingCopy(annotation)] });
-    this.onConflict({ copied: 1, notDeleted: 0 });
+    this.conflict.value = { copied: 1, notDeleted: 0 };
   }
 
   /** Applies a change made elsewhere. Its annotations leave the history, so that undo never overwrites a colleague's work. */
@@ -136,8 +126,7 @@ export class AnnotationModel {
   private applyLocal(step: Step, history: Step[]): void {
     history.push(new Map([...step.keys()].map((id) => [id, this.annotations.get(id)])));
     if (history.length > UNDO_STEPS_MAX) history.shift();
-    const change = this.apply(step);
-    for (const listener of this.localListeners) listener(change);
+    this.save(this.apply(step));
   }
 
   private apply(step: Step): AnnotationChange {
@@ -151,7 +140,8 @@ export class AnnotationModel {
         change.delete.push(id);
       }
     }
-    for (const listener of this.listeners) listener(change);
+    this.index.update(change.put, change.delete);
+    raise(this.revision);
     return change;
   }
 }

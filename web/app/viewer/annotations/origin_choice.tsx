@@ -5,6 +5,7 @@ import type { SlideInfo } from "../../api/types.ts";
 import { count } from "../../format.ts";
 import { type Rgb, toHex } from "../../pixels/adjustment.ts";
 import type { Point } from "../../shapes/point.ts";
+import { whenChanged } from "../../signals.ts";
 import { Button, type Child, Swatch } from "../../ui/controls.tsx";
 import { takeFocus } from "../../ui/hooks.ts";
 import type { SlideViewer } from "../slide_viewer.ts";
@@ -30,7 +31,7 @@ export class OriginChoice {
   private answer: ((origin?: Origin) => void) | undefined;
 
   constructor(private readonly viewer: SlideViewer) {
-    viewer.onSlide(() => this.answer?.());
+    whenChanged(viewer.slideRevision, () => this.answer?.());
   }
 
   /** Draws `outlines` in both places meanwhile. Returns undefined if the user cancels. */

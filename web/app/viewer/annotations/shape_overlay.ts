@@ -5,7 +5,6 @@ import type { OverlayHandle, SlideViewer, Transform } from "../slide_viewer.ts";
 import { AnnotationLayer } from "./layer.ts";
 import { AnnotationModel } from "./model.ts";
 import { PackedShapes } from "./packed_shapes.ts";
-import { SpatialIndex } from "./spatial_index.ts";
 
 /** Up to this number, all shapes are drawn like annotations, with wide lines and captions. */
 const UNPACKED_MAX = 5_000;
@@ -39,13 +38,13 @@ export class ShapeLayer implements OverlayHandle {
     isEditing: false,
     draft: undefined,
     selected: undefined as Annotation | undefined,
-    onChange: (listener: () => void) => this.model.onChange(listener),
+    revision: this.model.revision,
   };
   private readonly layer: AnnotationLayer;
   private shown: Annotation[] = [];
 
   constructor(viewer: SlideViewer) {
-    this.layer = new AnnotationLayer(this.source, new SpatialIndex(this.model), viewer);
+    this.layer = new AnnotationLayer(this.source, viewer);
     this.layer.element.classList.add("shape-overlay");
   }
 

@@ -4,7 +4,6 @@ import RBush, { type BBox } from "rbush";
 import { boundsOf, isInside, isOnOutline } from "../../shapes/geometry.ts";
 import { type Annotation, colourOf } from "../../shapes/annotation.ts";
 import type { Point } from "../../shapes/point.ts";
-import type { AnnotationChange, AnnotationModel } from "./model.ts";
 
 /** Beyond this, building a new tree is quicker than removing entries. */
 const REMOVALS_MAX = 2_000;
@@ -27,10 +26,6 @@ export class SpatialIndex {
   private readonly tree = new RBush<Entry>();
   private readonly entries = new Map<string, Entry>();
 
-  constructor(model: AnnotationModel) {
-    model.onChange((change) => this.update(change));
-  }
-
   within(box: BBox): Entry[] {
     return this.tree.search(box);
   }
@@ -43,10 +38,10 @@ export class SpatialIndex {
       .find(({ annotation }) => isInside(annotation.geometry, point) || isOnOutline(annotation.geometry, point, tolerance))?.annotation;
   }
 
-  private update(change: AnnotationChange): void {
-    const removed = [...change.delete, ...change.put.map(({ id }) => id)].flatMap((id) => this.entries.get(id) ?? []);
-    const added = change.put.map(entryOf);
-    for (const id of change.delete) this.entries.delete(id);
+  update(put: readonly Annotation[], deleted: readonly string[]): void {
+    const removed = [...deleted, ...put.map(({ id }) => id)].flatMap((id) => this.entries.get(id) ?? []);
+    const added = put.map(entryOf);
+    for (const id of deleted) this.entries.delete(id);
     for (const entry of added) this.entries.set(entry.annotation.id, entry);
     if (removed.length > REMOVALS_MAX) {
       this.tree.clear().load([...this.entries.values()]);

@@ -1,9 +1,11 @@
 // Exchanges one slide's annotations with the server. It goes on sending after the model has moved to another slide.
 
+import { signal } from "@preact/signals";
 import type { AnnotationApi } from "../../api/consultation.ts";
 import type { AnnotationPage, AnnotationVersion, ChangedAnnotations } from "../../api/generated.ts";
 import { type Problem, asProblem, inputProblem } from "../../api/problem.ts";
 import { type Annotation, conflictingCopy } from "../../shapes/annotation.ts";
+import { raise } from "../../signals.ts";
 import type { AnnotationChange, AnnotationModel } from "./model.ts";
 import { type Edit, Outbox } from "./outbox.ts";
 import { annotationsPath, shapesOf, storedIdOf } from "./server_versions.ts";
@@ -24,7 +26,6 @@ export class AnnotationSync {
   /** Ids of stored features that cannot be drawn. */
   readonly unreadable = new Set<string>();
   readonly outbox = new Outbox();
-  onChange: () => void = () => {};
   private readonly stored = new Map<string, Stored>();
   private version = 0;
   private running: Promise<void> | undefined;
@@ -35,6 +36,8 @@ export class AnnotationSync {
     readonly slideId: string,
     private readonly api: AnnotationApi,
     private readonly model: AnnotationModel,
+    /** The slides of one pane share it. */
+    private readonly revision = signal(0),
   ) {}
 
   get unsaved(): number {
@@ -70,7 +73,7 @@ export class AnnotationSync {
     const edits = [...change.delete.map((id) => ({ id })), ...change.put.map((feature) => ({ id: feature.id, feature }))];
     for (const edit of edits) this.outbox.add({ ...edit, replaces: this.stored.get(edit.id)?.version });
     if (this.refused) this.sendProblem = undefined;
-    this.onChange();
+    raise(this.revision);
   }
 
   /** Queues the edits that an earlier page in this tab could not send. */
@@ -85,7 +88,7 @@ export class AnnotationSync {
     this.outbox.edits.clear();
     this.sendProblem = undefined;
     this.show(ids);
-    this.onChange();
+    raise(this.revision);
   }
 
   /** Brings these annotations up to date in the model. An unsent edit takes precedence over the stored version. */
@@ -116,7 +119,7 @@ export class AnnotationSync {
       // Also after a failure, because a read renews an expired token.
       const more = await this.read();
       if (this.unsaved === 0) [this.sent, this.sendProblem] = [0, undefined];
-      this.onChange();
+      raise(this.revision);
       again = (more && this.model.slideId === this.slideId) || (maySend() && !this.sendProblem);
     }
   }
@@ -154,7 +157,7 @@ export class AnnotationSync {
     for (const id of ids) this.outbox.edits.delete(id);
     for (const feature of copies) this.outbox.add({ id: feature.id, feature });
     this.show([...ids, ...copies.map(({ id }) => id)]);
-    this.model.onConflict({ copied: copies.length, notDeleted: ids.length - copies.length });
+    this.model.conflict.value = { copied: copies.length, notDeleted: ids.length - copies.length };
   }
 
   /** Reads one page, and returns whether there is more. */

@@ -1,10 +1,12 @@
 // Decides when annotations are exchanged: for the open slide, and for slides that were left with unsent changes.
 
+import { signal } from "@preact/signals";
 import { guestAnnotations } from "../../api/consultation.ts";
 import { token } from "../../api/credential_storage.ts";
 import { isRestarting } from "../../api/session.ts";
 import { plural } from "../../format.ts";
 import { api, isGuest, store } from "../../services.ts";
+import { raise, whenChanged } from "../../signals.ts";
 import { notices } from "../../ui/notices.tsx";
 import { SealedStorage, sealingKey } from "../../api/sealed_storage.ts";
 import { saveAnnotations } from "./export_file.ts";
@@ -22,24 +24,27 @@ const storages = new Set<AnnotationStorage>();
 export class AnnotationStorage {
   /** Of the open slide. */
   current: AnnotationSync | undefined;
+  readonly revision = signal(0);
   private isClosed = false;
   private readonly slides = new Map<string, AnnotationSync>();
   private readonly reported = new WeakSet<object>();
-  private readonly listeners: (() => void)[] = [];
 
   constructor(private readonly model: AnnotationModel) {
     model.isLocked = (id) => this.current?.isLocked(id) === true;
-    model.onConflict = (conflict) => this.reportConflict(conflict);
-    model.onOpen(() => {
-      this.current = model.slideId === undefined ? undefined : this.syncOf(model.slideId);
-      this.current?.show();
-      this.retry();
-    });
-    model.onLocalChange((change) => {
+    model.save = (change) => {
       this.current?.add(change);
       this.exchange();
-    });
+    };
+    whenChanged(model.conflict, (conflict) => conflict && this.reportConflict(conflict));
     if (storages.add(this).size === 1) this.serveAll();
+  }
+
+  /** Fills the model with the annotations of another slide. */
+  open(slideId: string | undefined): void {
+    this.model.open(slideId);
+    this.current = slideId === undefined ? undefined : this.syncOf(slideId);
+    this.current?.show();
+    this.retry();
   }
 
   /** Its unsent changes are still sent. */
@@ -56,19 +61,14 @@ export class AnnotationStorage {
     return [...this.slides.values()].reduce((total, sync) => total + (sync === this.current ? 0 : sync.unsaved), 0);
   }
 
-  onChange(listener: () => void): void {
-    this.listeners.push(listener);
-  }
-
   retry(): void {
     if (this.current?.refused) this.current.sendProblem = undefined;
     this.exchange();
-    this.notify();
+    raise(this.revision);
   }
 
   private syncOf(slideId: string): AnnotationSync {
-    const sync = this.slides.get(slideId) ?? new AnnotationSync(slideId, isGuest ? guestAnnotations(api, slideId) : api, this.model);
-    sync.onChange = () => this.notify();
+    const sync = this.slides.get(slideId) ?? new AnnotationSync(slideId, isGuest ? guestAnnotations(api, slideId) : api, this.model, this.revision);
     this.slides.set(slideId, sync);
     return sync;
   }
@@ -131,9 +131,5 @@ export class AnnotationStorage {
       notDeleted > 0 && "What they changed was not deleted.",
     ];
     notices.keep(sentences.filter(Boolean).join(" "), "conflict");
-  }
-
-  private notify(): void {
-    for (const listener of this.listeners) listener();
   }
 }

@@ -5,6 +5,7 @@ import type { SlideInfo } from "../../api/types.ts";
 import { percent } from "../../format.ts";
 import { type MaterialSource, RENDER_TIMEOUTS } from "../../pixels/material_reader.ts";
 import type { Point } from "../../shapes/point.ts";
+import { whenChanged } from "../../signals.ts";
 import { notices } from "../../ui/notices.tsx";
 import { createContext } from "../../pixels/canvas_helpers.ts";
 import type { Pane } from "../pane.tsx";
@@ -48,7 +49,7 @@ export class PointAligner {
     private readonly comparison: Comparison,
     private readonly main: Pane,
   ) {
-    comparison.onChange(() => {
+    whenChanged(comparison.revision, () => {
       if (this.current && (comparison.mode !== "separate" || !comparison.panes.includes(this.current.pane))) this.stop();
     });
   }

@@ -1,8 +1,10 @@
 // The slides that are compared with the open one. Keeps their views together, and the comparison in the address.
 
+import { signal } from "@preact/signals";
 import { OpenMaterial } from "../../live/open_material.ts";
 import { EMPTY, Store } from "../../live/store.ts";
 import { api, health, isGuest, tokens } from "../../services.ts";
+import { raise, whenChanged } from "../../signals.ts";
 import { notices } from "../../ui/notices.tsx";
 import { PANES_MAX, readAddress } from "../../view_address.ts";
 import { Pane } from "../pane.tsx";
@@ -20,20 +22,16 @@ export type Mode = "together" | "separate" | "over";
 export class Comparison {
   panes: Pane[] = [];
   mode: Mode = "together";
+  readonly revision = signal(0);
   private readonly main: SlideViewer;
   /** Where each viewer was when they were last brought together. One that is elsewhere has been moved by the user. */
   private readonly placed = new WeakMap<SlideViewer, Position>();
-  private readonly listeners: (() => void)[] = [];
 
   constructor(private readonly layout: ViewerLayout) {
     this.main = layout.main.viewer;
     this.watch(this.main);
-    this.main.onIdle(() => this.mode === "separate" && this.updateAddress());
+    whenChanged(this.main.stops, () => this.mode === "separate" && this.updateAddress());
     onAddress(this.main, () => this.restore());
-  }
-
-  onChange(listener: () => void): void {
-    this.listeners.push(listener);
   }
 
   add(id: string): void {
@@ -73,11 +71,11 @@ export class Comparison {
     open.store.watch(["slide"], ({ slide }) => (slide ? viewer.show(slide, open.source, undefined) : viewer.slide && viewer.close()));
     open.open(id);
     this.panes.push(pane);
-    viewer.onSlide(() => {
+    whenChanged(viewer.slideRevision, () => {
       const { slide, position } = this.main;
       if (viewer.slide && slide && position) this.align(pane, pane.alignment ?? initialAlignment(slide, viewer.slide, position));
     });
-    viewer.onIdle(() => this.mode === "separate" && this.updateAddress());
+    whenChanged(viewer.stops, () => this.mode === "separate" && this.updateAddress());
     this.watch(viewer);
     return pane;
   }
@@ -89,7 +87,7 @@ export class Comparison {
   }
 
   private watch(viewer: SlideViewer): void {
-    viewer.onChange(() => {
+    whenChanged(viewer.revision, () => {
       const [now, before] = [viewer.drawnPosition, this.placed.get(viewer)];
       if (!now || (before && isSameView(now, before))) return;
       // The navigator and the address move the open slide. Any other inactive viewer has only been resized.
@@ -158,7 +156,7 @@ export class Comparison {
   private changed(): void {
     if (this.mode === "over") this.layout.activate(this.layout.main);
     this.updateAddress();
-    for (const listener of this.listeners) listener();
+    raise(this.revision);
   }
 }
 

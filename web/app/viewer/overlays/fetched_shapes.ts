@@ -1,5 +1,6 @@
 // Shows the shapes of a stored GeoJSON file, of which it fetches only those in view.
 
+import { signal } from "@preact/signals";
 import type { BBox } from "rbush";
 import type { ShapeAtPlace, ShapeCounts, ShapeDetails, ShapeProgress } from "../../api/generated.ts";
 import { asProblem } from "../../api/problem.ts";
@@ -7,6 +8,7 @@ import type { Rgb } from "../../pixels/adjustment.ts";
 import type { MaterialSource } from "../../pixels/material_reader.ts";
 import type { Annotation } from "../../shapes/annotation.ts";
 import type { Point } from "../../shapes/point.ts";
+import { raise } from "../../signals.ts";
 import { ShapeLayer, ShapeSet } from "../annotations/shape_overlay.ts";
 import type { OverlayHandle, SlideViewer } from "../slide_viewer.ts";
 import { coloursOf, WindowDecoder } from "./shape_window.ts";
@@ -25,12 +27,6 @@ interface View extends BBox {
   level: number;
 }
 
-interface Listener {
-  changed(): void;
-  /** Trying again would not help. */
-  failed(thrown: unknown): void;
-}
-
 export class FetchedShapes implements OverlayHandle {
   /** Of the whole file. */
   counts: ShapeCounts | undefined;
@@ -41,6 +37,7 @@ export class FetchedShapes implements OverlayHandle {
   percentRead: number | undefined;
   /** The shape that was clicked. */
   chosen: ShapeDetails | undefined;
+  readonly revision = signal(0);
   private readonly layer: ShapeLayer;
   private readonly removal = new AbortController();
   private choice = new AbortController();
@@ -51,7 +48,8 @@ export class FetchedShapes implements OverlayHandle {
     private readonly viewer: SlideViewer,
     private readonly material: string,
     private readonly source: MaterialSource,
-    private readonly listener: Listener,
+    /** Gives up the overlay, when trying again would not help. */
+    private readonly fail: (thrown: unknown) => void,
   ) {
     this.layer = new ShapeLayer(viewer);
   }
@@ -75,7 +73,7 @@ export class FetchedShapes implements OverlayHandle {
         await this.load(view);
       } catch (thrown) {
         if (this.removal.signal.aborted) return;
-        if (!asProblem(thrown, "the node").retryable) return this.listener.failed(thrown);
+        if (!asProblem(thrown, "the node").retryable) return this.fail(thrown);
         this.setState("retrying");
         // What is drawn may lack a part of the view.
         this.loaded = undefined;
@@ -111,12 +109,12 @@ export class FetchedShapes implements OverlayHandle {
       properties: { objectType: "detection", color: this.colours[chosen?.class ?? 0], isSimplified: true },
     };
     this.layer.highlight(coordinates.length > 0 ? outline : undefined);
-    this.listener.changed();
+    raise(this.revision);
   }
 
   private setState(state: FetchedShapes["state"]): void {
     this.state = state;
-    this.listener.changed();
+    raise(this.revision);
   }
 
   private missingView(): View | undefined {
@@ -155,7 +153,7 @@ export class FetchedShapes implements OverlayHandle {
       const { status, bytes } = await this.source.answer(`/v1/materials/${this.material}/shapes${rest}`, signal);
       this.percentRead = status === 202 ? parseJson<ShapeProgress>(bytes).percent : undefined;
       if (status !== 202) return bytes;
-      this.listener.changed();
+      raise(this.revision);
     }
   }
 }

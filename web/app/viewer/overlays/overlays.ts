@@ -1,11 +1,13 @@
 // The results of analyses that lie over one slide.
 
+import { signal } from "@preact/signals";
 import type { Output, Run } from "../../api/analysis_types.ts";
 import { asProblem, inputProblem } from "../../api/problem.ts";
 import { downsampleOf, drawOverlay } from "../../pixels/overlay_resampling.ts";
 import { showOnSlide } from "../../runs/result_link.ts";
 import { downloads, runs, store } from "../../services.ts";
 import type { Point } from "../../shapes/point.ts";
+import { raise, whenChanged } from "../../signals.ts";
 import { notices } from "../../ui/notices.tsx";
 import type { OverlayHandle, SlideViewer } from "../slide_viewer.ts";
 import { FetchedShapes } from "./fetched_shapes.ts";
@@ -33,18 +35,18 @@ export interface Overlay {
 
 export class Overlays {
   readonly active = new Map<string, Overlay>();
+  readonly revision = signal(0);
   /** The most recently hidden overlays, which `toggle` restores. */
   private last: OverlaySource[] = [];
   private prepared: string | undefined;
-  private readonly listeners: (() => void)[] = [];
 
   constructor(private readonly viewer: SlideViewer) {
-    viewer.onSlide(() => {
+    whenChanged(viewer.slideRevision, () => {
       this.hideAll();
       this.last = [];
       this.prepared = undefined;
     });
-    viewer.onChange(() => {
+    whenChanged(viewer.revision, () => {
       for (const { shapes } of this.active.values()) void shapes?.followView();
     });
   }
@@ -64,10 +66,6 @@ export class Overlays {
   chooseShapes(at: Point): void {
     const report = (thrown: unknown): void => void notices.show(`The shape's values cannot be shown: ${asProblem(thrown, "the node").detail}.`, "warn");
     for (const { shapes } of this.active.values()) shapes?.choose(at).catch(report);
-  }
-
-  onChange(listener: () => void): void {
-    this.listeners.push(listener);
   }
 
   sourcesOf(run: Run): OverlaySource[] {
@@ -100,7 +98,7 @@ export class Overlays {
     if (slide.image) return notices.show("Analysis results belong to the file's first image.");
     const overlay: Overlay = { source, opacity, colour: kind === "mask" ? colour : undefined };
     this.active.set(key, overlay);
-    this.notify();
+    raise(this.revision);
     try {
       await (kind === "shapes" ? this.drawShapes(overlay) : this.drawImage(overlay));
     } catch (thrown) {
@@ -121,13 +119,13 @@ export class Overlays {
     this.active.delete(key);
     this.last = [overlay.source];
     removeImage(overlay);
-    this.notify();
+    raise(this.revision);
   }
 
   change(overlay: Overlay, changes: Partial<Overlay>): void {
     Object.assign(overlay, changes).handle?.setOpacity(overlay.opacity);
     if (changes.colour && overlay.image) void this.drawImage(overlay);
-    this.notify();
+    raise(this.revision);
   }
 
   private has(overlay: Overlay): boolean {
@@ -144,10 +142,8 @@ export class Overlays {
     const { material } = overlay.source;
     const { source } = await downloads.find(material);
     if (!this.has(overlay)) return;
-    const shapes: FetchedShapes = new FetchedShapes(this.viewer, material, source, {
-      changed: () => this.change(overlay, { isDrawn: shapes.state === "outlines" || shapes.state === "dots" }),
-      failed: (thrown) => this.fail(overlay, thrown),
-    });
+    const shapes = new FetchedShapes(this.viewer, material, source, (thrown) => this.fail(overlay, thrown));
+    whenChanged(shapes.revision, () => this.change(overlay, { isDrawn: shapes.state === "outlines" || shapes.state === "dots" }));
     this.change(overlay, { shapes, handle: shapes });
     await shapes.followView();
   }
@@ -160,10 +156,6 @@ export class Overlays {
     removeImage(overlay);
     overlay.url = URL.createObjectURL(blob);
     overlay.handle = this.viewer.addOverlay(overlay.url, overlay.opacity, () => this.change(overlay, { isDrawn: true }));
-  }
-
-  private notify(): void {
-    for (const listener of this.listeners) listener();
   }
 }
 

@@ -1,6 +1,7 @@
 // Keeps the overlays in the address, and shows those that a link names.
 
 import { runs, store } from "../../services.ts";
+import { whenChanged } from "../../signals.ts";
 import { notices } from "../../ui/notices.tsx";
 import { readAddress } from "../../view_address.ts";
 import type { Pane } from "../pane.tsx";
@@ -36,7 +37,7 @@ export function linkOverlays({ viewer, overlays }: Pane): void {
     void show();
   });
   store.watch(["runs", "pipelines"], () => linked.length > 0 && show());
-  overlays.onChange(write);
+  whenChanged(overlays.revision, write);
   let preparation = 0;
   store.watch(["runs", "pipelines", "slide"], () => {
     preparation ||= window.setTimeout(() => {
