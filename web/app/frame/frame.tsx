@@ -24,7 +24,7 @@ import { UploadSummary } from "../upload/summary.tsx";
 import { Details } from "../viewer/details/details.tsx";
 import { SlideMessage } from "../viewer/slide_message.tsx";
 import { Viewer } from "../viewer/viewer.tsx";
-import type { ViewerLayout } from "../viewer/viewer_layout.ts";
+import type { ViewerLayout } from "../viewer/panes/viewer_layout.ts";
 import { onDemand } from "../ui/on_demand.tsx";
 import { useEntrance, VisitOffer } from "../visits/entrance.tsx";
 import { VisitGallery, VisitSidebar, visitTitle } from "../visits/gallery.tsx";

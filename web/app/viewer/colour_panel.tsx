@@ -5,8 +5,8 @@ import { Button, type Child } from "../ui/controls.tsx";
 import { Checkbox, Slider } from "../ui/fields.tsx";
 import { follow } from "../ui/hooks.ts";
 import type { PaneProps } from "./pane_controls.tsx";
-import { normalRotation } from "./position_encoding.ts";
-import type { ProfileState } from "./slide_colours.ts";
+import { normalRotation } from "./slide/position_encoding.ts";
+import type { ProfileState } from "./slide/slide_colours.ts";
 
 const FACTORS = [["brightness", "Brightness"], ["contrast", "Contrast"], ["gamma", "Gamma"]] as const;
 

@@ -5,14 +5,14 @@ import { isNeutral } from "../pixels/adjustment.ts";
 import { type Child, classes, IconButton } from "../ui/controls.tsx";
 import { follow, takeFocus } from "../ui/hooks.ts";
 import type { IconName } from "../ui/icons.tsx";
-import { AnnotationPanel } from "./annotations/panel.tsx";
+import { AnnotationPanel } from "./annotation_panels/panel.tsx";
 import { ColourPanel } from "./colour_panel.tsx";
-import { ComparePanel } from "./compare/panel.tsx";
-import type { Pane } from "./pane.tsx";
+import { ComparePanel } from "./compare_panel.tsx";
+import type { Pane } from "./panes/pane.tsx";
 import type { PaneProps } from "./pane_controls.tsx";
 import { hasPlanes, PlanePanel } from "./plane_panel.tsx";
 import { SharePanel } from "./share/panel.tsx";
-import type { ViewerLayout } from "./viewer_layout.ts";
+import type { ViewerLayout } from "./panes/viewer_layout.ts";
 
 export const DOCK_PANELS: { key: string; title: string; icon: IconName; Content: (props: PaneProps) => Child }[] = [
   { key: "K", title: "Measure and annotate", icon: "pencil", Content: AnnotationPanel },

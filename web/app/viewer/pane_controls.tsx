@@ -12,16 +12,16 @@ import { api, isGuest, openCase, store } from "../services.ts";
 import { Button, type Child, Chip, classes } from "../ui/controls.tsx";
 import { follow } from "../ui/hooks.ts";
 import { caseName, folderOf } from "../ui/privacy.ts";
-import { FieldCounts } from "./annotations/counting_controls.tsx";
-import { MarkCard, StrandedDrafts } from "./annotations/mark_card.tsx";
-import { SaveBadge } from "./annotations/save_status.tsx";
+import { FieldCounts } from "./annotation_panels/counting_controls.tsx";
+import { MarkCard, StrandedDrafts } from "./annotation_panels/mark_card.tsx";
+import { SaveBadge } from "./annotation_panels/save_status.tsx";
 import { useIntake } from "./details/intake_panel.tsx";
-import { Legend } from "./overlays/legend.tsx";
-import type { Pane } from "./pane.tsx";
+import { Legend } from "./legend.tsx";
+import type { Pane } from "./panes/pane.tsx";
 import { explainProblem } from "./problem_text.ts";
-import { CursorReadout, ScaleBar } from "./readouts.tsx";
+import { CursorReadout, ScaleBar } from "./slide/readouts.tsx";
 import { ViewSign } from "./view_sign.tsx";
-import type { ViewerLayout } from "./viewer_layout.ts";
+import type { ViewerLayout } from "./panes/viewer_layout.ts";
 
 export interface PaneProps {
   pane: Pane;

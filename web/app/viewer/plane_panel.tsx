@@ -13,7 +13,7 @@ import { namesHidden } from "../ui/privacy.ts";
 import { imageInAddress } from "../view_address.ts";
 import { ChannelRow } from "./colour_panel.tsx";
 import type { PaneProps } from "./pane_controls.tsx";
-import { writeAddress } from "./url_fragment.ts";
+import { writeAddress } from "./slide/url_fragment.ts";
 
 const AXES = [["z", "Focal plane"], ["t", "Time point"]] as const;
 

@@ -3,7 +3,7 @@
 import { useLayoutEffect, useState } from "preact/hooks";
 import type { Child } from "../ui/controls.tsx";
 import { Icon } from "../ui/icons.tsx";
-import type { Pane } from "./pane.tsx";
+import type { Pane } from "./panes/pane.tsx";
 
 /** Tiles mostly arrive sooner, and the sign would flicker at every move. */
 const LOADING_SHOWN_AFTER_MS = 400;

@@ -6,9 +6,9 @@ import { store } from "../services.ts";
 import { type Child, classes, IconButton } from "../ui/controls.tsx";
 import { follow, useListener } from "../ui/hooks.ts";
 import { Dock, DockButtons } from "./dock.tsx";
-import { Magnifier } from "./readouts.tsx";
+import { Magnifier } from "./slide/readouts.tsx";
 import { preparePrint } from "./share/picture.ts";
-import { ViewerLayout } from "./viewer_layout.ts";
+import { ViewerLayout } from "./panes/viewer_layout.ts";
 
 export const ZOOM_STEP = 1.6;
 

@@ -4,7 +4,7 @@ import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import type { Page } from "playwright-core";
 import type { SlideInfo } from "../../app/api/types.ts";
-import { parsePosition } from "../../app/viewer/position_encoding.ts";
+import { parsePosition } from "../../app/viewer/slide/position_encoding.ts";
 
 const SCREENSHOTS = process.env["MICROTOME_SCREENSHOTS"] ?? join(import.meta.dirname, "..", "..", "..", "..", "..", "..", "target", "page");
 

@@ -6,7 +6,7 @@ import axe from "axe-core";
 import type { Locator, Page } from "playwright-core";
 import type { Annotation } from "../../app/shapes/annotation.ts";
 import type { Point } from "../../app/shapes/point.ts";
-import { parsePosition } from "../../app/viewer/position_encoding.ts";
+import { parsePosition } from "../../app/viewer/slide/position_encoding.ts";
 import { screenshot } from "./canvas_and_tile_checks.ts";
 import { eventually } from "./waiting.ts";
 

@@ -6,7 +6,7 @@ import { materialState } from "../../app/files/material_state.ts";
 import { healthSummary } from "../../app/frame/health_summary.ts";
 import { Store } from "../../app/live/store.ts";
 import { parseRoute } from "../../app/router.ts";
-import { formatPosition, parsePosition } from "../../app/viewer/position_encoding.ts";
+import { formatPosition, parsePosition } from "../../app/viewer/slide/position_encoding.ts";
 
 const COPYING: Replica = { node: "n-2", state: "copying", generation: 1, url: "http://b", live: true };
 

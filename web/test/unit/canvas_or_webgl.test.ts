@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { hasHardwareWebGl } from "../../app/viewer/canvas_or_webgl.ts";
+import { hasHardwareWebGl } from "../../app/viewer/slide/canvas_or_webgl.ts";
 
 function usesWebGl(renderer: string | null): boolean {
   const gl = renderer && { getExtension: () => null, getParameter: () => renderer };

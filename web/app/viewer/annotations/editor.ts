@@ -3,8 +3,8 @@
 import { signal } from "@preact/signals";
 import type { Point } from "../../shapes/point.ts";
 import { raise, whenChanged } from "../../signals.ts";
-import type { Drag, GestureHandler } from "../gestures.ts";
-import type { SlideViewer } from "../slide_viewer.ts";
+import type { Drag, GestureHandler } from "../slide/gestures.ts";
+import type { SlideViewer } from "../slide/slide_viewer.ts";
 import { type Annotation, ARROWHEAD, type Classification, newId, SHAPE } from "../../shapes/annotation.ts";
 import { finished, handlesOf, moveHandle, shapeOf, type Tool, TOOLS } from "./drawing_tools.ts";
 import { distance, isOnOutline, mapPoints } from "../../shapes/geometry.ts";

@@ -1,8 +1,8 @@
 // Saves the annotations that the page shows, also those that the server does not have.
 
 import type { Point } from "../../shapes/point.ts";
-import type { Pane } from "../pane.tsx";
-import { saveFile } from "../save_file.ts";
+import type { Pane } from "../panes/pane.tsx";
+import { saveFile } from "../slide/save_file.ts";
 import type { Annotation } from "../../shapes/annotation.ts";
 import { writeGeoJson } from "../../shapes/geojson.ts";
 import { shifted } from "../../shapes/geometry.ts";

@@ -8,7 +8,7 @@ import { api } from "../../services.ts";
 import type { Point } from "../../shapes/point.ts";
 import { whenChanged } from "../../signals.ts";
 import { notices } from "../../ui/notices.tsx";
-import type { SlideViewer } from "../slide_viewer.ts";
+import type { SlideViewer } from "../slide/slide_viewer.ts";
 import type { AnnotationModel } from "./model.ts";
 import { boundsOffset, type OriginChoice } from "./origin_choice.tsx";
 import { annotationsPath } from "./server_versions.ts";

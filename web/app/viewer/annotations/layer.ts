@@ -5,7 +5,7 @@ import { pixelSize } from "../../pixels/scale.ts";
 import { clearContext, createContext } from "../../pixels/canvas_helpers.ts";
 import type { Point } from "../../shapes/point.ts";
 import { whenChanged } from "../../signals.ts";
-import type { SlideViewer, Transform } from "../slide_viewer.ts";
+import type { SlideViewer, Transform } from "../slide/slide_viewer.ts";
 import type { AnnotationEditor } from "./editor.ts";
 import { boundsOf } from "../../shapes/geometry.ts";
 import type { PackedShapes } from "./packed_shapes.ts";

@@ -8,7 +8,7 @@ import type { Point } from "../../shapes/point.ts";
 import { whenChanged } from "../../signals.ts";
 import { Button, type Child, Swatch } from "../../ui/controls.tsx";
 import { takeFocus } from "../../ui/hooks.ts";
-import type { SlideViewer } from "../slide_viewer.ts";
+import type { SlideViewer } from "../slide/slide_viewer.ts";
 import type { Annotation, Geometry } from "../../shapes/annotation.ts";
 import { shifted } from "../../shapes/geometry.ts";
 import { addShapeOverlay, ShapeSet } from "./shape_overlay.ts";

@@ -3,7 +3,7 @@
 import type { BBox } from "rbush";
 import { createContext } from "../../pixels/canvas_helpers.ts";
 import type { Point } from "../../shapes/point.ts";
-import type { Transform } from "../slide_viewer.ts";
+import type { Transform } from "../slide/slide_viewer.ts";
 import { type Annotation, classColour } from "../../shapes/annotation.ts";
 import { boundsOf, pathsOf } from "../../shapes/geometry.ts";
 import { OUTLINE_MIN_PX } from "./painter.ts";

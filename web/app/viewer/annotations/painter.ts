@@ -2,7 +2,7 @@
 
 import type { PixelSize } from "../../pixels/scale.ts";
 import type { Point } from "../../shapes/point.ts";
-import type { Transform } from "../slide_viewer.ts";
+import type { Transform } from "../slide/slide_viewer.ts";
 import { type Annotation, ARROWHEAD, type Geometry } from "../../shapes/annotation.ts";
 import { handlesOf } from "./drawing_tools.ts";
 import { isPoints, pathsOf } from "../../shapes/geometry.ts";

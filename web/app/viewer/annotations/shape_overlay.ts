@@ -1,7 +1,7 @@
 // Shows the shapes of an analysis over the slide. They cannot be changed, and are not stored as annotations.
 
 import type { Annotation } from "../../shapes/annotation.ts";
-import type { OverlayHandle, SlideViewer, Transform } from "../slide_viewer.ts";
+import type { OverlayHandle, SlideViewer, Transform } from "../slide/slide_viewer.ts";
 import { AnnotationLayer } from "./layer.ts";
 import { AnnotationModel } from "./model.ts";
 import { PackedShapes } from "./packed_shapes.ts";

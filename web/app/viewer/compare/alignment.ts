@@ -2,7 +2,7 @@
 
 import type { SlideInfo } from "../../api/types.ts";
 import type { Point } from "../../shapes/point.ts";
-import type { Position } from "../position_encoding.ts";
+import type { Position } from "../slide/position_encoding.ts";
 
 export interface Alignment {
   scale: number;

@@ -15,7 +15,7 @@ import { attempt, notices } from "../../ui/notices.tsx";
 import { namesHidden } from "../../ui/privacy.ts";
 import type { OverlaySource } from "../overlays/overlay_source.ts";
 import type { Overlays } from "../overlays/overlays.ts";
-import type { Pane } from "../pane.tsx";
+import type { Pane } from "../panes/pane.tsx";
 import { distinctSettings } from "./run_settings.ts";
 import { PREVIEW_NAME, ScorePreview } from "./score_preview.tsx";
 

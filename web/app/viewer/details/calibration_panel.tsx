@@ -8,7 +8,7 @@ import { store } from "../../services.ts";
 import { ActionButton } from "../../ui/actions.tsx";
 import { Button, type Child, Facts, Swatch } from "../../ui/controls.tsx";
 import { useLoad } from "../../ui/hooks.ts";
-import type { Pane } from "../pane.tsx";
+import type { Pane } from "../panes/pane.tsx";
 
 /** By the kinds of the mask. Glass stays clear. */
 const SURFACES = [

@@ -3,7 +3,7 @@
 import { isAdministrator } from "../../live/identity.ts";
 import { isGuest, store } from "../../services.ts";
 import type { Child } from "../../ui/controls.tsx";
-import type { ViewerLayout } from "../viewer_layout.ts";
+import type { ViewerLayout } from "../panes/viewer_layout.ts";
 import { AnalysisPanel } from "./analysis_panel.tsx";
 import { IntakePanel } from "./intake_panel.tsx";
 import { NodesPanel } from "./nodes_panel.tsx";

@@ -16,9 +16,9 @@ import { namesHidden } from "../../ui/privacy.ts";
 import type { Geometry } from "../../shapes/annotation.ts";
 import { shapeOf } from "../annotations/drawing_tools.ts";
 import { addShapeOverlay, ShapeSet } from "../annotations/shape_overlay.ts";
-import type { Pane } from "../pane.tsx";
+import type { Pane } from "../panes/pane.tsx";
 import { useCaseOf } from "../pane_controls.tsx";
-import type { SlideViewer } from "../slide_viewer.ts";
+import type { SlideViewer } from "../slide/slide_viewer.ts";
 
 const PENDING_EVERY_MS = 2_000;
 

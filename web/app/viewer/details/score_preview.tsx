@@ -19,8 +19,8 @@ import { useLoad } from "../../ui/hooks.ts";
 import { type Annotation, type Geometry, withProperties } from "../../shapes/annotation.ts";
 import { readFeatures } from "../../shapes/geojson.ts";
 import { addShapeOverlay, ShapeSet } from "../annotations/shape_overlay.ts";
-import type { Pane } from "../pane.tsx";
-import type { SlideViewer } from "../slide_viewer.ts";
+import type { Pane } from "../panes/pane.tsx";
+import type { SlideViewer } from "../slide/slide_viewer.ts";
 
 export const PREVIEW_NAME = "Preview of thresholds";
 const AREA_MM2_MAX = 4;

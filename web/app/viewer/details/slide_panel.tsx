@@ -12,7 +12,7 @@ import { type Child, classes, Facts, IconButton } from "../../ui/controls.tsx";
 import { caseName, namesHidden } from "../../ui/privacy.ts";
 import { drawTurned } from "../../pixels/canvas_helpers.ts";
 import { labelTurns, turnLabel } from "../../files/label_rotation.ts";
-import type { Pane } from "../pane.tsx";
+import type { Pane } from "../panes/pane.tsx";
 import { useCaseOf } from "../pane_controls.tsx";
 
 const SLIDE_TAR = "application/vnd.microtome.slide+tar";

@@ -10,7 +10,7 @@ import type { Annotation } from "../../shapes/annotation.ts";
 import type { Point } from "../../shapes/point.ts";
 import { raise } from "../../signals.ts";
 import { ShapeLayer, ShapeSet } from "../annotations/shape_overlay.ts";
-import type { OverlayHandle, SlideViewer } from "../slide_viewer.ts";
+import type { OverlayHandle, SlideViewer } from "../slide/slide_viewer.ts";
 import { coloursOf, WindowDecoder } from "./shape_window.ts";
 
 /** A window reaches beyond the view by this share on each side, so that small movements need no request. */

@@ -9,7 +9,7 @@ import { downloads, runs, store } from "../../services.ts";
 import type { Point } from "../../shapes/point.ts";
 import { raise, whenChanged } from "../../signals.ts";
 import { notices } from "../../ui/notices.tsx";
-import type { OverlayHandle, SlideViewer } from "../slide_viewer.ts";
+import type { OverlayHandle, SlideViewer } from "../slide/slide_viewer.ts";
 import { FetchedShapes } from "./fetched_shapes.ts";
 import { type OverlaySource, overlaySource } from "./overlay_source.ts";
 import { firstOverlaysOf, hasShapes, overlaysOf } from "../../runs/shape_outputs.ts";

@@ -5,7 +5,7 @@ import { fromHex, type Rgb, toHex, unpackRgb } from "../../pixels/adjustment.ts"
 import { createContext } from "../../pixels/canvas_helpers.ts";
 import { type Annotation, CLASS_COLOURS, classColour, type Geometry } from "../../shapes/annotation.ts";
 import type { Point } from "../../shapes/point.ts";
-import type { Transform } from "../slide_viewer.ts";
+import type { Transform } from "../slide/slide_viewer.ts";
 
 const STEPS_PER_PIXEL = 8;
 const POINT = 0;

@@ -13,7 +13,7 @@ import { useLoad } from "../../ui/hooks.ts";
 import { notices } from "../../ui/notices.tsx";
 import { namesHidden } from "../../ui/privacy.ts";
 import type { PaneProps } from "../pane_controls.tsx";
-import { saveFile } from "../save_file.ts";
+import { saveFile } from "../slide/save_file.ts";
 import { takePicture } from "./picture.ts";
 import { copyLink } from "./working_link.ts";
 

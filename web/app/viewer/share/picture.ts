@@ -5,10 +5,10 @@ import { isNeutral } from "../../pixels/adjustment.ts";
 import { notices } from "../../ui/notices.tsx";
 import { createContext } from "../../pixels/canvas_helpers.ts";
 import { caseWarning, otherFolder } from "../pane_controls.tsx";
-import { magnificationText, scaleBarOf } from "../readouts.tsx";
-import type { SlideViewer } from "../slide_viewer.ts";
-import { viewWarning } from "../view_state.ts";
-import type { ViewerLayout } from "../viewer_layout.ts";
+import { magnificationText, scaleBarOf } from "../slide/readouts.tsx";
+import type { SlideViewer } from "../slide/slide_viewer.ts";
+import { viewWarning } from "../slide/view_state.ts";
+import type { ViewerLayout } from "../panes/viewer_layout.ts";
 
 const LOAD_TIMEOUT_MS = 30_000;
 /** In CSS pixels. */
