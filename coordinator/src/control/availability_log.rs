@@ -21,6 +21,8 @@ struct LastAvailability {
 pub(super) struct AvailabilityLog {
     term: u64,
     nodes: BTreeMap<NodeId, LastAvailability>,
+    /// How many members were neither up nor down.
+    pub(super) unreachable: u64,
 }
 
 impl AvailabilityLog {
@@ -32,13 +34,15 @@ impl AvailabilityLog {
         healing: &Healing,
     ) -> Result<Vec<NodeId>, StateError> {
         if self.term != term {
-            *self = Self { term, nodes: BTreeMap::new() };
+            *self = Self { term, ..Self::default() };
         }
+        self.unreachable = 0;
         let mut changed = Vec::new();
         let mut new = Vec::new();
         let mut known = InOrder::new(self.nodes.iter_mut());
         for (id, status) in snapshot.statuses()?.iter() {
             let availability = status.availability;
+            self.unreachable += u64::from(status.is_member() && availability == Availability::Unreachable);
             let up_ms = (availability == Availability::Up).then_some(snapshot.now_ms);
             let Some(last) = known.get(id) else {
                 new.push((id.clone(), LastAvailability { availability, last_up_ms: up_ms }));

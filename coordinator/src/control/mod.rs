@@ -97,6 +97,7 @@ pub(crate) struct PlannerStatus {
     applied: u64,
     /// How many it has proposed.
     commands: u64,
+    unreachable_nodes: u64,
     pub(crate) healing: Healing,
     pub(crate) placement: Arc<PlacementTotals>,
 }
@@ -322,12 +323,14 @@ impl Control {
                 *planner_cache = PlannerCache::default();
             } else {
                 let healing = planner_cache.healing();
-                let changed = control.availability.lock().update(term, &snapshot, &healing)?;
+                let mut availability = control.availability.lock();
+                let changed = availability.update(term, &snapshot, &healing)?;
                 control.group.changes().publish(changed.into_iter().map(ChangedObject::Node));
                 control.planner_status.send_replace(PlannerStatus {
                     term,
                     applied,
                     commands: planned.as_ref().map_or(0, |commands| commands.len() as u64),
+                    unreachable_nodes: availability.unreachable,
                     healing,
                     placement: Arc::new(planner_cache.totals()),
                 });
