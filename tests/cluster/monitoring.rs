@@ -8,11 +8,11 @@ use std::{
     collections::BTreeSet,
     fs,
     path::{Path, PathBuf},
-    process::{Child, Command, Stdio},
+    process::Command,
     sync::Arc,
 };
 use test_requirements::has_program;
-use test_servers::saw;
+use test_servers::{Process, saw};
 
 const SECRET: &str = "a secret for tests of metrics";
 
@@ -34,7 +34,7 @@ async fn start() -> (Cluster, String) {
     let stored = cluster.client.create_material(&new).await.unwrap();
     let source: Arc<dyn Source> = Arc::new(bytes::Bytes::from(noise(1000, 1)));
     cluster.client.upload(&stored, source, &|_| {}).await.unwrap();
-    cluster.wait_until_replicated(&stored.id).await;
+    cluster.wait_until_idle().await;
     cluster.client.create_material(&new).await.unwrap();
     let token = output_of(&cluster, &["cluster", "token", "--role", "metrics"]);
     (cluster, token)
@@ -144,16 +144,6 @@ fn every_alert_rule_passes_its_promtool_test() {
     }
 }
 
-/// Killed on drop.
-struct Prometheus(Child);
-
-impl Drop for Prometheus {
-    fn drop(&mut self) {
-        let _ = self.0.kill();
-        let _ = self.0.wait();
-    }
-}
-
 #[tokio::test(flavor = "multi_thread")]
 async fn prometheus_scrapes_with_the_example_and_has_data_for_every_panel() {
     if !has_program("prometheus") || !has_program("promtool") {
@@ -174,8 +164,7 @@ async fn prometheus_scrapes_with_the_example_and_has_data_for_every_panel() {
     let address = loopback(1).remove(0).address;
     let mut command = Command::new("prometheus");
     command.args(["--config.file=prometheus.yml", "--storage.tsdb.path=tsdb", "--web.listen-address", &address]);
-    let log = fs::File::create(folder.join("prometheus.log")).unwrap();
-    let _prometheus = Prometheus(command.current_dir(folder).stdin(Stdio::null()).stderr(log).spawn().unwrap());
+    let _prometheus = Process::start(command.current_dir(folder), &folder.join("prometheus.log")).unwrap();
     let api = async |path: &str, query: &str| {
         let request = cluster.http.get(format!("http://{address}/api/v1/{path}")).query(&[("query", query)]);
         request.send().await.ok()?.json::<Value>().await.ok()

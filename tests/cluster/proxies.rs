@@ -13,11 +13,11 @@ use std::{
     io::Read as _,
     net::IpAddr,
     path::Path,
-    process::{Child, Command, Stdio},
+    process::Command,
     time::{Duration, Instant},
 };
 use test_requirements::has_program;
-use test_servers::{Seen as _, saw};
+use test_servers::{Process, Seen as _, saw};
 
 const SECRET: &str = "a secret for tests of proxies";
 const PASSWORD: &str = "correct horse battery";
@@ -157,39 +157,20 @@ fn example(language: &str, nth: usize) -> String {
     blocks[nth].split("\n```").next().unwrap().to_owned() + "\n"
 }
 
-/// A proxy process, killed on drop.
-struct Proxy(Child);
-
-impl Drop for Proxy {
-    fn drop(&mut self) {
-        let _ = self.0.kill();
-        let _ = self.0.wait();
-    }
-}
-
 /// Starts a program with the page's examples, in which addresses and files are replaced by `changes`.
-fn start(folder: &Path, examples: &[(&str, String)], changes: &[(&str, String)], args: &[&str]) -> Proxy {
+fn start(folder: &Path, examples: &[(&str, String)], changes: &[(&str, String)], args: &[&str]) -> Process {
     for (name, text) in examples {
         let changed = changes.iter().fold(text.clone(), |text, (old, new)| text.replace(old, new));
         fs::write(folder.join(name), changed).unwrap();
     }
-    let log = fs::File::create(folder.join("proxy.log")).unwrap();
-    let child = Command::new(args[0])
-        .args(&args[1..])
-        .current_dir(folder)
-        .env("HOME", folder)
-        .env("XDG_DATA_HOME", folder)
-        .env("XDG_CONFIG_HOME", folder)
-        .stdin(Stdio::null())
-        .stdout(log.try_clone().unwrap())
-        .stderr(log)
-        .spawn()
-        .unwrap();
-    Proxy(child)
+    let mut command = Command::new(args[0]);
+    command.args(&args[1..]).current_dir(folder);
+    command.envs(["HOME", "XDG_DATA_HOME", "XDG_CONFIG_HOME"].map(|name| (name, folder)));
+    Process::start(&mut command, &folder.join("proxy.log")).unwrap()
 }
 
 /// Tests a restored cluster behind a real proxy: login, tus and PUT uploads, tiles, events and a run.
-async fn check_proxy(start_proxy: impl FnOnce(&Path, &[(&str, String)]) -> Proxy) {
+async fn check_proxy(start_proxy: impl FnOnce(&Path, &[(&str, String)]) -> Process) {
     // Dropping the socket frees the port for the proxy.
     let address = loopback(1).remove(0).address;
     let front = format!("https://{address}");

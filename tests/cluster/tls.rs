@@ -3,7 +3,7 @@
 use crate::{
     cluster::recording_proxy::Recorder,
     support::{
-        harness::{Cluster, ServerSpec, TEST_TIMEOUT, blake3, eventually, loopback, noise, token},
+        harness::{Cluster, Server, ServerSpec, TEST_TIMEOUT, blake3, eventually, loopback, noise, token},
         slides,
     },
 };
@@ -19,11 +19,10 @@ use std::{
     fs,
     net::{IpAddr, UdpSocket},
     path::{Path, PathBuf},
-    process::Stdio,
     sync::Arc,
 };
 use test_requirements::skip;
-use test_servers::{Seen as _, saw};
+use test_servers::Seen as _;
 
 const SECRET: &str = "a secret for tests of encryption";
 
@@ -127,7 +126,6 @@ async fn redirects_and_urls_keep_the_request_scheme() {
             let sent = client.patch(&upload).bearer_auth(&token).header("Tus-Resumable", "1.0.0");
             let sent = sent.header("Upload-Offset", 0).header("Content-Type", "application/offset+octet-stream");
             assert_eq!(sent.body(slide.clone()).send().await.unwrap().status(), 204);
-            cluster.wait_until_arrived(&id.parse().unwrap()).await;
             let tile = format!("/tiles/{id}/0/0_0.jpg");
             let redirect = get(format!("{base}{tile}")).await;
             let location = redirect.headers()[header::LOCATION].to_str().unwrap();
@@ -256,20 +254,14 @@ async fn a_server_with_another_secret_is_not_trusted() {
     let cluster = Cluster::start_with(&specs[..1], &specs[1..2], &secret(), Some(token(SECRET))).await;
     let other = cluster.dir.path().join("other.toml");
     fs::write(&other, "[auth]\nsecret = \"another secret for tests of encryption\"\n").unwrap();
-    let log = cluster.dir.path().join("stranger.log");
-    let mut stranger = cluster
-        .program(&["node", "--config", "other.toml", "--coordinator", &cluster.coordinators[0].url])
-        .args(["--listen", &free, "--data-dir", "stranger"])
-        .stdout(Stdio::null())
-        .stderr(fs::File::create(&log).unwrap())
-        .spawn()
-        .unwrap();
+    let command = cluster.program(&["node", "--config", "other.toml", "--coordinator", &cluster.coordinators[0].url]);
+    let mut stranger = Server::new(command, cluster.dir.path(), "stranger", &free);
+    stranger.start();
     eventually("the foreign node logs the error", || async {
-        saw(fs::read_to_string(&log)).unwrap().contains("certificate is not trusted").then_some(())
+        stranger.log().contains("certificate is not trusted").then_some(())
     })
     .await;
-    stranger.kill().unwrap();
-    stranger.wait().unwrap();
+    stranger.kill();
     assert_eq!(cluster.client.nodes(&Default::default()).await.unwrap().items.len(), 1);
 }
 

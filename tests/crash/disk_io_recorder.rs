@@ -198,7 +198,7 @@ pub struct Crash<T> {
 impl<T> Crash<T> {
     /// Restarts the server on the post-crash folder.
     pub async fn start(&self, server: &mut Server, http: &reqwest::Client) {
-        server.moved_to(self.folder.clone());
+        server.data_dir.clone_from(&self.folder);
         server.start();
         let health = format!("{}/healthz", server.url);
         while http.get(&health).send().await.is_err() {

@@ -1,4 +1,4 @@
-//! Starts, kills and queries a cluster of real processes.
+//! Forms a cluster of [`Server`]s, and queries it.
 
 use microtome_client::{Client, Source};
 use microtome_proto::{
@@ -12,36 +12,20 @@ use microtome_proto::{
 use serde_json::Value;
 use std::{
     fmt::Write as _,
-    fs::{self, File},
-    io,
+    fs, io,
     net::TcpListener,
-    os::fd::OwnedFd,
     path::{Path, PathBuf},
-    process::{Child, Command, Output, Stdio},
+    process::{Command, Output, Stdio},
     sync::Mutex,
     time::Duration,
 };
 use test_requirements::skip;
 use test_servers::{Seen as _, listen_on_free_port, saw};
 
-pub use test_servers::{TIMEOUT as TEST_TIMEOUT, eventually};
+pub use test_servers::{Server, TIMEOUT as TEST_TIMEOUT, eventually, signal};
 
 /// The binary under test.
-const PROGRAM: &str = env!("CARGO_BIN_EXE_microtome");
-
-/// One process of the cluster.
-pub struct Server {
-    pub name: String,
-    pub url: String,
-    pub data_dir: PathBuf,
-    /// Command line, including any wrapper.
-    args: Vec<String>,
-    environment: Vec<(String, String)>,
-    log: PathBuf,
-    /// Pre-bound socket, handed over at the first start.
-    listener: Option<TcpListener>,
-    child: Option<Child>,
-}
+pub const PROGRAM: &str = env!("CARGO_BIN_EXE_microtome");
 
 /// Where and how a server runs.
 #[derive(Default)]
@@ -63,84 +47,37 @@ pub struct ServerSpec {
     pub program: Option<PathBuf>,
 }
 
-impl Server {
-    /// Starts the server with the data in its folder.
-    pub fn start(&mut self) {
-        assert!(self.child.is_none(), "{} is already running", self.name);
-        let log = File::options().create(true).append(true).open(&self.log).unwrap();
-        let stdin = self.listener.take().map_or_else(Stdio::null, |listener| Stdio::from(OwnedFd::from(listener)));
-        let child = Command::new(&self.args[0])
-            .args(&self.args[1..])
-            .envs(self.environment.iter().map(|(name, value)| (name, value)))
-            .stdin(stdin)
-            .stdout(Stdio::from(log.try_clone().unwrap()))
-            .stderr(Stdio::from(log))
-            .spawn()
-            .unwrap();
-        self.child = Some(child);
-    }
-
-    /// Sends SIGKILL.
-    pub fn kill(&mut self) {
-        if let Some(mut child) = self.child.take() {
-            child.kill().unwrap();
-            child.wait().unwrap();
+impl ServerSpec {
+    /// Prepares the server of a cluster whose configuration is `cluster.toml` in `folder`.
+    fn server(&self, folder: &Path, name: &str, arguments: &[&str]) -> Server {
+        let program = self.program.as_deref().unwrap_or(Path::new(PROGRAM));
+        let mut command = wrapped(&self.prefix, program);
+        command.args(arguments).arg("--config").arg(folder.join("cluster.toml"));
+        let mut server = Server::new(command, folder, name, &self.address);
+        if let Some(data_dir) = &self.data_dir {
+            server.data_dir.clone_from(data_dir);
         }
+        server.more_disks.clone_from(&self.more_disks);
+        server.environment.clone_from(&self.environment);
+        let listener = self.listener.lock().unwrap().take();
+        // Other versions do not accept an inherited socket.
+        if self.program.is_none() {
+            server.listener = listener;
+        }
+        server
     }
 
-    /// See [`signal`].
-    pub fn signal(&self, name: &str) {
-        signal(self.child.as_ref().expect("the server is running").id(), name);
+    fn advertised_url(&self) -> String {
+        format!("http://{}", self.through.as_ref().unwrap_or(&self.address))
     }
+}
 
-    /// Changes the data folder for later starts.
-    pub fn moved_to(&mut self, data_dir: PathBuf) {
-        let index = self.args.iter().position(|arg| arg == "--data-dir").unwrap() + 1;
-        self.args[index] = data_dir.to_str().unwrap().to_owned();
-        self.data_dir = data_dir;
-    }
-
-    /// Clears the extra environment for later starts.
-    pub fn without_environment(&mut self) {
-        self.environment.clear();
-    }
-
-    /// Replaces the extra environment with one variable for later starts.
-    pub fn with_environment(&mut self, name: &str, value: &str) {
-        self.environment = vec![(name.to_owned(), value.to_owned())];
-    }
-
-    /// Panics if the server exited unexpectedly, so that tests fail without waiting for a timeout.
-    fn assert_running(&self) {
-        let Some(child) = &self.child else { return };
-        let status = fs::read_to_string(format!("/proc/{}/stat", child.id())).unwrap_or_default();
-        let has_ended = status.rsplit(')').next().is_some_and(|rest| rest.trim_start().starts_with('Z'));
-        assert!(!has_ended, "{} has exited", self.name);
-    }
-
-    pub fn runs(&self) -> bool {
-        self.child.is_some()
-    }
-
-    /// Returns the exit code if the server has exited.
-    pub fn ended(&mut self) -> Option<i32> {
-        let status = self.child.as_mut()?.try_wait().unwrap()?;
-        self.child = None;
-        status.code()
-    }
-
-    /// Resident memory in bytes.
-    pub fn memory_bytes(&self) -> u64 {
-        let status =
-            fs::read_to_string(format!("/proc/{}/status", self.child.as_ref().expect("the server is running").id()))
-                .unwrap();
-        let resident = status.lines().find_map(|line| line.strip_prefix("VmRSS:")).unwrap();
-        resident.trim().trim_end_matches(" kB").parse::<u64>().unwrap() << 10
-    }
-
-    pub fn log(&self) -> String {
-        saw(fs::read_to_string(&self.log).unwrap_or_default())
-    }
+/// Returns a command that runs `program` through a wrapper, which may be empty.
+pub fn wrapped(prefix: &[String], program: &Path) -> Command {
+    let Some((wrapper, arguments)) = prefix.split_first() else { return Command::new(program) };
+    let mut command = Command::new(wrapper);
+    command.args(arguments).arg(program);
+    command
 }
 
 /// A cluster of real processes.
@@ -150,6 +87,8 @@ pub struct Cluster {
     pub client: Client,
     pub http: reqwest::Client,
     pub dir: tempfile::TempDir,
+    /// The administrator's.
+    token: Option<String>,
 }
 
 impl Cluster {
@@ -173,58 +112,30 @@ impl Cluster {
         token: Option<String>,
     ) -> Self {
         let dir = tempfile::tempdir().unwrap();
-        let specs: Vec<&ServerSpec> = coordinators.iter().chain(nodes).collect();
-        let (coordinators, nodes) = (coordinators.len(), nodes.len());
-        let urls: Vec<String> = specs.iter().map(|spec| format!("http://{}", spec.address)).collect();
-        let advertised = |spec: &&ServerSpec| format!("http://{}", spec.through.as_ref().unwrap_or(&spec.address));
-        let advertised: Vec<String> = specs.iter().map(advertised).collect();
-        let config = dir.path().join("cluster.toml");
-        fs::write(&config, configuration(&advertised[..coordinators], auth)).unwrap();
-        let server = |name: String, at: usize, arguments: Vec<String>| {
-            let data_dir = specs[at].data_dir.clone().unwrap_or_else(|| dir.path().join(&name));
-            let mut args = specs[at].prefix.clone();
-            let program = specs[at].program.as_deref().unwrap_or(Path::new(PROGRAM));
-            args.push(program.to_str().unwrap().to_owned());
-            args.extend(arguments);
-            for (flag, value) in [
-                ("--config", config.to_str().unwrap()),
-                ("--listen", &specs[at].address),
-                ("--data-dir", data_dir.to_str().unwrap()),
-            ] {
-                args.extend([flag.to_owned(), value.to_owned()]);
-            }
-            for disk in &specs[at].more_disks {
-                args.extend(["--data-dir".to_owned(), disk.to_str().unwrap().to_owned()]);
-            }
-            let log = dir.path().join(format!("{name}.log"));
-            let environment = specs[at].environment.clone();
-            // Other versions do not accept an inherited socket.
-            let listener = specs[at].listener.lock().unwrap().take().filter(|_| specs[at].program.is_none());
-            Server { name, url: urls[at].clone(), data_dir, args, environment, log, listener, child: None }
+        let advertised: Vec<_> = coordinators.iter().map(ServerSpec::advertised_url).collect();
+        fs::write(dir.path().join("cluster.toml"), configuration(&advertised, auth)).unwrap();
+        let coordinator = |(index, spec): (usize, &ServerSpec)| {
+            let id = (index + 1).to_string();
+            spec.server(dir.path(), &format!("coordinator-{id}"), &["coordinator", "--id", &id])
         };
-        let args = |args: &[&str]| args.iter().map(|arg| (*arg).to_owned()).collect::<Vec<_>>();
-        let mut cluster = Self {
-            coordinators: (0..coordinators)
-                .map(|i| {
-                    server(format!("coordinator-{}", i + 1), i, args(&["coordinator", "--id", &(i + 1).to_string()]))
-                })
-                .collect(),
+        let node = |(index, spec): (usize, &ServerSpec)| {
+            let name = format!("node-{}", index + 1);
             // A node knows one coordinator only and learns the others.
-            nodes: (0..nodes)
-                .map(|i| {
-                    let name = format!("node-{}", i + 1);
-                    let coordinator_url = &advertised[i % coordinators];
-                    let own = &advertised[coordinators + i];
-                    let arguments = args(&["node", "--name", &name, "--coordinator", coordinator_url, "--url", own]);
-                    server(name, coordinators + i, arguments)
-                })
-                .collect(),
-            client: Client::new(urls[..coordinators].to_vec(), token).with_deadline(TEST_TIMEOUT),
+            let known = &advertised[index % advertised.len()];
+            let own = spec.advertised_url();
+            spec.server(dir.path(), &name, &["node", "--name", &name, "--coordinator", known, "--url", &own])
+        };
+        let urls = coordinators.iter().map(|spec| format!("http://{}", spec.address)).collect();
+        let mut cluster = Self {
+            coordinators: coordinators.iter().enumerate().map(coordinator).collect(),
+            nodes: nodes.iter().enumerate().map(node).collect(),
+            client: Client::new(urls, token.clone()).with_deadline(TEST_TIMEOUT),
             http: Self::fresh_http(),
             dir,
+            token,
         };
         cluster.coordinators.iter_mut().chain(&mut cluster.nodes).for_each(Server::start);
-        cluster.wait_for_nodes(nodes).await;
+        cluster.wait_for_nodes(nodes.len()).await;
         cluster
     }
 
@@ -254,6 +165,28 @@ impl Cluster {
             (up(&nodes.items) == count && ready == count).then_some(())
         })
         .await;
+    }
+
+    /// Waits until the background work is done, as far as it can go on. It does not wait for a loss to be noticed.
+    pub async fn wait_until_idle(&self) {
+        test_servers::wait_until_idle(|| async {
+            let mut metrics = String::new();
+            for coordinator in self.coordinators.iter().filter(|coordinator| coordinator.runs()) {
+                metrics.extend(self.metrics(coordinator).await);
+            }
+            metrics
+        })
+        .await;
+    }
+
+    async fn metrics(&self, server: &Server) -> Option<String> {
+        // A frozen server never responds.
+        let mut request = self.http.get(format!("{}/metrics", server.url)).timeout(Duration::from_secs(5));
+        if let Some(token) = &self.token {
+            request = request.bearer_auth(token);
+        }
+        let response = request.send().await.and_then(reqwest::Response::error_for_status);
+        response.map_err(saw).ok()?.text().await.ok()
     }
 
     /// Uploads a new material by tus.
@@ -402,10 +335,7 @@ impl Drop for Cluster {
             eprintln!("logs, state and files are kept in {}", self.dir.path().display());
         }
         for server in self.coordinators.iter_mut().chain(&mut self.nodes) {
-            if let Some(child) = &mut server.child {
-                let _ = child.kill();
-                let _ = child.wait();
-            }
+            server.kill();
             let log = server.log();
             if failed {
                 let lines: Vec<_> = log.lines().collect();
@@ -486,12 +416,6 @@ pub fn for_good() -> DeleteOptions {
     let mut options = DeleteOptions::default();
     options.for_good = Some(true);
     options
-}
-
-/// Sends a signal such as `STOP` or `CONT`.
-pub fn signal(process: u32, name: &str) {
-    // The shell has `kill` built in. A minimal system has no such program.
-    assert!(Command::new("sh").args(["-c", &format!("kill -{name} {process}")]).status().unwrap().success());
 }
 
 /// Returns the material of an upload's address.

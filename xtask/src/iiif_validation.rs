@@ -3,7 +3,7 @@
 
 use crate::{
     Outcome,
-    local_cluster::{Server, TempFolder, put, succeed},
+    local_cluster::{TempFolder, put, start_server, succeed},
     python, root,
     skips::skip,
 };
@@ -33,10 +33,10 @@ pub fn check() -> Outcome {
     let image = folder.path().join("validator-picture.svs");
     let script = |name: &str| root().join("xtask/src").join(name);
     succeed(Command::new(&validator).arg(script("iiif_test_slide.py")).arg(&image), "generating the image")?;
-    let coordinator = Server::start(folder.path(), "coordinator", &["coordinator"])?;
+    let coordinator = start_server(folder.path(), "coordinator", &["coordinator"])?;
     fs::write(folder.path().join("node.toml"), NODE_SETTINGS).map_err(|error| error.to_string())?;
     let node =
-        Server::start(folder.path(), "node", &["node", "--config", "node.toml", "--coordinator", &coordinator.url])?;
+        start_server(folder.path(), "node", &["node", "--config", "node.toml", "--coordinator", &coordinator.url])?;
     let id = put(&coordinator.url, folder.path(), &image, None)?;
     let host = node.url.trim_start_matches("http://");
     for (version, checks) in CHECKS {

@@ -3,84 +3,28 @@
 use crate::target;
 use std::{
     env, fs,
-    io::{BufRead as _, BufReader},
     path::{Path, PathBuf},
-    process::{Child, Command, Stdio},
-    sync::mpsc,
-    thread,
+    process::Command,
 };
-use test_servers::{Seen as _, TIMEOUT, eventually_blocking, free_port};
+use test_servers::{Seen as _, Server, eventually_blocking, isolated_command};
+
+fn program() -> PathBuf {
+    target().join("debug/microtome")
+}
 
 /// Returns a `microtome` command isolated from the caller's environment.
 pub fn microtome(folder: &Path) -> Command {
-    let mut command = Command::new(target().join("debug/microtome"));
-    let others = env::vars_os().filter(|(name, _)| name.to_string_lossy().starts_with("MICROTOME_"));
-    for (name, _) in others {
-        command.env_remove(name);
-    }
-    command.current_dir(folder).env("HOME", folder).env_remove("XDG_STATE_HOME").stdin(Stdio::null());
-    command
+    isolated_command(&program(), folder)
 }
 
-/// A server process, killed on drop.
-pub struct Server {
-    child: Child,
-    /// Base URL.
-    pub url: String,
-}
-
-impl Server {
-    /// Starts a server on a free port, with its data and log in `folder`.
-    ///
-    /// # Errors
-    /// Returns the server's output if it does not become ready.
-    pub fn start(folder: &Path, name: &str, arguments: &[&str]) -> Result<Self, String> {
-        Self::start_at(&format!("127.0.0.1:{}", free_port()), folder, name, arguments)
-    }
-
-    /// Kills the server and restarts it at the same address, on the same data.
-    ///
-    /// # Errors
-    /// As for [`start`](Self::start).
-    pub fn kill_and_restart(self, folder: &Path, name: &str, arguments: &[&str]) -> Result<Self, String> {
-        let address = self.url.trim_start_matches("http://").to_owned();
-        drop(self);
-        Self::start_at(&address, folder, name, arguments)
-    }
-
-    fn start_at(address: &str, folder: &Path, name: &str, arguments: &[&str]) -> Result<Self, String> {
-        let log = folder.join(format!("{name}.log"));
-        let file = fs::File::create(&log).map_err(|error| format!("cannot write {}: {error}", log.display()))?;
-        let mut child = microtome(folder)
-            .args(arguments)
-            .args(["--json", "--listen", address, "--exit-with-parent", &std::process::id().to_string()])
-            .arg("--data-dir")
-            .arg(folder.join(name))
-            .stdout(Stdio::piped())
-            .stderr(file)
-            .spawn()
-            .map_err(|error| format!("cannot start debug/microtome in {} as {name}: {error}", target().display()))?;
-        let output = child.stdout.take();
-        let mut server = Self { child, url: String::new() };
-        let (sender, receiver) = mpsc::channel();
-        thread::spawn(move || {
-            let mut line = String::new();
-            let _ = output.map(|output| BufReader::new(output).read_line(&mut line));
-            let _ = sender.send(line);
-        });
-        let line = receiver.recv_timeout(TIMEOUT).unwrap_or_default();
-        let log = || fs::read_to_string(&log).unwrap_or_default();
-        server.url =
-            field(&line, "url").ok_or_else(|| format!("the {name} did not become ready: {line}\n{}", log()))?;
-        Ok(server)
-    }
-}
-
-impl Drop for Server {
-    fn drop(&mut self) {
-        let _ = self.child.kill();
-        let _ = self.child.wait();
-    }
+/// Starts a server on a free port, with its data and log in `folder`.
+///
+/// # Errors
+/// Returns the server's output if it does not become ready.
+pub fn start_server(folder: &Path, name: &str, arguments: &[&str]) -> Result<Server, String> {
+    let mut server = Server::isolated(&program(), folder, name, arguments);
+    server.start_and_wait()?;
+    Ok(server)
 }
 
 /// Uploads a file as soon as the node has reported its free space, and returns the material's id.

@@ -7,7 +7,7 @@
 
 use crate::{
     Outcome,
-    local_cluster::{Server, TempFolder, field, microtome, put, succeed},
+    local_cluster::{TempFolder, field, microtome, put, start_server, succeed},
     python, root,
     skips::skip,
 };
@@ -90,9 +90,9 @@ fn check_cluster(python: &Path, secret: Option<&str>, options: &FuzzOptions) -> 
     let text = secret.map(|secret| format!("[auth]\nsecret = \"{secret}\"\n")).unwrap_or_default();
     fs::write(&config, text).map_err(|error| format!("cannot write {}: {error}", config.display()))?;
     let config = config.to_string_lossy();
-    let coordinator = Server::start(folder.path(), "coordinator", &["coordinator", "--config", &config])?;
+    let coordinator = start_server(folder.path(), "coordinator", &["coordinator", "--config", &config])?;
     let arguments = ["node", "--config", &config, "--coordinator", &coordinator.url];
-    let node = Server::start(folder.path(), "node", &arguments)?;
+    let node = start_server(folder.path(), "node", &arguments)?;
     let token = match secret {
         Some(_) => {
             let output = succeed(

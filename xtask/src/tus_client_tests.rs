@@ -4,7 +4,7 @@
 
 use crate::{
     Outcome, PACKAGES_NEED, has_packages,
-    local_cluster::{Server, TempFolder, put, succeed},
+    local_cluster::{TempFolder, put, start_server, succeed},
     python, root,
     skips::skip,
 };
@@ -38,9 +38,8 @@ pub fn check() -> Outcome {
     let file = folder.path().join("file.bin");
     let bytes = noise();
     fs::write(&file, &bytes).map_err(|error| format!("cannot write {}: {error}", file.display()))?;
-    let coordinator = Server::start(folder.path(), "coordinator", &["coordinator"])?;
-    let arguments = ["node", "--coordinator", &coordinator.url];
-    let mut node = Server::start(folder.path(), NODE, &arguments)?;
+    let coordinator = start_server(folder.path(), "coordinator", &["coordinator"])?;
+    let mut node = start_server(folder.path(), NODE, &["node", "--coordinator", &coordinator.url])?;
     wait_for_node(folder.path(), &coordinator.url)?;
 
     let script = |name: &str| root().join("web/test/tus").join(name);
@@ -92,7 +91,8 @@ pub fn check() -> Outcome {
                 .map_err(|error| format!("{}, {mode}: {error}", client.name))?;
         }
         let interrupted = send("break")?;
-        node = node.kill_and_restart(folder.path(), NODE, &arguments)?;
+        node.kill();
+        node.start_and_wait()?;
         let resumed = send("resume")?;
         if resumed != interrupted {
             return Err(format!("{}: resumed at {resumed}, not at {interrupted}", client.name));
@@ -109,12 +109,14 @@ pub fn check() -> Outcome {
         check_final(&send("parallel")?, "in parts")?;
         // The final upload has no URL yet.
         send("break-parallel")?;
-        node = node.kill_and_restart(folder.path(), NODE, &arguments)?;
+        node.kill();
+        node.start_and_wait()?;
         check_final(&send("resume-parallel")?, "in parts, resumed")?;
         let mut sender = sending("parallel");
         let sender = thread::spawn(move || succeed(&mut sender, "sending in parts"));
         catch_concatenation(folder.path())?;
-        node = node.kill_and_restart(folder.path(), NODE, &arguments)?;
+        node.kill();
+        node.start_and_wait()?;
         let output = sender.join().map_err(|_| "the sender's thread panicked".to_owned())??;
         check_final(output.lines().last().unwrap_or_default(), "in parts, node killed during concatenation")?;
         eprintln!("{}: 3 parallel parts, with the node killed during the upload and during concatenation", client.name);

@@ -1,13 +1,12 @@
 //! The settings with which each way of installing starts, taken from the installers themselves.
 
-use crate::{cluster::installed::test_servers::TestServers, support::harness::signal};
+use crate::cluster::installed::test_servers::TestServers;
 use std::{
     collections::{BTreeMap, BTreeSet},
     fs,
-    io::{BufRead as _, BufReader},
-    process::{Command, Stdio},
+    process::Command,
 };
-use test_servers::free_port;
+use test_servers::{Process, free_port};
 
 /// Values by the names of their environment variables.
 pub type Settings = BTreeMap<String, String>;
@@ -57,11 +56,10 @@ fn written_by_serve() -> String {
     let mut serve = Command::new(env!("CARGO_BIN_EXE_microtome"));
     serve.args(["serve", "--colleagues", "--no-browser", "--json", &format!("--listen=127.0.0.1:{}", free_port())]);
     serve.arg("--data").arg(data.path()).env("HOME", data.path());
-    let mut server = serve.stdout(Stdio::piped()).spawn().unwrap();
-    let ready = BufReader::new(server.stdout.take().unwrap()).lines().next();
-    signal(server.id(), "TERM");
-    server.wait().unwrap();
-    assert!(ready.is_some(), "'serve' has not started");
+    let log = tempfile::NamedTempFile::new().unwrap();
+    let server = Process::start(&mut serve, log.path()).unwrap();
+    server.wait_for_log("{\"").unwrap();
+    server.stop();
     fs::read_to_string(data.path().join("cluster.toml")).unwrap()
 }
 

@@ -1,73 +1,41 @@
 //! Startup checks of a node: data folder identity, reachability at its URL, and disk mount.
 
-use crate::support::harness::{Cluster, eventually, loopback, noise};
+use crate::support::harness::{Cluster, PROGRAM, eventually, loopback, noise, wrapped};
 use microtome_proto::{
     node::{Availability, Node},
     page::PageQuery,
 };
 use std::{
-    ffi::OsStr,
     fs,
-    path::{Path, PathBuf},
-    process::{Child, Command, Stdio},
+    path::Path,
+    process::{Command, Stdio},
 };
 use test_requirements::skip;
-use test_servers::{Seen as _, saw};
+use test_servers::{Process, Seen as _, saw};
 
-/// An additional server, killed on drop.
-struct ExtraServer {
-    child: Child,
-    log: PathBuf,
+/// Starts a further node, on a data folder of this name in the cluster's folder.
+fn start_node(cluster: &Cluster, folder: &str, arguments: &[&str]) -> Process {
+    start_server(cluster, ("node", folder), arguments, &[], &[])
 }
 
-impl ExtraServer {
-    /// Starts a node on a data folder of this name in the cluster's folder.
-    fn start(cluster: &Cluster, folder: &str, arguments: &[&str]) -> Self {
-        Self::start_with(cluster, ("node", folder), arguments, &[], &[])
-    }
-
-    /// Starts any kind of server, with extra environment variables and a wrapper command.
-    fn start_with(
-        cluster: &Cluster,
-        (server, folder): (&str, &str),
-        arguments: &[&str],
-        variables: &[(&str, &str)],
-        prefix: &[String],
-    ) -> Self {
-        let log = cluster.dir.path().join("extra.log");
-        let file = fs::File::create(&log).unwrap();
-        let config = cluster.dir.path().join("cluster.toml");
-        let data_dir = cluster.dir.path().join(folder);
-        let args = [server, "--config", config.to_str().unwrap(), "--data-dir", data_dir.to_str().unwrap()];
-        let server = cluster.program(&[args.as_slice(), arguments].concat());
-        let args = prefix.iter().map(OsStr::new).chain([server.get_program()]).chain(server.get_args());
-        let args: Vec<_> = args.collect();
-        let mut command = Command::new(args[0]);
-        command.args(&args[1..]).envs(variables.iter().copied());
-        let child = command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(file).spawn().unwrap();
-        Self { child, log }
-    }
-
-    fn log(&self) -> String {
-        fs::read_to_string(&self.log).unwrap()
-    }
-
-    /// Waits for the server to exit. Returns its exit status and log.
-    async fn wait_for_exit(&mut self) -> (Option<i32>, String) {
-        let status = eventually("the server exits", || std::future::ready(self.child.try_wait().unwrap())).await;
-        (status.code(), self.log())
-    }
-
-    async fn wait_for_log(&self, text: &str) {
-        eventually(text, || std::future::ready(self.log().contains(text).then_some(()))).await;
-    }
+/// Starts any kind of server, with extra environment variables and a wrapper command.
+fn start_server(
+    cluster: &Cluster,
+    (server, folder): (&str, &str),
+    arguments: &[&str],
+    variables: &[(&str, &str)],
+    prefix: &[String],
+) -> Process {
+    let dir = cluster.dir.path();
+    let mut command = wrapped(prefix, Path::new(PROGRAM));
+    command.arg(server).arg("--config").arg(dir.join("cluster.toml")).arg("--data-dir").arg(dir.join(folder));
+    Process::start(command.args(arguments).envs(variables.iter().copied()), &dir.join("extra.log")).unwrap()
 }
 
-impl Drop for ExtraServer {
-    fn drop(&mut self) {
-        let _ = self.child.kill();
-        let _ = self.child.wait();
-    }
+fn assert_gives_up(mut server: Process, reasons: &[&str]) {
+    let status = server.wait_for_exit();
+    let log = server.log();
+    assert!(status.code() == Some(1) && reasons.iter().all(|reason| log.contains(reason)), "{status}: {log}");
 }
 
 fn copy(from: &Path, to: &Path) {
@@ -93,9 +61,7 @@ async fn a_node_on_a_copied_data_folder_is_refused_and_joins_with_a_new_identity
     let id = cluster.put("a.svs", &bytes, 1).await.id;
     copy(&cluster.nodes[0].data_dir, &cluster.dir.path().join("copy"));
     let listen = loopback(1).remove(0).address;
-    let (status, log) = ExtraServer::start(&cluster, "copy", &["--listen", &listen]).wait_for_exit().await;
-    assert_eq!(status, Some(1), "{log}");
-    assert!(log.contains("identity is taken") && log.contains("--new-identity"), "{log}");
+    assert_gives_up(start_node(&cluster, "copy", &["--listen", &listen]), &["identity is taken", "--new-identity"]);
     let first = nodes(&cluster).await;
     assert_eq!((first.len(), first[0].url.as_str()), (1, cluster.nodes[0].url.as_str()));
     assert_eq!(cluster.get(&format!("{}/v1/materials/{id}/file", cluster.coordinators[0].url)).await, bytes);
@@ -105,11 +71,11 @@ async fn a_node_on_a_copied_data_folder_is_refused_and_joins_with_a_new_identity
     cluster.nodes[0].start();
     cluster.wait_for_nodes(1).await;
     let new_identity = ["--listen", &listen, "--new-identity"];
-    let second = ExtraServer::start(&cluster, "copy", &new_identity);
+    let second = start_node(&cluster, "copy", &new_identity);
     cluster.wait_for_nodes(2).await;
     drop(second);
     // The flag may stay in a service's command line.
-    let _second = ExtraServer::start(&cluster, "copy", &new_identity);
+    let _second = start_node(&cluster, "copy", &new_identity);
     cluster.wait_for_nodes(2).await;
     assert_eq!(nodes(&cluster).await.len(), 2);
 }
@@ -123,9 +89,9 @@ async fn the_original_of_a_copied_data_folder_keeps_or_regains_its_identity() {
     copy(&original.data_dir, &cluster.dir.path().join("copy"));
     let listen = loopback(1).remove(0).address;
     original.signal("STOP");
-    let second = ExtraServer::start(&cluster, "copy", &["--listen", &listen]);
-    second.wait_for_log("may come back there").await;
-    second.wait_for_log("registered").await;
+    let second = start_node(&cluster, "copy", &["--listen", &listen]);
+    second.wait_for_log("may come back there").unwrap();
+    second.wait_for_log("registered").unwrap();
     original.signal("CONT");
     eventually("the original is refused", || {
         std::future::ready(original.log().contains("identity is taken").then_some(()))
@@ -140,11 +106,10 @@ async fn the_original_of_a_copied_data_folder_keeps_or_regains_its_identity() {
     cluster.wait_for_nodes(1).await;
 
     original.signal("STOP");
-    let mut second = ExtraServer::start(&cluster, "copy", &["--listen", &listen]);
-    second.wait_for_log("may come back there").await;
+    let second = start_node(&cluster, "copy", &["--listen", &listen]);
+    second.wait_for_log("may come back there").unwrap();
     original.signal("CONT");
-    let (status, log) = second.wait_for_exit().await;
-    assert!(status == Some(1) && log.contains("identity is taken"), "{log}");
+    assert_gives_up(second, &["identity is taken"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -157,15 +122,15 @@ async fn a_node_with_a_wrong_url_is_rejected_with_the_cause() {
         (taken.clone(), format!("the coordinator called {taken}, and the node n-1 responded")),
         (format!("http://{unused}"), format!("cannot call {unused}: the connection is refused")),
     ] {
-        let wrong = ExtraServer::start(&cluster, "wrong", &["--listen", listen, "--url", &url]);
-        wrong.wait_for_log(&cause).await;
+        let wrong = start_node(&cluster, "wrong", &["--listen", listen, "--url", &url]);
+        wrong.wait_for_log(&cause).unwrap();
         assert_eq!(nodes(&cluster).await.len(), 1);
     }
     let coordinator = cluster.coordinators[0].url.as_str();
-    let wrong = ExtraServer::start(&cluster, "wrong", &["--listen", listen, "--url", coordinator]);
-    wrong.wait_for_log("not a storage node of this version").await;
+    let wrong = start_node(&cluster, "wrong", &["--listen", listen, "--url", coordinator]);
+    wrong.wait_for_log("not a storage node of this version").unwrap();
     drop(wrong);
-    let _right = ExtraServer::start(&cluster, "wrong", &["--listen", listen]);
+    let _right = start_node(&cluster, "wrong", &["--listen", listen]);
     cluster.wait_for_nodes(2).await;
 }
 
@@ -188,26 +153,29 @@ async fn a_server_does_not_start_while_the_disk_of_its_data_folder_is_not_mounte
     let disk = disk.to_str().unwrap();
     let (node, arguments) = (("node", "disk/node"), ["--listen", &listen]);
     let required = [("MICROTOME_NODE_REQUIRE_MOUNT", disk)];
-    let (status, log) = ExtraServer::start_with(&cluster, node, &arguments, &required, &[]).wait_for_exit().await;
-    assert!(status == Some(1) && log.contains("nothing is mounted there"), "{log}");
+    assert_gives_up(start_server(&cluster, node, &arguments, &required, &[]), &["nothing is mounted there"]);
     let Some(prefix) = with_fstab(&cluster, &format!("UUID=1 {disk} ext4 defaults 0 2\n")) else {
         skip("root");
         return;
     };
-    let (status, log) = ExtraServer::start_with(&cluster, node, &arguments, &[], &prefix).wait_for_exit().await;
-    assert!(status == Some(1) && log.contains("is configured in /etc/fstab and not mounted"), "{log}");
+    assert_gives_up(
+        start_server(&cluster, node, &arguments, &[], &prefix),
+        &["is configured in /etc/fstab and not mounted"],
+    );
     let own = ["--id", "9", "--coordinator", &format!("9=http://{listen}")];
     let coordinator = ("coordinator", "disk/coordinator");
-    let (status, log) = ExtraServer::start_with(&cluster, coordinator, &own, &[], &prefix).wait_for_exit().await;
-    assert!(status == Some(1) && log.contains("is configured in /etc/fstab and not mounted"), "{log}");
+    assert_gives_up(
+        start_server(&cluster, coordinator, &own, &[], &prefix),
+        &["is configured in /etc/fstab and not mounted"],
+    );
     assert!(fs::read_dir(disk).unwrap().next().is_none(), "nothing is written to the system disk");
     let allowed = [("MICROTOME_NODE_REQUIRE_MOUNT", "false")];
-    let first = ExtraServer::start_with(&cluster, node, &arguments, &allowed, &prefix);
+    let first = start_server(&cluster, node, &arguments, &allowed, &prefix);
     cluster.wait_for_nodes(2).await;
     drop(first);
     // The folder now has data, so the check no longer applies.
-    let again = ExtraServer::start_with(&cluster, node, &arguments, &[], &prefix);
-    again.wait_for_log("registered").await;
+    let again = start_server(&cluster, node, &arguments, &[], &prefix);
+    again.wait_for_log("registered").unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -221,6 +189,6 @@ async fn a_new_node_is_warned_about_an_unreachable_namesake_with_files() {
     })
     .await;
     let listen = loopback(1).remove(0).address;
-    let empty = ExtraServer::start(&cluster, "empty", &["--listen", &listen, "--name", "node-1"]);
-    empty.wait_for_log(&format!("the node {id} (node-1 at ")).await;
+    let empty = start_node(&cluster, "empty", &["--listen", &listen, "--name", "node-1"]);
+    empty.wait_for_log(&format!("the node {id} (node-1 at ")).unwrap();
 }

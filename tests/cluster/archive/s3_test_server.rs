@@ -1,11 +1,9 @@
 //! A real S3 server with one bucket.
 
 use crate::support::harness::{eventually, loopback};
-use std::{
-    fs,
-    process::{Child, Command, Stdio},
-};
+use std::{fs, process::Command};
 use test_requirements::has_program;
+use test_servers::Process;
 
 pub const KEY_ID: &str = "GK0123456789abcdef01234567";
 pub const SECRET_KEY: &str = "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef";
@@ -14,8 +12,9 @@ pub const BUCKET: &str = "slides";
 pub struct Garage {
     /// `HOST:PORT` of the S3 API.
     pub address: String,
+    /// Before the folder, so that it is dropped first.
+    process: Option<Process>,
     folder: tempfile::TempDir,
-    process: Option<Child>,
 }
 
 impl Garage {
@@ -32,7 +31,7 @@ impl Garage {
              [s3_api]\ns3_region = 'garage'\napi_bind_addr = '{address}'\n"
         );
         fs::write(folder.path().join("garage.toml"), config).unwrap();
-        let mut garage = Self { address, folder, process: None };
+        let mut garage = Self { address, process: None, folder };
         garage.start().await;
         let node = garage.run("node id --quiet");
         garage.run(&format!("layout assign -z here -c 1G {}", &node[..16]));
@@ -44,7 +43,8 @@ impl Garage {
     }
 
     pub async fn start(&mut self) {
-        self.process = Some(self.command("server").stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap());
+        let log = self.folder.path().join("garage.log");
+        self.process = Some(Process::start(&mut self.command("server"), &log).unwrap());
         eventually("garage responds", || async {
             self.command("status").output().unwrap().status.success().then_some(())
         })
@@ -52,10 +52,7 @@ impl Garage {
     }
 
     pub fn kill(&mut self) {
-        if let Some(mut process) = self.process.take() {
-            let _ = process.kill();
-            let _ = process.wait();
-        }
+        self.process = None;
     }
 
     pub fn run(&self, line: &str) -> String {
@@ -68,11 +65,5 @@ impl Garage {
         let mut command = Command::new("garage");
         command.args(["--config", "garage.toml"]).args(line.split(' ')).current_dir(self.folder.path());
         command
-    }
-}
-
-impl Drop for Garage {
-    fn drop(&mut self) {
-        self.kill();
     }
 }

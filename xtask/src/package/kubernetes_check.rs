@@ -1,38 +1,17 @@
 //! Applies the manifests to a real Kubernetes API server on loopback. It has no nodes, so no pod starts.
 
-use super::{VERSION, failed, packaging, read, shell, write};
+use super::{VERSION, packaging, read, shell, write};
 use crate::{
     Outcome,
     local_cluster::{microtome, succeed},
     step,
 };
-use std::{
-    fs::File,
-    path::Path,
-    process::{Child, Command},
-};
-use test_servers::{Seen as _, eventually_blocking, free_port};
+use std::{path::Path, process::Command};
+use test_servers::{Process, Seen as _, eventually_blocking, free_port};
 
 /// Rejects pods that need more privileges than the strictest standard allows.
 const NAMESPACE: &str = "{apiVersion: v1, kind: Namespace, metadata: {name: slides, labels: \
                          {pod-security.kubernetes.io/warn: restricted}}}";
-
-/// A process that is killed on drop.
-struct Process(Child);
-
-impl Process {
-    fn start(command: &mut Command, log: &Path) -> Result<Self, String> {
-        let file = || File::options().create(true).append(true).open(log).map_err(failed(log));
-        command.stdout(file()?).stderr(file()?).spawn().map(Self).map_err(|error| format!("{command:?}: {error}"))
-    }
-}
-
-impl Drop for Process {
-    fn drop(&mut self) {
-        let _ = self.0.kill();
-        let _ = self.0.wait();
-    }
-}
 
 pub(super) fn check(tools: &Path, work: &Path) -> Outcome {
     configuration(work)?;
@@ -62,7 +41,7 @@ pub(super) fn check(tools: &Path, work: &Path) -> Outcome {
         "--service-account-signing-key-file=key.pem",
         "--service-cluster-ip-range=192.0.2.0/24",
     ]);
-    let mut server = Process::start(server.arg(format!("--secure-port={port}")).current_dir(work), &log)?;
+    let server = Process::start(server.arg(format!("--secure-port={port}")).current_dir(work), &log)?;
 
     let kubectl = |arguments: &[&str]| {
         let mut kubectl = Command::new(tools.join("kubectl"));
@@ -77,7 +56,7 @@ pub(super) fn check(tools: &Path, work: &Path) -> Outcome {
     };
     eventually_blocking("the Kubernetes API server is ready", || {
         let log = read(&log).seen()?;
-        if server.0.try_wait().is_ok_and(|status| status.is_some()) {
+        if server.has_exited() {
             return Some(Err(format!("the Kubernetes API server has ended:\n{log}")));
         }
         succeed(&mut kubectl(&["get", "--raw", "/readyz"]), "kubectl").seen().map(Ok)
