@@ -82,7 +82,7 @@ async fn short_lived_files_flow_through_and_spare_what_a_person_has_deleted() {
     let cluster = &mut disks.cluster;
     let bytes = noise(MIB as usize, u64::MAX);
     let removed = cluster.put("removed.bin", &bytes, 2).await.id;
-    cluster.wait_until_replicated(&removed).await;
+    cluster.wait_until_idle().await;
     assert!(cluster.command(&["rm", removed.as_str()]).status.success());
 
     let file_len = quick_or_long(1, 2) * MIB;

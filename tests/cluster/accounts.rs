@@ -109,7 +109,7 @@ async fn team_members_can_read_its_cases_until_removed() {
     let (_, slide) = slides::generate(cluster.dir.path(), 700, 500);
     let params = json!({ "name": "drawn.svs", "size": slide.len(), "population": 2, "case": case["id"] });
     let id = put(&cluster, &member, params, &slide).await;
-    cluster.wait_until_replicated(&id).await;
+    cluster.wait_until_idle().await;
     let servers: Vec<&Server> = cluster.coordinators.iter().chain(&cluster.nodes).collect();
     // API clients keep their token across redirects.
     let tile = async |server: &Server, bearer: &str| {
@@ -190,7 +190,6 @@ async fn coordinators_and_nodes_reject_a_revoked_token() {
     let (_, slide) = slides::generate(cluster.dir.path(), 300, 200);
     let params = json!({ "name": "drawn.svs", "size": slide.len(), "population": 1 });
     let id = put(&cluster, &administrator, params, &slide).await;
-    cluster.wait_until_arrived(&id).await;
     let route = format!("POST /v1/materials/{id}/tokens");
     let create_token = async || {
         call_api(&cluster, &administrator, &route, json!({ "expires_in_s": 900 })).await["token"]

@@ -67,7 +67,7 @@ async fn a_node_is_drained_during_reads_then_removed_and_rejoins() {
     for name in ["node-2", "node-3"] {
         run_ok(&cluster, &["nodes", "uncordon", name]);
     }
-    cluster.wait_until_replicated(&slide).await;
+    cluster.wait_until_idle().await;
     let first = id_of(&cluster, "node-1").await;
 
     let message = run_failing(&cluster, &["nodes", "rm", "node-1"]);
@@ -96,10 +96,8 @@ async fn a_node_is_drained_during_reads_then_removed_and_rejoins() {
     let output = run_ok(&cluster, &["nodes", "drain", "node-1", "--wait"]);
     assert!(output.contains("is drained"), "{output}");
     assert!(run_ok(&cluster, &["nodes", "ls"]).contains("drained"));
-    eventually("its disk is free", || async {
-        (![&slide, &only].iter().any(|id| Cluster::holds(&cluster.nodes[0], id))).then_some(())
-    })
-    .await;
+    cluster.wait_until_idle().await;
+    assert!(![&slide, &only].iter().any(|id| Cluster::holds(&cluster.nodes[0], id)), "its disk is free");
     assert!(run_ok(&cluster, &["nodes", "rm", "node-1", "--wait"]).contains("removed from the cluster"));
     let code = eventually("the node exits", || std::future::ready(cluster.nodes[0].ended())).await;
     assert_eq!(code, 1);
@@ -138,7 +136,7 @@ async fn a_wiped_node_is_another_node() {
     let mut cluster = Cluster::start(1, 2).await;
     let bytes = noise(1_000_000, 2);
     let material = cluster.put("kept.bin", &bytes, 2).await.id;
-    cluster.wait_until_replicated(&material).await;
+    cluster.wait_until_idle().await;
     let (other, old) = (id_of(&cluster, "node-1").await, id_of(&cluster, "node-2").await);
     check_interrupted_drain_wait(&cluster, &old).await;
 

@@ -47,15 +47,15 @@ async fn assert_concatenated(cluster: &Cluster, whole: &MaterialId, bytes: &[u8]
     for replica in &material.replicas {
         assert!(cluster.get(&format!("{}/v1/materials/{whole}/file", replica.url)).await == bytes);
     }
-    wait_until_deleted(cluster, parts).await;
+    cluster.wait_until_idle().await;
+    assert_deleted(cluster, parts);
     let listed = cluster.client.materials(&PageQuery::default()).await.unwrap().items;
     assert!(listed.iter().all(|material| parts.iter().all(|part| material.id != id(part))), "{listed:?}");
 }
 
-async fn wait_until_deleted(cluster: &Cluster, parts: &[String]) {
+fn assert_deleted(cluster: &Cluster, parts: &[String]) {
     for part in parts {
-        let is_left = || cluster.nodes.iter().any(|node| Cluster::holds(node, &id(part)));
-        eventually("the parts are deleted", || async { (!is_left()).then_some(()) }).await;
+        assert!(!cluster.nodes.iter().any(|node| Cluster::holds(node, &id(part))), "{part}");
     }
 }
 
@@ -94,6 +94,7 @@ async fn acknowledged_concatenation_survives_crashes() {
     // The acknowledgement is in the replicated state, so it outlives this coordinator.
     cluster.coordinators[1].kill();
     cluster.node_at(&base).start();
+    cluster.wait_for_nodes(3).await;
     assert_concatenated(&cluster, &id(&whole), &bytes, &parts).await;
     let head = cluster.http.head(&whole).header("Tus-Resumable", "1.0.0").send().await.unwrap();
     let header = |name: &str| head.headers()[name].to_str().unwrap().to_owned();
@@ -136,5 +137,6 @@ async fn deleting_a_final_upload_deletes_its_parts() {
     let delete = cluster.http.delete(&whole).header("Tus-Resumable", "1.0.0").send().await.unwrap();
     assert_eq!(delete.status(), 204);
     cluster.wait_until_gone(&id(&whole)).await;
-    wait_until_deleted(&cluster, &parts).await;
+    cluster.wait_until_idle().await;
+    assert_deleted(&cluster, &parts);
 }

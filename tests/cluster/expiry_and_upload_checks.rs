@@ -161,7 +161,6 @@ async fn a_short_lived_file_arrives_late_expires_into_the_trash_and_returns() {
     says("spaces set brief --expires-in 1h");
     let (moved, url) = begin("moved", "brief", None).await;
     finish(&url).await;
-    cluster.wait_until_arrived(&moved).await;
     says(&format!("materials mv {moved} --case S26-1"));
     let rule = says("spaces set brief --expires-in 1s");
     assert!(rule.contains("to the trash 1 second after they arrive, and are gone for good 2 weeks later"), "{rule}");
@@ -243,7 +242,7 @@ async fn start_with_check() -> (Cluster, tempfile::TempDir) {
 async fn an_upload_rejected_by_the_check_is_not_published_and_reports_why() {
     let (cluster, _folder) = start_with_check().await;
     let good = cluster.put("good.svs", &noise(100_000, 1), 2).await;
-    cluster.wait_until_replicated(&good.id).await;
+    cluster.wait_until_idle().await;
     let mut bad = noise(100_000, 2);
     bad[50_000..50_005].copy_from_slice(b"VIRUS");
 

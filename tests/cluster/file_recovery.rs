@@ -7,7 +7,6 @@ use microtome_proto::{
 };
 use serde_json::Value;
 use std::{collections::BTreeSet, fs, path::Path, process::Command};
-use test_servers::Seen as _;
 
 /// Replaces a folder by a copy of another.
 fn copy_folder(from: &Path, to: &Path) {
@@ -49,11 +48,10 @@ async fn files_that_are_newer_than_a_restored_coordinator_are_kept_and_recovered
     for seed in 0..3 {
         let bytes = noise(100_000, seed);
         let material = cluster.put(&format!("old-{seed}.bin"), &bytes, 2).await;
-        cluster.wait_until_replicated(&material.id).await;
         old.push((material, bytes));
     }
     let deleted = cluster.put("deleted.bin", &noise(100_000, 9), 2).await;
-    cluster.wait_until_replicated(&deleted.id).await;
+    cluster.wait_until_idle().await;
     // One node misses the deletion until after the backup.
     cluster.nodes[1].kill();
     cluster.delete_for_good(&deleted.id).await;
@@ -68,20 +66,15 @@ async fn files_that_are_newer_than_a_restored_coordinator_are_kept_and_recovered
     for seed in 10..12 {
         let bytes = noise(100_000, seed);
         let material = cluster.put(&format!("new-{seed}.bin"), &bytes, 2).await;
-        cluster.wait_until_replicated(&material.id).await;
         new.push((material, bytes));
     }
+    cluster.wait_until_idle().await;
     let renamed = PatchMaterial { name: Some("renamed.bin".to_owned()), ..PatchMaterial::default() };
     cluster.client.patch_material(&new[0].0.id, &renamed).await.unwrap();
-    let manifests = cluster
-        .nodes
-        .iter()
-        .map(|node| node.data_dir.join("materials").join(new[0].0.id.as_str()).join("manifest.json"));
-    for manifest in manifests {
-        eventually("the new name in each manifest", || async {
-            fs::read_to_string(&manifest).seen()?.contains("renamed.bin").then_some(())
-        })
-        .await;
+    cluster.wait_until_idle().await;
+    for node in &cluster.nodes {
+        let manifest = node.data_dir.join("materials").join(new[0].0.id.as_str()).join("manifest.json");
+        assert!(fs::read_to_string(manifest).unwrap().contains("renamed.bin"), "{}", node.name);
     }
     let (dropped, _) = old.remove(2);
     cluster.delete_for_good(&dropped.id).await;
@@ -123,9 +116,9 @@ async fn all_files_are_recovered_from_the_nodes_alone() {
     for seed in 0..3 {
         let bytes = noise(100_000, seed);
         let material = cluster.put(&format!("{seed}.bin"), &bytes, 2).await;
-        cluster.wait_until_replicated(&material.id).await;
         stored.push((material, bytes));
     }
+    cluster.wait_until_idle().await;
     let file = format!("{}/v1/spaces/lab/files/a/b.bin", cluster.coordinators[0].url);
     let bytes = noise(50_000, 7);
     let sent = cluster.send(&cluster.http.put(&file).body(bytes.clone())).await;

@@ -23,7 +23,7 @@ async fn a_viewing_is_one_audit_entry_and_a_held_slide_cannot_be_deleted() {
     let case = case["id"].as_str().unwrap();
     let (_, slide) = slides::generate(cluster.dir.path(), 700, 500);
     let id = put(&cluster, &ada, json!({ "name": "=1+1, \"Ä\".svs", "size": slide.len(), "case": case }), &slide).await;
-    cluster.wait_until_replicated(&id).await;
+    cluster.wait_until_idle().await;
 
     // The administrator's tiles open the slide, so that Ada's first one could take the fast path.
     let viewer = call_api(&cluster, &ada, &format!("POST /v1/materials/{id}/tokens"), json!({})).await;

@@ -27,7 +27,7 @@ async fn every_way_to_see_a_slide_is_in_its_history_with_names() {
     let case = call_api(&cluster, &ada, "POST /v1/cases", json!({ "team": team["id"], "name": "B-17" })).await;
     let (_, slide) = slides::generate(cluster.dir.path(), 700, 500);
     let id = put(&cluster, &ada, json!({ "name": "a.svs", "size": slide.len(), "case": case["id"] }), &slide).await;
-    eventually("the inspection", || async { cluster.client.material(&id).await.unwrap().content }).await;
+    cluster.wait_until_idle().await;
 
     for path in ["associated/label", "associated/thumbnail", "slide"] {
         assert_eq!(get(&cluster, &format!("{server}/v1/materials/{id}/{path}"), &ada).await.0, 200);

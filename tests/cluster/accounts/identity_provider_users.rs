@@ -45,7 +45,6 @@ async fn provider_members_get_an_account_and_uploaders_do_not() {
     let params = json!({ "name": "a.bin", "size": 3, "population": 1, "case": case["id"] });
     let in_case = put(&cluster, &ada, params, b"abc").await;
     let own = put(&cluster, &ada, json!({ "name": "b.bin", "size": 3, "population": 1 }), b"abd").await;
-    cluster.wait_until_arrived(&own).await;
 
     // A second member, whose token also names a space, is found by name and added to the team.
     let claims = json!({ "sub": "8", "preferred_username": "bob", "roles": ["member"], "goup-path": "lab" });

@@ -7,7 +7,7 @@ use crate::support::{
 };
 use serde_json::{Value, json};
 use std::{fs, process::Output};
-use test_servers::{Seen as _, saw};
+use test_servers::saw;
 
 /// Ada administers a team with two cases, Bob is a member, and Eve is not.
 struct Department {
@@ -51,12 +51,8 @@ impl Department {
             .header("Upload-Offset", 0)
             .header("Content-Type", "application/offset+octet-stream");
         assert_eq!(self.cluster.send(&request.body(bytes.to_vec())).await.status(), 204);
-        let id = material["id"].as_str().unwrap();
-        eventually("the inspection", || async {
-            self.cluster.client.material(&id.parse().unwrap()).await.seen()?.content
-        })
-        .await;
-        id.to_owned()
+        self.cluster.wait_until_idle().await;
+        material["id"].as_str().unwrap().to_owned()
     }
 
     /// Runs a command as Ada.

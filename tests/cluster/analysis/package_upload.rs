@@ -34,7 +34,6 @@ async fn a_package_shows_its_upload_progress_and_runs_with_a_database() {
     .await;
     assert_eq!((partial.state, partial.size), (MaterialState::Receiving, request.size));
     assert_eq!(cluster.patch(&url, 100, bytes[100..].to_vec()).await.status(), 204);
-    cluster.wait_until_arrived(&package.id).await;
 
     client.install_pipeline(&package.id).await.unwrap();
     let manifest =

@@ -125,7 +125,7 @@ async fn a_program_outlives_its_node() {
     }
     let mut cluster = Cluster::start(1, 2).await;
     let data = cluster.put("data.bin", &noise(100_000, 1), 2).await;
-    cluster.wait_until_replicated(&data.id).await;
+    cluster.wait_until_idle().await;
     let script = "echo begun; sleep 3; cp /inputs/data.bin /outputs/made.bin";
     let name = install(&cluster, "copies", script, "[[outputs]]\nname = \"made\"\nfile = \"made.bin\"\n");
     let run = submit(&cluster, &CreateRun::of(&name, vec![data.id.clone()])).await;

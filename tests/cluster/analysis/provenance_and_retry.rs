@@ -1,10 +1,9 @@
 //! A batch from its first failures to its table, its files and the record of what it read.
 
 use super::{has_sandbox, install, printed, write_pipeline};
-use crate::support::harness::{Cluster, eventually};
+use crate::support::harness::Cluster;
 use serde_json::{Value, json};
 use std::fs;
-use test_servers::saw;
 
 /// Fails for an input with `long` in it, unless the database allows that.
 const SCRIPT: &str = r#"
@@ -79,7 +78,8 @@ async fn a_batch_is_retried_tabulated_downloaded_and_keeps_its_provenance() {
 
     cluster.client.remove_pipeline("copy").await.unwrap();
     cluster.delete_for_good(&short).await;
-    eventually("the input is gone", || async { saw(cluster.client.material(&short).await).err() }).await;
+    cluster.wait_until_idle().await;
+    cluster.client.material(&short).await.unwrap_err();
     let provenance = &cluster.command_json(&["runs", "show", run])["provenance"];
     assert_eq!(provenance["package"]["blake3"], hash(&fs::read(folder.join("copy.zip")).unwrap()));
     assert_eq!(provenance["microtome_version"], env!("CARGO_PKG_VERSION"));

@@ -28,7 +28,6 @@ async fn an_unused_slide_is_archived_stays_listed_and_is_restored_by_a_tile_or_a
     let elsewhere = cluster.put("elsewhere", b"in no space", 2).await.id;
     let (_, slide) = slides::generate(cluster.dir.path(), 700, 500);
     let id = cluster.command_json(&["put", "drawn.svs", "--space", "lab"])["id"].as_str().unwrap().parse().unwrap();
-    cluster.wait_until_arrived(&id).await;
     wait_until_freed(&cluster, &id).await;
     assert_eq!(fs::read(archive.path().join(format!("{id}/file"))).unwrap(), slide);
     assert!(String::from_utf8(cluster.command(&["ls"]).stdout).unwrap().contains("archived"));
@@ -61,7 +60,7 @@ async fn a_missing_or_damaged_archive_frees_nothing_and_serves_no_wrong_byte() {
     let cluster = start(&archive, "").await;
     let bytes = noise(100_000, 1);
     let id = cluster.put("reads.bam", &bytes, 2).await.id;
-    cluster.wait_until_replicated(&id).await;
+    cluster.wait_until_idle().await;
     let output = cluster.command(&["materials", "archive", id.as_str()]);
     assert!(!output.status.success() && String::from_utf8_lossy(&output.stderr).contains("'cold' fails"));
     wait_for_failure(&cluster, &id, "does not exist").await;
@@ -125,7 +124,7 @@ async fn a_folder_that_only_one_node_sees_frees_nothing() {
     let cluster =
         Cluster::start_with(&specs[..1], &specs[1..], "[archives.cold]\nlocation = '/proc/self/cwd'\n", None).await;
     let id = cluster.put("a", b"bytes", 2).await.id;
-    cluster.wait_until_replicated(&id).await;
+    cluster.wait_until_idle().await;
     cluster.client.archive_material(&id).await.unwrap();
     wait_for_failure(&cluster, &id, "cannot read the copy").await;
 }

@@ -91,7 +91,7 @@ async fn nothing_is_freed_with_a_wrong_key_a_full_bucket_or_a_killed_server() {
     // Three parts.
     let bytes = noise(17 << 20, 1);
     let id = cluster.put("reads.bam", &bytes, 2).await.id;
-    cluster.wait_until_replicated(&id).await;
+    cluster.wait_until_idle().await;
 
     fs::write(&key_file, "wrong").unwrap();
     garage.run(&format!("bucket set-quotas {BUCKET} --max-size 1MiB"));

@@ -194,7 +194,7 @@ async fn people_work_on_the_second_site_and_their_work_returns() {
     expect(&main, to, &[], 0, json!({ "copied": 1 })).await;
     draw(&main, &slide.id, "not-copied", 5).await;
     // A slide that is recognised only after the restart would reopen its case.
-    eventually("the slide is inspected", || async { main.client.material(&slide.id).await.unwrap().content }).await;
+    main.wait_until_idle().await;
     main.coordinators[0].kill();
     main.nodes[0].kill();
 

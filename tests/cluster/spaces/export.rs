@@ -257,9 +257,7 @@ async fn an_export_uses_hard_links_and_is_incremental() {
     for file in &all {
         cluster.client.delete_material_with(&file.material, &for_good()).await.unwrap();
     }
-    eventually("deleted on the node", || async {
-        all.iter().all(|file| !Cluster::holds(&cluster.nodes[0], &file.material)).then_some(())
-    })
-    .await;
+    cluster.wait_until_idle().await;
+    assert!(all.iter().all(|file| !Cluster::holds(&cluster.nodes[0], &file.material)));
     assert_eq!(fs::read(&a).unwrap(), b"second");
 }

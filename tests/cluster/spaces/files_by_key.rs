@@ -190,7 +190,6 @@ async fn preconditions_are_evaluated_when_the_upload_completes() {
         uploads.push(created.headers()[header::LOCATION].to_str().unwrap().to_owned());
     }
     assert_eq!(cluster.patch(&uploads[1], 0, b"new".to_vec()).await.status(), 204);
-    cluster.wait_until_arrived(&uploads[1].rsplit('/').next().unwrap().parse().unwrap()).await;
     assert_eq!(status_and_code(cluster.patch(&uploads[0], 0, b"old".to_vec()).await).await, failed);
     assert_eq!(cluster.get(&url).await, b"new");
     // The losing upload goes to the trash, and overwritten versions get an expiry.

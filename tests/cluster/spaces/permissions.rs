@@ -186,7 +186,6 @@ async fn the_token_takes_precedence_over_upload_metadata() {
     let patch = patch.header("Upload-Offset", 0).header(header::CONTENT_TYPE, "application/offset+octet-stream");
     assert_eq!(patch.body("bytes").send().await.unwrap().status(), 204);
     let id = own.rsplit('/').next().unwrap();
-    cluster.wait_until_arrived(&id.parse().unwrap()).await;
     let file = format!("{}/v1/materials/{id}/file", cluster.coordinators[0].url);
     assert_eq!(outcome(&cluster, Method::GET, &file, Some(&uploader)).await, rejection(403, "forbidden"));
     assert_eq!(outcome(&cluster, Method::GET, &file, Some(&others[1])).await, rejection(403, "forbidden"));
