@@ -4,6 +4,7 @@ import { useRef, useState } from "preact/hooks";
 import { Button, type Child } from "./controls.tsx";
 import { showError } from "./dialog.tsx";
 import { type Loaded, reloadAll, reloaded } from "./hooks.ts";
+import { attempt } from "./notices.tsx";
 
 /** A label, and a function that resolves when the action is finished or cancelled. */
 export type Action = readonly [label: string, run: () => unknown];
@@ -43,4 +44,14 @@ export function ActionButtons({ of, subject, kind = "actions" }: { of: Actions; 
 /** Stands in for data that is not there. */
 export function Pending({ of: { error, reload } }: { of: Loaded<unknown> }): Child {
   return <p class="muted" role="status">{error ? <>{error} <Button onClick={reload}>Try again</Button></> : "Loading …"}</p>;
+}
+
+/** Needs a second click. */
+export function ConfirmButton({ label, question, run }: { label: string; question: string; run: () => unknown }): Child {
+  const [asks, setAsks] = useState(false);
+  const click = (): void => {
+    setAsks(!asks);
+    if (asks) attempt(run);
+  };
+  return <Button kind={asks ? "danger" : ""} onClick={click} onBlur={() => setAsks(false)}>{asks ? question : label}</Button>;
 }

@@ -4,7 +4,6 @@ import type { ComponentChildren, ComponentProps } from "preact";
 import { useLayoutEffect, useState } from "preact/hooks";
 import { CommandHelp } from "./command_help.tsx";
 import { Icon, type IconName } from "./icons.tsx";
-import { attempt } from "./notices.tsx";
 
 export type Child = ComponentChildren;
 type ButtonProps = Omit<ComponentProps<"button">, "icon" | "label">;
@@ -19,16 +18,6 @@ export function Button({ icon, kind = "", children, ...rest }: ButtonProps & { i
 
 export function IconButton({ icon, label, keys, ...rest }: ButtonProps & { icon: IconName; label: string; keys?: string }): Child {
   return <button type="button" class="tool" title={keys ? `${label} (${keys})` : label} aria-label={label} {...rest}><Icon name={icon} /></button>;
-}
-
-/** Needs a second click. */
-export function ConfirmButton({ label, question, run }: { label: string; question: string; run: () => unknown }): Child {
-  const [asks, setAsks] = useState(false);
-  const click = (): void => {
-    setAsks(!asks);
-    if (asks) attempt(run);
-  };
-  return <Button kind={asks ? "danger" : ""} onClick={click} onBlur={() => setAsks(false)}>{asks ? question : label}</Button>;
 }
 
 export function Tabs<K extends string>(props: { label: string; options: Partial<Record<K, string>>; value: K; choose: (key: K) => void }): Child {

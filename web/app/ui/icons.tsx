@@ -1,6 +1,6 @@
 // Icons, drawn on a grid of 24 with round strokes of 1.75.
 
-import type { Child } from "./controls.tsx";
+import type { ComponentChildren } from "preact";
 
 const SHAPES = {
   home: "M4 8V5a1 1 0 0 1 1-1h3M16 4h3a1 1 0 0 1 1 1v3M20 16v3a1 1 0 0 1-1 1h-3M8 20H5a1 1 0 0 1-1-1v-3M9 9h6v6H9z",
@@ -51,6 +51,6 @@ const SHAPES = {
 
 export type IconName = keyof typeof SHAPES;
 
-export function Icon({ name }: { name: IconName }): Child {
+export function Icon({ name }: { name: IconName }): ComponentChildren {
   return <svg viewBox="0 0 24 24" class="icon" aria-hidden="true"><path d={SHAPES[name]} /></svg>;
 }

@@ -1,12 +1,12 @@
 // A link to the manual that the coordinator serves.
 
+import type { ComponentChildren } from "preact";
 import { withBase } from "../base_path.ts";
-import type { Child } from "./controls.tsx";
 
 const MANUAL = "/docs/manual/reference/";
 
 /** `page` is a path from `docs/reference/`, with or without an anchor. A new tab keeps the problem in sight. */
-export function ManualLink({ page, children }: { page: string; children: Child }): Child {
+export function ManualLink({ page, children }: { page: string; children: ComponentChildren }): ComponentChildren {
   return (
     <a href={MANUAL + page} target="_blank" rel="noopener">
       {children}

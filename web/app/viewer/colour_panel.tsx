@@ -4,7 +4,7 @@ import { type Adjustment, NEUTRAL } from "../pixels/adjustment.ts";
 import { Button, type Child } from "../ui/controls.tsx";
 import { Checkbox, Slider } from "../ui/fields.tsx";
 import { follow } from "../ui/hooks.ts";
-import type { PaneProps } from "./pane_controls.tsx";
+import type { PaneProps } from "./panes/viewer_layout.ts";
 import { normalRotation } from "./slide/position_encoding.ts";
 import type { ProfileState } from "./slide/slide_colours.ts";
 

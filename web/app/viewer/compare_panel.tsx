@@ -18,9 +18,9 @@ import { PANES_MAX } from "../view_address.ts";
 import { orderedSlides } from "../visits/address.ts";
 import { choose } from "../visits/choice.ts";
 import type { Pane } from "./panes/pane.tsx";
-import type { PaneProps } from "./pane_controls.tsx";
 import { alignAutomatically } from "./panes/align_actions.ts";
 import type { Mode } from "./panes/comparison.ts";
+import type { PaneProps } from "./panes/viewer_layout.ts";
 
 const MODES: [Mode, string][] = [
   ["together", "Side by side, moved together"],

@@ -9,10 +9,9 @@ import { AnnotationPanel } from "./annotation_panels/panel.tsx";
 import { ColourPanel } from "./colour_panel.tsx";
 import { ComparePanel } from "./compare_panel.tsx";
 import type { Pane } from "./panes/pane.tsx";
-import type { PaneProps } from "./pane_controls.tsx";
 import { hasPlanes, PlanePanel } from "./plane_panel.tsx";
 import { SharePanel } from "./share/panel.tsx";
-import type { ViewerLayout } from "./panes/viewer_layout.ts";
+import type { PaneProps, ViewerLayout } from "./panes/viewer_layout.ts";
 
 export const DOCK_PANELS: { key: string; title: string; icon: IconName; Content: (props: PaneProps) => Child }[] = [
   { key: "K", title: "Measure and annotate", icon: "pencil", Content: AnnotationPanel },

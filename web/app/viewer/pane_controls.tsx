@@ -1,32 +1,26 @@
 // What lies over one slide: its case and name, the task at hand, legends, the selected mark and the scale.
 
 import { useLayoutEffect } from "preact/hooks";
-import type { Case } from "../api/generated.ts";
-import { ifAbsent, problemText } from "../api/problem.ts";
+import { problemText } from "../api/problem.ts";
 import { IntakeChips } from "../intake/filing.tsx";
 import { SlideStepper } from "../cases/sidebar.tsx";
 import { nameSaysMore, openTray, trayLabel } from "../cases/tray/tray_slides.ts";
-import { useRetried } from "../files/preview.tsx";
 import { openTool } from "../sidebars.ts";
-import { api, isGuest, openCase, store } from "../services.ts";
+import { isGuest } from "../services.ts";
 import { Button, type Child, Chip, classes } from "../ui/controls.tsx";
 import { follow } from "../ui/hooks.ts";
-import { caseName, folderOf } from "../ui/privacy.ts";
+import { caseName } from "../ui/privacy.ts";
 import { FieldCounts } from "./annotation_panels/counting_controls.tsx";
 import { MarkCard, StrandedDrafts } from "./annotation_panels/mark_card.tsx";
 import { SaveBadge } from "./annotation_panels/save_status.tsx";
 import { useIntake } from "./details/intake_panel.tsx";
 import { Legend } from "./legend.tsx";
 import type { Pane } from "./panes/pane.tsx";
+import { caseWarning, otherFolder, useCaseOf } from "./panes/pane_case.ts";
 import { explainProblem } from "./problem_text.ts";
 import { CursorReadout, ScaleBar } from "./slide/readouts.tsx";
 import { ViewSign } from "./view_sign.tsx";
-import type { ViewerLayout } from "./panes/viewer_layout.ts";
-
-export interface PaneProps {
-  pane: Pane;
-  layout: ViewerLayout;
-}
+import type { PaneProps } from "./panes/viewer_layout.ts";
 
 export function PaneControls({ pane, layout }: PaneProps): Child {
   const { comparison, main } = layout;
@@ -62,14 +56,6 @@ export function PaneControls({ pane, layout }: PaneProps): Child {
   );
 }
 
-export function useCaseOf({ material }: Pane): Case | undefined {
-  follow(openCase.summary);
-  const id = store.state.me && material?.case;
-  const isOpen = id === store.state.material?.case;
-  const other = useRetried(() => (id && !isOpen ? api.get<Case>(`/v1/cases/${id}`).catch(ifAbsent) : undefined), [id, isOpen]);
-  return [openCase.found?.case, other].find((found) => found && found.id === id);
-}
-
 function PaneTitle({ pane, main, children }: { pane: Pane; main: Pane; children: Child }): Child {
   const [of, Heading] = [useCaseOf(pane), pane === main ? ("h1" as const) : ("h2" as const)];
   const intake = useIntake(pane);
@@ -95,18 +81,6 @@ function PaneTitle({ pane, main, children }: { pane: Pane; main: Pane; children:
       {pane.slide.value?.warnings?.map((warning) => <p class="view-sign glass muted">{warning}</p>)}
     </div>
   );
-}
-
-/** The folder of a compared slide, unless it is that of the open one. */
-export function otherFolder({ material }: Pane, main: Pane): string | undefined {
-  if (!material || material.case !== undefined) return undefined;
-  const folder = folderOf(material);
-  return folder === folderOf(main.material ?? {}) ? undefined : folder;
-}
-
-export function caseWarning({ material }: Pane, main: Pane): string | undefined {
-  if (!material || material.case === main.material?.case) return undefined;
-  return material.case ? "Different case" : "Not in this case";
 }
 
 function TaskBar({ pane, layout }: PaneProps): Child {

@@ -12,7 +12,7 @@ import { follow } from "../ui/hooks.ts";
 import { namesHidden } from "../ui/privacy.ts";
 import { imageInAddress } from "../view_address.ts";
 import { ChannelRow } from "./colour_panel.tsx";
-import type { PaneProps } from "./pane_controls.tsx";
+import type { PaneProps } from "./panes/viewer_layout.ts";
 import { writeAddress } from "./slide/url_fragment.ts";
 
 const AXES = [["z", "Focal plane"], ["t", "Time point"]] as const;

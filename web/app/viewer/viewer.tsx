@@ -6,6 +6,7 @@ import { store } from "../services.ts";
 import { type Child, classes, IconButton } from "../ui/controls.tsx";
 import { follow, useListener } from "../ui/hooks.ts";
 import { Dock, DockButtons } from "./dock.tsx";
+import { PaneControls } from "./pane_controls.tsx";
 import { Magnifier } from "./slide/readouts.tsx";
 import { preparePrint } from "./share/picture.ts";
 import { ViewerLayout } from "./panes/viewer_layout.ts";
@@ -30,7 +31,10 @@ export function Viewer({ layout, onReady }: { layout: ViewerLayout | undefined; 
 
 function Panes({ layout, onReady }: ComponentProps<typeof Viewer>): Child {
   const [panes, navigator, [byKeyboard, setByKeyboard]] = [useRef<HTMLDivElement>(null), useRef<HTMLDivElement>(null), useState(false)];
-  useLayoutEffect(() => onReady(new ViewerLayout(panes.current!, navigator.current!)), []);
+  useLayoutEffect(() => {
+    const created: ViewerLayout = new ViewerLayout(panes.current!, navigator.current!, (pane) => <PaneControls pane={pane} layout={created} />);
+    onReady(created);
+  }, []);
   useListener("keydown", () => setByKeyboard(true));
   useListener("pointermove", () => setByKeyboard(false));
   useListener("beforeprint", () => layout && preparePrint(layout));

@@ -3,7 +3,8 @@
 import type { NewBatch, Schedule } from "../../api/analysis_types.ts";
 import { duration, failureText, localTime, plural } from "../../format.ts";
 import { batches, navigate, store } from "../../services.ts";
-import { Button, type Child, classes, ConfirmButton } from "../../ui/controls.tsx";
+import { ConfirmButton } from "../../ui/actions.tsx";
+import { Button, type Child, classes } from "../../ui/controls.tsx";
 import { filterItems } from "../../ui/filters.tsx";
 import { attempt, notices } from "../../ui/notices.tsx";
 import { CardBoard } from "../board.tsx";

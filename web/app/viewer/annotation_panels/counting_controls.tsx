@@ -10,8 +10,8 @@ import { openForm, showMessage } from "../../ui/dialog.tsx";
 import { amount } from "../../ui/dialog_fields.tsx";
 import { follow } from "../../ui/hooks.ts";
 import { COUNTING_FIELD, densityText, isCountingField, squareOf } from "../annotations/counting_field.ts";
-import type { PaneProps } from "../pane_controls.tsx";
 import type { Pane } from "../panes/pane.tsx";
+import type { PaneProps } from "../panes/viewer_layout.ts";
 
 const AREA_MM2_MAX = 100;
 const UM2_PER_MM2 = 1e6;

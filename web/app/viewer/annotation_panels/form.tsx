@@ -16,9 +16,9 @@ import { type Annotation, classOf, colourOf, COMMENT, commentOf, type Properties
 import { classNamed } from "../annotations/classes.ts";
 import { AnnotationEditor } from "../annotations/editor.ts";
 import { isArea } from "../../shapes/geometry.ts";
-import { EditButton, MarkThread } from "./mark_card.tsx";
 import { kindOf, measureText } from "../annotations/measure.ts";
 import type { AnnotationModel } from "../annotations/model.ts";
+import { EditButton, MarkThread } from "./mark_parts.tsx";
 import { byline, Versions } from "./version_history.tsx";
 
 export const NAME_LENGTH_MAX = 200;

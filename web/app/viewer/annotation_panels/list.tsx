@@ -6,17 +6,12 @@ import { pixelSize } from "../../pixels/scale.ts";
 import { Button, type Child, Swatch } from "../../ui/controls.tsx";
 import { Labelled } from "../../ui/fields.tsx";
 import { follow } from "../../ui/hooks.ts";
+import { goToAnnotation } from "../annotations/go_to.ts";
 import type { Pane } from "../panes/pane.tsx";
-import type { SlideViewer } from "../slide/slide_viewer.ts";
 import { type Annotation, classOf, colourOf, commentOf } from "../../shapes/annotation.ts";
-import { boundsOf } from "../../shapes/geometry.ts";
 import { kindOf, measureText } from "../annotations/measure.ts";
-import { extentOf } from "../annotations/spatial_index.ts";
 
 const PAGE = 50;
-
-/** How much of the view an annotation fills when it is opened from the list. */
-const VIEW_SHARE = 0.6;
 
 export function AnnotationList({ pane: { editor, editor: { model }, viewer }, selectedId }: { pane: Pane; selectedId: string | undefined }): Child {
   const [{ words, limit }, set] = useState({ words: "", limit: PAGE });
@@ -44,10 +39,4 @@ export function AnnotationList({ pane: { editor, editor: { model }, viewer }, se
 
 export function titleOf(annotation: Annotation): string {
   return [annotation.properties.name || kindOf(annotation), classOf(annotation)].filter(Boolean).join(" · ");
-}
-
-export function goToAnnotation(annotation: Annotation, viewer: SlideViewer): void {
-  const box = boundsOf(annotation.geometry);
-  const zoom = Math.min(1, (VIEW_SHARE * Math.min(viewer.size.x, viewer.size.y)) / extentOf(box));
-  viewer.goTo({ x: (box.minX + box.maxX) / 2, y: (box.minY + box.maxY) / 2, zoom, rotation: viewer.position?.rotation ?? 0 });
 }

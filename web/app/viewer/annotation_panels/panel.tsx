@@ -6,7 +6,7 @@ import { pixelSize } from "../../pixels/scale.ts";
 import { isGuest } from "../../services.ts";
 import { Button, type Child, Disclosure, IconButton } from "../../ui/controls.tsx";
 import { follow } from "../../ui/hooks.ts";
-import type { PaneProps } from "../pane_controls.tsx";
+import type { PaneProps } from "../panes/viewer_layout.ts";
 import { ClassTable } from "./class_table.tsx";
 import { placeCountingField } from "./counting_controls.tsx";
 import { type Tool, TOOLS } from "../annotations/drawing_tools.ts";
@@ -35,7 +35,7 @@ export function AnnotationPanel({ pane, layout }: PaneProps): Child {
         <IconButton icon="redo" label="Redo" keys="Ctrl Y" aria-disabled={!model.canRedo} onClick={() => model.redo()} />
         <IconButton icon="eye" label="Show annotations" keys="H" aria-pressed={editor.visible} onClick={() => editor.toggleVisible()} />
         <Button disabled={isGuest} onClick={() => chooser.current?.click()}>Import</Button>
-        <Button disabled={model.size === 0} onClick={() => exportAnnotations(pane)}>Export</Button>
+        <Button disabled={model.size === 0} onClick={() => exportAnnotations(editor.model, pane.viewer, pane.origins, pane.name)}>Export</Button>
         <input ref={chooser} type="file" accept={FILE_TYPES} hidden onChange={take} />
       </div>
       <Button onClick={() => placeCountingField({ pane, layout })}>Counting field</Button>

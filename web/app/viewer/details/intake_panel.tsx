@@ -17,7 +17,7 @@ import type { Geometry } from "../../shapes/annotation.ts";
 import { shapeOf } from "../annotations/drawing_tools.ts";
 import { addShapeOverlay, ShapeSet } from "../annotations/shape_overlay.ts";
 import type { Pane } from "../panes/pane.tsx";
-import { useCaseOf } from "../pane_controls.tsx";
+import { useCaseOf } from "../panes/pane_case.ts";
 import type { SlideViewer } from "../slide/slide_viewer.ts";
 
 const PENDING_EVERY_MS = 2_000;

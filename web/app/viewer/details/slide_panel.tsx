@@ -13,7 +13,7 @@ import { caseName, namesHidden } from "../../ui/privacy.ts";
 import { drawTurned } from "../../pixels/canvas_helpers.ts";
 import { labelTurns, turnLabel } from "../../files/label_rotation.ts";
 import type { Pane } from "../panes/pane.tsx";
-import { useCaseOf } from "../pane_controls.tsx";
+import { useCaseOf } from "../panes/pane_case.ts";
 
 const SLIDE_TAR = "application/vnd.microtome.slide+tar";
 

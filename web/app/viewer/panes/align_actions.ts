@@ -9,13 +9,18 @@ import { whenChanged } from "../../signals.ts";
 import { notices } from "../../ui/notices.tsx";
 import { createContext } from "../../pixels/canvas_helpers.ts";
 import type { Pane } from "./pane.tsx";
-import type { Task } from "./viewer_layout.ts";
 import { fromPoints, physicalScale } from "../compare/alignment.ts";
 import type { Comparison, Mode } from "./comparison.ts";
 import { matchTissue, type Thumbnail } from "../compare/tissue_match.ts";
 
 const THUMBNAIL_SIDE = 384;
 const THUMBNAIL_TIMEOUT_MS = 60_000;
+
+/** Something that the user does on the slide in several steps, such as drawing or aligning. */
+export interface Task {
+  instruction: string;
+  stop: () => void;
+}
 
 export async function alignAutomatically(pane: Pane, main: Pane, comparison: Comparison): Promise<void> {
   const [from, to] = [main.viewer.slide, pane.viewer.slide];

@@ -7,12 +7,12 @@ import { api, health, isGuest, tokens } from "../../services.ts";
 import { raise, whenChanged } from "../../signals.ts";
 import { notices } from "../../ui/notices.tsx";
 import { PANES_MAX, readAddress } from "../../view_address.ts";
-import { Pane } from "./pane.tsx";
+import type { Pane } from "./pane.tsx";
 import type { Position } from "../slide/position_encoding.ts";
 import type { SlideViewer } from "../slide/slide_viewer.ts";
 import { onAddress, writeAddress } from "../slide/url_fragment.ts";
-import type { ViewerLayout } from "./viewer_layout.ts";
 import { type Alignment, formatAlignment, fromViews, initialAlignment, inverse, mapPosition, parseAlignment } from "../compare/alignment.ts";
+import type { PaneGroup } from "./pane_group.ts";
 
 const MATERIAL_ID = /^[a-z0-9-]{1,64}$/;
 
@@ -27,8 +27,8 @@ export class Comparison {
   /** Where each viewer was when they were last brought together. One that is elsewhere has been moved by the user. */
   private readonly placed = new WeakMap<SlideViewer, Position>();
 
-  constructor(private readonly layout: ViewerLayout) {
-    this.main = layout.main.viewer;
+  constructor(private readonly group: PaneGroup) {
+    this.main = group.main.viewer;
     this.watch(this.main);
     whenChanged(this.main.stops, () => this.mode === "separate" && this.updateAddress());
     onAddress(this.main, () => this.restore());
@@ -66,7 +66,7 @@ export class Comparison {
   }
 
   private createPane(id: string): Pane {
-    const pane = new Pane(this.layout, new OpenMaterial(api, new Store({ ...EMPTY }), health, tokens, isGuest));
+    const pane = this.group.createPane(new OpenMaterial(api, new Store({ ...EMPTY }), health, tokens, isGuest));
     const { viewer, open } = pane;
     open.store.watch(["slide"], ({ slide }) => (slide ? viewer.show(slide, open.source, undefined) : viewer.slide && viewer.close()));
     open.open(id);
@@ -82,7 +82,7 @@ export class Comparison {
 
   private closePane(pane: Pane): void {
     this.panes = this.panes.filter((other) => other !== pane);
-    this.layout.activate(this.layout.main);
+    this.group.activate(this.group.main);
     pane.close();
   }
 
@@ -91,7 +91,7 @@ export class Comparison {
       const [now, before] = [viewer.drawnPosition, this.placed.get(viewer)];
       if (!now || (before && isSameView(now, before))) return;
       // The navigator and the address move the open slide. Any other inactive viewer has only been resized.
-      this.moveOthers(viewer === this.main ? viewer : this.layout.active.viewer);
+      this.moveOthers(viewer === this.main ? viewer : this.group.active.viewer);
     });
     // Stops another viewer that is still moving, which would override this input.
     for (const event of ["pointerdown", "wheel", "focusin"]) {
@@ -154,7 +154,7 @@ export class Comparison {
   }
 
   private changed(): void {
-    if (this.mode === "over") this.layout.activate(this.layout.main);
+    if (this.mode === "over") this.group.activate(this.group.main);
     this.updateAddress();
     raise(this.revision);
   }

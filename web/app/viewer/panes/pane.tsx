@@ -16,12 +16,10 @@ import { AnnotationStorage } from "../annotations/sync_scheduler.ts";
 import type { Alignment } from "../compare/alignment.ts";
 import { Hatching } from "../slide/hatching.ts";
 import { Overlays } from "../overlays/overlays.ts";
-import { PaneControls } from "../pane_controls.tsx";
 import { markWhenSeen, noteDamage } from "../slide/seen.ts";
 import { SlideViewer } from "../slide/slide_viewer.ts";
 import { Trail } from "../slide/trail.ts";
 import { viewWarning } from "../slide/view_state.ts";
-import type { ViewerLayout } from "./viewer_layout.ts";
 
 const DESCRIBE_AFTER_MS_MAX = 600;
 
@@ -46,12 +44,13 @@ export class Pane {
   alignment: Alignment | undefined;
   /** In percent, while it lies over the open slide. */
   opacity = 50;
-  private readonly controls = document.createElement("div");
+  /** Takes what is shown over the slide. */
+  readonly controls = document.createElement("div");
 
   /** Only the pane of the address has a `navigator`. */
-  constructor(layout: ViewerLayout, readonly open: OpenMaterial, navigator?: HTMLElement) {
+  constructor(parent: HTMLElement, readonly open: OpenMaterial, navigator?: HTMLElement) {
     const canvas = Object.assign(document.createElement("div"), { className: "canvas" });
-    layout.element.appendChild(this.element).append(canvas, this.controls);
+    parent.appendChild(this.element).append(canvas, this.controls);
     const [viewer, model] = [(this.viewer = new SlideViewer(canvas, navigator)), new AnnotationModel()];
     this.storage = new AnnotationStorage(model);
     this.editor = new AnnotationEditor(model, viewer);
@@ -82,9 +81,6 @@ export class Pane {
     new Trail(viewer, navigator);
     // Replicas may have moved, so failed tiles may be available now.
     open.store.watch(["material"], () => viewer.slide && viewer.retryMissing());
-    for (const event of ["focusin", "pointerdown", "wheel"]) this.element.addEventListener(event, () => layout.activate(this), { capture: true, passive: true });
-    // The layout may still be under construction.
-    queueMicrotask(() => this.element.isConnected && render(<PaneControls pane={this} layout={layout} />, this.controls));
   }
 
   get id(): string {

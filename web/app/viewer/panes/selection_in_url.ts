@@ -3,10 +3,10 @@
 import { whenChanged } from "../../signals.ts";
 import { notices } from "../../ui/notices.tsx";
 import { readAddress } from "../../view_address.ts";
+import { goToAnnotation } from "../annotations/go_to.ts";
 import type { Pane } from "./pane.tsx";
 import { parsePosition } from "../slide/position_encoding.ts";
 import { onAddress, writeAddress } from "../slide/url_fragment.ts";
-import { goToAnnotation } from "../annotation_panels/list.tsx";
 
 export function linkSelection({ editor, storage, viewer }: Pane): void {
   let awaited: { id: string; hasPosition: boolean; since: number } | undefined;

@@ -1,31 +1,19 @@
-// The panes on the screen, and which of them the tools act on.
+// The panes on the screen, with their comparison and the task at hand.
 
-import { signal } from "@preact/signals";
-import { openMaterial } from "../../services.ts";
+import type { Child } from "../../ui/controls.tsx";
 import { type Tool, TOOLS } from "../annotations/drawing_tools.ts";
-import { PointAligner } from "./align_actions.ts";
+import { PointAligner, type Task } from "./align_actions.ts";
 import { Comparison } from "./comparison.ts";
 import { followAddress } from "./open_slide.ts";
-import { Pane } from "./pane.tsx";
+import type { Pane } from "./pane.tsx";
+import { PaneGroup } from "./pane_group.ts";
 
-/** Something that the user does on the slide in several steps, such as drawing or aligning. */
-export interface Task {
-  instruction: string;
-  stop: () => void;
-}
-
-export class ViewerLayout {
-  /** Shows the slide of the address. */
-  readonly main: Pane;
+export class ViewerLayout extends PaneGroup {
   readonly comparison: Comparison;
   readonly aligner: PointAligner;
-  private readonly used = signal<Pane | undefined>(undefined);
 
-  /** Both elements must be in the document, because OpenSeadragon measures them. */
-  constructor(readonly element: HTMLElement, navigator: HTMLElement) {
-    this.main = new Pane(this, openMaterial, navigator);
-    element.after(navigator); // Back out of OpenSeadragon's controls.
-    this.main.viewer.refitOnResize();
+  constructor(element: HTMLElement, navigator: HTMLElement, controlsOf: (pane: Pane) => Child) {
+    super(element, navigator, controlsOf);
     this.comparison = new Comparison(this);
     this.aligner = new PointAligner(this.comparison, this.main);
     followAddress(this.main, this.comparison);
@@ -33,19 +21,6 @@ export class ViewerLayout {
 
   get panes(): Pane[] {
     return [this.main, ...this.comparison.panes];
-  }
-
-  /** The pane that was used last. */
-  get active(): Pane {
-    return this.used.value ?? this.main;
-  }
-
-  /** The drawing tool comes along. */
-  activate(pane: Pane): void {
-    const { editor } = this.active;
-    if (pane === this.active) return;
-    if (editor.tool !== "select") for (const [to, tool] of [[pane.editor, editor.tool], [editor, "select"]] as const) to.setTool(tool);
-    this.used.value = pane;
   }
 
   chooseTool(tool: Tool): void {
@@ -62,4 +37,9 @@ export class ViewerLayout {
   toggleFullscreen(): void {
     void (document.fullscreenElement ? document.exitFullscreen() : this.element.closest(".stage")?.requestFullscreen());
   }
+}
+
+export interface PaneProps {
+  pane: Pane;
+  layout: ViewerLayout;
 }

@@ -12,7 +12,7 @@ import { Checkbox, Labelled, Select } from "../../ui/fields.tsx";
 import { useLoad } from "../../ui/hooks.ts";
 import { notices } from "../../ui/notices.tsx";
 import { namesHidden } from "../../ui/privacy.ts";
-import type { PaneProps } from "../pane_controls.tsx";
+import type { PaneProps } from "../panes/viewer_layout.ts";
 import { saveFile } from "../slide/save_file.ts";
 import { takePicture } from "./picture.ts";
 import { copyLink } from "./working_link.ts";

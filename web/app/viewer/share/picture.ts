@@ -4,7 +4,7 @@ import { dotted, length } from "../../format.ts";
 import { isNeutral } from "../../pixels/adjustment.ts";
 import { notices } from "../../ui/notices.tsx";
 import { createContext } from "../../pixels/canvas_helpers.ts";
-import { caseWarning, otherFolder } from "../pane_controls.tsx";
+import { caseWarning, otherFolder } from "../panes/pane_case.ts";
 import { magnificationText, scaleBarOf } from "../slide/readouts.tsx";
 import type { SlideViewer } from "../slide/slide_viewer.ts";
 import { viewWarning } from "../slide/view_state.ts";
