@@ -6,6 +6,7 @@ import subprocess
 import urllib.request
 from pathlib import Path
 
+from launcher import WITHOUT_PROXY, Launcher
 from ports import free_port
 from waiting import TIMEOUT, eventually
 
@@ -20,26 +21,21 @@ class Server:
         self._cluster, self.name, self._arguments = cluster, name, arguments
         self._port = free_port()
         self.url = f"http://127.0.0.1:{self._port}"
-        self._process = None
 
     def start(self):
         folder = self._cluster.folder
         command = [PROGRAM, *self._arguments, "--config", folder / "cluster.toml", "--data-dir", folder / self.name]
         command += ["--listen", f"127.0.0.1:{self._port}", "--exit-with-parent", str(os.getpid())]
-        with open(folder / f"{self.name}.log", "a") as log:
-            self._process = subprocess.Popen(
-                command, stdin=subprocess.DEVNULL, stdout=log, stderr=log, env=self._cluster.environment
-            )
+        self._cluster.spawn(self.name, command, self._cluster.environment)
 
     def kill(self):
-        if self._process:
-            self._process.kill()
-            self._process.wait()
+        self._cluster.kill(self.name)
 
 
-class Cluster:
+class Cluster(Launcher):
     def __init__(self, folder: Path, coordinators=1, nodes=2, secret=SECRET):
-        self.folder, self._secret = folder, secret
+        super().__init__(folder)
+        self._secret = secret
         self.environment = {"HOME": str(folder), "PATH": os.environ["PATH"]}
         if secret:
             self.environment["MICROTOME_AUTH_SECRET"] = secret
@@ -67,10 +63,6 @@ class Cluster:
             raise
         return self
 
-    def __exit__(self, *_):
-        for server in self.nodes + self.coordinators:
-            server.kill()
-
     def command(self, *arguments, **environment):
         """Runs the command line, and returns its output."""
         environment = {**self.environment, "MICROTOME_SERVER": ",".join(self.urls), **environment}
@@ -90,7 +82,7 @@ class Cluster:
         counts = []
         for node in self.nodes:
             request = urllib.request.Request(f"{node.url}/metrics", headers={"Authorization": f"Bearer {self.token}"})
-            with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request) as response:
+            with WITHOUT_PROXY.open(request) as response:
                 lines = re.findall(r'http_requests_total\{route="/tiles/.*"200"\} (\d+)', response.read().decode())
             counts.append(sum(map(int, lines)))
         return counts

@@ -5,6 +5,7 @@ import json
 import os
 import subprocess
 
+from launcher import Launcher
 from servers import eventually
 
 DOMAIN = "lab.test"
@@ -22,7 +23,7 @@ class Host:
             # The tests expect no other problem than their own, however full this machine's disk is.
             "MICROTOME_ALERTS_DISK_PERCENT": "100",
         }
-        self.servers = {}
+        self.launcher = stack.enter_context(Launcher(self.home))
         # The namespaces last until its input is closed.
         keeper = subprocess.Popen(
             ["unshare", "--net", "--uts", "--mount", "sh", "-c", "echo; cat"],
@@ -62,15 +63,13 @@ class Host:
 
     def serve(self, kinds=("coordinators", "nodes")):
         for kind in kinds:
-            self.servers[kind] = self.start(
-                f"TEST_SHORT_TIMERS=uploads exec microtome {kind} serve --config cluster.toml"
-            )
+            script = f"TEST_SHORT_TIMERS=uploads exec microtome {kind} serve --config cluster.toml"
+            self.launcher.spawn(kind, self.command(script), self.environment)
         eventually(lambda: len(self.run("ss -Hltn").splitlines()) == len(kinds))
 
     def stop(self):
-        for server in self.servers.values():
-            server.kill()
-            server.wait()
+        for kind in list(self.launcher.processes):
+            self.launcher.kill(kind)
 
 
 @contextlib.contextmanager

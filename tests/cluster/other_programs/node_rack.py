@@ -31,12 +31,12 @@ class Rack(Cluster):
         eventually(lambda: requests.get(f"{self.node_url(node)}/internal/v1/identity").json()["standing"] == standing)
 
     def wait_for_log(self, server, text):
-        eventually(lambda: text in (self.folder / f"{server}.log").read_text())
+        eventually(lambda: text in self.log_of(server))
 
     def restart_coordinator(self, *flags):
         self.kill("coordinator")
         self.start("coordinator", "coordinators", "serve", *flags)
-        eventually(lambda: requests.get(f"{self.url}/readyz").ok)
+        self.wait_until_ready("coordinator", self.url)
 
     def restore(self, *source):
         self.processes["coordinator"].kill()

@@ -9,6 +9,7 @@ from unittest import mock
 
 import requests
 import waiting
+from launcher import Launcher
 from ports import free_port
 
 # A server may still be starting.
@@ -22,12 +23,13 @@ def quick_session():
     return session
 
 
-class Cluster:
+class Cluster(Launcher):
     # These only make the servers try or look sooner. See proto/src/internal/timer.rs.
     short_timers = "messages,provider"
 
     def __init__(self, folder, settings="", nodes=1, **environment):
-        self.folder, self.url, self.processes = folder, f"http://127.0.0.1:{free_port()}", {}
+        super().__init__(folder)
+        self.url = f"http://127.0.0.1:{free_port()}"
         self.ports = [(free_port(), free_port()) for _ in range(nodes)]
         self.has_dicom = "dicom" in settings
         own = f'[cluster]\nheartbeat_ms = 200\npopulation = {nodes or 1}\n[[coordinators]]\nid = 1\nurl = "{self.url}"\n[auth]\n'
@@ -50,16 +52,9 @@ class Cluster:
             on_failure.pop_all()
         return self
 
-    def __exit__(self, *_):
-        for name in list(self.processes):
-            self.kill(name)
-            print(name, (self.folder / f"{name}.log").read_text()[-3000:])
-
     def start(self, name, *words, **environment):
-        with open(self.folder / f"{name}.log", "a") as log:
-            command = [os.environ["MICROTOME"], *words, *self.folder_flags(name)]
-            environment = (self.node_environment(name) if words[0] == "nodes" else self.environment) | environment
-            self.processes[name] = subprocess.Popen(command, env=environment, stdout=log, stderr=log)
+        command = [os.environ["MICROTOME"], *words, *self.folder_flags(name)]
+        self.spawn(name, command, (self.node_environment(name) if words[0] == "nodes" else self.environment) | environment)
 
     def node_environment(self, name):
         """A node gets an admission key in place of the secret."""
@@ -88,17 +83,6 @@ class Cluster:
         http, dicom = (f"127.0.0.1:{port}" for port in self.ports[node])
         self.start(node, "nodes", "serve", "--name", f"node-{node}", "--listen", http, MICROTOME_DICOM_LISTEN=dicom * self.has_dicom, **environment)
         self.wait_until_ready(node, f"http://{http}")
-
-    def wait_until_ready(self, name, url):
-        def is_ready():
-            assert self.processes[name].poll() is None, (self.folder / f"{name}.log").read_text()[-3000:]
-            return requests.get(f"{url}/readyz").ok
-
-        eventually(is_ready)
-
-    def kill(self, name):
-        self.processes[name].kill()
-        self.processes.pop(name).wait()
 
     def run(self, *words, check=True):
         done = subprocess.run([os.environ["MICROTOME"], *map(str, words)], env=self.environment, cwd=self.folder, capture_output=True, text=True)

@@ -110,7 +110,7 @@ def test_a_schedule_has_a_time_zone_and_recovers_from_a_wrong_clock(office):
     (office.folder / "offset").write_bytes(struct.pack("q", 400 * 86_400 * 10**9))
     clock = {"LD_PRELOAD": str(office.folder / "clock.so"), "MICROTOME_CLOCK": str(office.folder / "offset")}
     office.start("coordinator", "coordinators", "serve", **clock)
-    eventually(lambda: office.request("/readyz").ok)
+    office.wait_until_ready("coordinator", office.url)
     eventually(lambda: office.json("schedules", "show", "tissue")["next_at"] > due)
     office.restart_coordinator()
     eventually(lambda: office.json("schedules", "show", "tissue")["next_at"] == due)

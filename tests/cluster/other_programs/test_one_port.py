@@ -58,7 +58,7 @@ def test_a_workstation_does_everything_through_one_port(tmp_path):
         )
         upload = desk.start(f"exec microtome put {slide} --node s2", stdout=subprocess.PIPE, stderr=subprocess.PIPE)
         eventually(lambda: "packets 0 " not in servers[1].run("nft list ruleset"))
-        servers[1].servers["nodes"].kill()
+        servers[1].launcher.kill("nodes")
         servers[1].run("nft flush ruleset")
         output, notes = upload.communicate()
         assert upload.returncode == 0 and "begins again on another" in notes, notes
@@ -71,6 +71,6 @@ def test_a_workstation_does_everything_through_one_port(tmp_path):
         )
         assert json.loads(desk.run(f"microtome run tissue {material} --follow --json"))["result"]["fraction"] > 0
 
-        servers[0].servers["coordinators"].kill()
+        servers[0].launcher.kill("coordinators")
         desk.run(f"microtome get {material} -o copy; cmp copy {slide}")
         assert desk.run(f"microtome --server s3.{DOMAIN}:7400 ls").count(slide.name) == 1

@@ -9,6 +9,7 @@ from pathlib import Path
 
 import pytest
 import requests
+from launcher import Launcher
 from servers import eventually, free_port
 
 OWNER = 12_345
@@ -30,15 +31,14 @@ def curl_as(user: int, url: str, *options: str) -> str:
     return run_as(user, "curl", "-q", "--silent", "--location", "--noproxy", "*", *options, url)
 
 
-class OwnServers:
+class OwnServers(Launcher):
     """A coordinator and a node with a DICOM receiver, which `OWNER` runs."""
 
     def __init__(self, folder: Path) -> None:
-        self.folder = folder
+        super().__init__(folder)
         self.coordinator = f"http://127.0.0.1:{free_port()}"
         self.node = f"http://127.0.0.1:{free_port()}"
         self.dicom_port = free_port()
-        self.processes: list[subprocess.Popen[bytes]] = []
         os.chown(folder, OWNER, OWNER)
         (folder / "cluster.toml").write_text(f"""
             [cluster]
@@ -57,29 +57,20 @@ class OwnServers:
         """)
         os.chown(folder / "cluster.toml", OWNER, OWNER)
 
-    def start(self, *words: str) -> None:
+    def start(self, name: str, *words: str) -> None:
         # The program may lie in a folder that only root can enter.
         with open(os.environ["MICROTOME"], "rb") as program:
             command = [f"/proc/self/fd/{program.fileno()}", *words, "--config", "cluster.toml"]
-            process = subprocess.Popen(
-                command, pass_fds=[program.fileno()], user=OWNER, group=OWNER, extra_groups=[], cwd=self.folder, env={}
-            )
-        self.processes.append(process)
+            self.spawn(name, command, {}, pass_fds=[program.fileno()], user=OWNER, group=OWNER, extra_groups=[])
 
 
 @pytest.fixture(scope="module")
 def servers() -> Iterator[OwnServers]:
-    with tempfile.TemporaryDirectory() as folder:
-        own = OwnServers(Path(folder))
-        try:
-            own.start("coordinators", "serve", "--id", "1")
-            own.start("nodes", "serve", "--listen", own.node.removeprefix("http://"))
-            eventually(lambda: requests.get(f"{own.node}/readyz").ok)
-            yield own
-        finally:
-            for process in own.processes:
-                process.kill()
-                process.wait()
+    with tempfile.TemporaryDirectory() as folder, OwnServers(Path(folder)) as own:
+        own.start("coordinator", "coordinators", "serve", "--id", "1")
+        own.start("node", "nodes", "serve", "--listen", own.node.removeprefix("http://"))
+        own.wait_until_ready("node", own.node)
+        yield own
 
 
 @pytest.fixture(scope="module")
@@ -103,7 +94,7 @@ def test_another_user_neither_reads_nor_deletes(servers: OwnServers, material: s
 def test_a_request_from_a_closed_socket_is_not_taken_for_roots(servers: OwnServers, material: str) -> None:
     port = servers.coordinator.rsplit(":", 1)[1]
     request = rf"DELETE {material} HTTP/1.1\r\nHost: localhost\r\n\r\n"
-    coordinator = servers.processes[0]
+    coordinator = servers.processes["coordinator"]
     coordinator.send_signal(signal.SIGSTOP)
     sent = run_as(STRANGER, "bash", "-c", f"printf '{request}' > /dev/tcp/127.0.0.1/{port} && echo sent")
     coordinator.send_signal(signal.SIGCONT)

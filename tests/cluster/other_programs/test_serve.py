@@ -1,13 +1,14 @@
 """`microtome serve`, from the first start to a cluster."""
 
 import contextlib
-import json
 import os
 import shutil
 import subprocess
+from pathlib import Path
 
 import pytest
 import requests
+from launcher import Launcher
 from servers import eventually, free_port
 from source_lab import slide, snapshot
 
@@ -26,12 +27,9 @@ def home(tmp_path, monkeypatch):
 
 @contextlib.contextmanager
 def serving(*words):
-    with subprocess.Popen([MICROTOME, *words, "--json"], stdout=subprocess.PIPE) as process:
-        try:
-            yield json.loads(process.stdout.readline())["server"]
-        finally:
-            process.terminate()
-    assert process.returncode == 0
+    with Launcher(Path.cwd()) as launcher:
+        yield launcher.spawn_until_announced(words[0], [MICROTOME, *words])["server"]
+        launcher.stop(words[0])
 
 
 def run(*words):

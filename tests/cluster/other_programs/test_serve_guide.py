@@ -11,6 +11,7 @@ import subprocess
 
 import pytest
 import requests
+from launcher import Launcher
 from manual_pages import blocks
 from servers import eventually, free_port
 from source_lab import slide
@@ -29,13 +30,12 @@ setsid sh -c "exec $line" < /dev/null > "$HOME/service.log" 2>&1 &
 pytestmark = pytest.mark.needs("bwrap")
 
 
-class Reader:
+class Reader(Launcher):
     def __init__(self, folder):
-        self.folder = folder
+        super().__init__(folder)
         self.port = free_port()
         self.url = f"http://127.0.0.1:{self.port}"
         self.commands = [line for page in PAGES for block in blocks(page) for line in block.splitlines()]
-        self.processes = []
         for name, text in ("systemctl", SYSTEMCTL), ("loginctl", '#!/bin/sh\necho "$*" >> "$HOME/systemctl.log"\n'):
             self.write(f"bin/{name}", text.encode()).chmod(0o755)
         self.write("password", PASSWORD.encode())
@@ -68,11 +68,10 @@ class Reader:
         return done.stdout + done.stderr
 
     def start(self, words):
-        log = self.home / f"{len(self.processes)}.log"
-        with log.open("w") as file:
-            self.processes.append(subprocess.Popen(words, env=self.env, stdout=file, stderr=file))
-        eventually(lambda: "is ready" in log.read_text())
-        return log.read_text()
+        name = len(self.processes)
+        self.spawn(name, words, self.env)
+        eventually(lambda: "is ready" in self.log_of(name))
+        return self.log_of(name)
 
     def run(self, *words):
         command = [MICROTOME, *words, "--json"]
@@ -104,12 +103,9 @@ class Reader:
 
 @pytest.fixture
 def reader(tmp_path):
-    reader = Reader(tmp_path)
-    yield reader
-    reader.stop_server()
-    for process in reader.processes:
-        process.kill()
-        process.wait()
+    with Reader(tmp_path) as reader:
+        yield reader
+        reader.stop_server()
 
 
 def test_from_one_person_to_a_group(reader, tmp_path):
@@ -197,7 +193,7 @@ def test_three_servers_go_on_without_the_first(reader, tmp_path):
         written = reader.run(*join, config, *own, f"--node-port={free_port()}")
         assert reader.run(*join, config)["coordinator"] == written["coordinator"]
         for server in ["coordinators", "serve"], ["nodes", "serve", f"--name={port}"]:
-            reader.processes.append(subprocess.Popen([MICROTOME, *server, config], env=reader.env))
+            reader.spawn(f"{server[0]}-{port}", [MICROTOME, *server, config], reader.env)
         eventually(lambda config=config: reader.run(*join, config)["running"])
 
     assert reader.run("cluster", "token")["token"]

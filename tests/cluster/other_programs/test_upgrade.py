@@ -59,7 +59,7 @@ class Load:
         (self.cluster.folder / "scanner" / name).write_bytes(self.scanned[name])
 
     def count_sent_scans(self):
-        return sum(line.startswith("m-") for line in self.cluster.log("watch").splitlines())
+        return sum(line.startswith("m-") for line in self.cluster.log_of("watch").splitlines())
 
     def store_and_fetch(self, number):
         name = f"{number}.bin"
@@ -98,7 +98,7 @@ class Load:
         assert sorted(note["text"] for note in notes) == sorted(self.notes)
         assert self.cluster.processes["watch"].poll() is None
         # It would send a file again after a failure, and say so.
-        assert "retrying" not in self.cluster.log("watch")
+        assert "retrying" not in self.cluster.log_of("watch")
 
     def names_in(self, space):
         """A file that was stored twice is listed twice."""

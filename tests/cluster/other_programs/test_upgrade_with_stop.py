@@ -73,8 +73,8 @@ def test_a_server_that_is_too_old_is_refused_with_advice(cluster):
     cluster.stop("coordinator-3", "node-3")
     for name in ("coordinator-3", "node-3"):
         cluster.launch(name, new)
-    eventually(lambda: ADVICE in cluster.log("coordinator-3"))
-    eventually(lambda: ADVICE in cluster.log("node-3"))
+    eventually(lambda: ADVICE in cluster.log_of("coordinator-3"))
+    eventually(lambda: ADVICE in cluster.log_of("node-3"))
     eventually(lambda: nodes_in_use(cluster) == [1, 2])
     files[cluster.store("b.bin", b"meanwhile")] = b"meanwhile"
 
@@ -83,7 +83,7 @@ def test_a_server_that_is_too_old_is_refused_with_advice(cluster):
         cluster.kill(name)
     for name in cluster.urls:
         cluster.launch(name, old if name == "node-1" else new)
-    eventually(lambda: ADVICE in cluster.log("node-1"))
+    eventually(lambda: ADVICE in cluster.log_of("node-1"))
     eventually(lambda: nodes_in_use(cluster) == [2, 3])
 
     cluster.kill("node-1")
@@ -98,7 +98,7 @@ def test_the_migration_waits_for_each_coordinator_and_takes_an_empty_one(cluster
     for name in cluster.urls:
         if name != "coordinator-3":
             cluster.launch(name, new)
-    eventually(lambda: any("coordinator 3 does not answer" in cluster.log(f"coordinator-{n}") for n in (1, 2)))
+    eventually(lambda: any("coordinator 3 does not answer" in cluster.log_of(f"coordinator-{n}") for n in (1, 2)))
     refused = cluster.request("/v1/materials")
     assert refused.status_code == 503
     assert "coordinator 3 does not answer" in refused.text

@@ -70,26 +70,12 @@ class ThreeServers(Cluster):
             environment = self.node_environment(name)
         self.spawn(name, [program, *words, *self.folder_flags(name)], environment)
 
-    def spawn(self, name, command, environment):
-        with (self.folder / f"{name}.log").open("a") as log:
-            self.processes[name] = subprocess.Popen(command, env=environment, cwd=self.folder, stdout=log, stderr=log)
-
-    def stop(self, *names):
-        """Stops them as systemd does."""
-        for name in names:
-            self.processes[name].terminate()
-        for name in names:
-            assert self.processes.pop(name).wait(timeout=120) == 0, self.log(name)
-
     def restart(self, program, *names):
         self.stop(*names)
         for name in names:
             self.launch(name, program)
         for name in names:
             self.wait_until_ready(name, self.urls[name])
-
-    def log(self, name):
-        return (self.folder / f"{name}.log").read_text()
 
     def wait_until_whole(self):
         """Waits until all coordinators are in touch and all nodes take uploads."""

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { GENERATED_FILE, generate } from "../api_types/generate.ts";
-import { binary } from "./demo.ts";
+import { binary } from "./launcher.ts";
 
 test("the generated API types match the server's OpenAPI description", async () => {
   assert.ok(

@@ -1,13 +1,11 @@
 // A coordinator with authentication and, optionally, a node with one slide.
 
-import { type ChildProcess, execFile, execFileSync, spawn } from "node:child_process";
+import { execFile, execFileSync } from "node:child_process";
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import { createInterface } from "node:readline";
-import { binary } from "./demo.ts";
-import { reservePort } from "./ports.ts";
+import { binary, freeUrl, Server } from "./launcher.ts";
 import { eventually, saw, whenAvailable } from "./waiting.ts";
 
 const ENVIRONMENT = {
@@ -21,7 +19,7 @@ export const PASSWORD = "correct horse battery";
 
 export class AuthCluster {
   readonly folder = mkdtempSync(join(tmpdir(), "microtome-guarded-"));
-  private readonly servers = new Map<string, ChildProcess>();
+  private readonly servers = new Map<string, Server>();
   /** An administrator token. */
   token: string;
   server = "";
@@ -115,15 +113,11 @@ export class AuthCluster {
 
   /** The server keeps its connections, but answers nothing until it is killed. */
   freeze(url: string): void {
-    this.servers.get(url)?.kill("SIGSTOP");
+    this.servers.get(url)?.freeze();
   }
 
   async kill(url: string, signal: NodeJS.Signals = "SIGKILL"): Promise<void> {
-    const server = this.servers.get(url);
-    if (!server || server.exitCode !== null || server.signalCode !== null) return;
-    const ended = new Promise((resolve) => server.once("exit", resolve));
-    server.kill(signal);
-    await ended;
+    await this.servers.get(url)?.stop(signal);
   }
 
   async stop(): Promise<void> {
@@ -153,13 +147,8 @@ export class AuthCluster {
   private async serve(folder: string, url: string, args: string[], overrides: NodeJS.ProcessEnv = {}): Promise<string> {
     const flags = ["--json", "--listen", new URL(url).host, "--data-dir", join(this.folder, folder)];
     const env = { ...ENVIRONMENT, ...this.settings, MICROTOME_AUTH_FIRST_PASSWORD_FILE: join(this.folder, "password"), ...overrides };
-    const server = spawn(binary(), [...args.slice(0, 1), ...flags, ...args.slice(1)], { env, stdio: ["ignore", "pipe", "ignore"] });
+    const server = new Server([...args.slice(0, 1), ...flags, ...args.slice(1)], env);
     this.servers.set(url, server);
-    for await (const line of createInterface({ input: server.stdout })) return (JSON.parse(line) as { url: string }).url;
-    throw new Error(`${args.join(" ")} ended before it listened`);
+    return (await server.announcement<{ url: string }>()).url;
   }
-}
-
-async function freeUrl(): Promise<string> {
-  return `http://127.0.0.1:${await reservePort()}`;
 }

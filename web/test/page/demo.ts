@@ -1,15 +1,13 @@
 // Runs `microtome demo`: three coordinator and three node processes, with a slide on two nodes.
 
-import { type ChildProcess, execFileSync, spawn } from "node:child_process";
-import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { execFileSync } from "node:child_process";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { createInterface } from "node:readline";
 import type { Material } from "../../app/api/types.ts";
+import { Server } from "./launcher.ts";
 import { reservePort } from "./ports.ts";
 import { saw, until, whenAvailable } from "./waiting.ts";
-
-const TARGET = join(import.meta.dirname, "..", "..", "..", "..", "..", "..", "target");
 
 /** Output of `microtome demo --json` once the slide is ready. */
 interface Announcement {
@@ -23,7 +21,7 @@ export class Demo {
     readonly viewer: string,
     readonly server: string,
     readonly material: Material,
-    private readonly program: ChildProcess,
+    private readonly program: Server,
     private readonly folder: string,
   ) {}
 
@@ -38,31 +36,31 @@ export class Demo {
       writeFileSync(file, slide);
       words.push("--slide", file);
     }
-    const program = spawn(binary(), words, { stdio: ["ignore", "pipe", "inherit"] });
+    const program = new Server(words);
     try {
-      const { viewer, server, material } = await announcement(program);
+      const { viewer, server, material } = await program.announcement<Announcement>();
       return new Demo(viewer, server, material, program, folder);
     } catch (error) {
-      program.kill("SIGKILL");
+      await program.stop("SIGKILL");
       rmSync(folder, { recursive: true, force: true });
       throw error;
     }
   }
 
   /** Kills the server at this base URL with SIGKILL. Returns a function that restarts it. */
-  kill(url: string): () => ChildProcess {
+  kill(url: string): () => Server {
     const address = new URL(url).host;
     const processes = execFileSync("ps", ["-ww", "-e", "-o", "pid=,ppid=,args="], { encoding: "utf8" });
     for (const line of processes.split("\n")) {
       const [pid, parent, ...words] = line.trim().split(/\s+/);
       if (Number(parent) !== this.program.pid || !words.includes(address)) continue;
       const of = (what: string): string[] => readFileSync(`/proc/${pid}/${what}`, "utf8").split("\0").filter(Boolean);
-      const [program, ...args] = of("cmdline");
+      const args = of("cmdline").slice(1);
       const env = Object.fromEntries(of("environ").map((pair) => [pair.split("=", 1)[0], pair.slice(pair.indexOf("=") + 1)]));
       process.kill(Number(pid), "SIGKILL");
       // The restarted process is not a child of the demo.
       const alone = args.filter((word, at) => ![word, args[at - 1]].includes("--exit-with-parent"));
-      return () => spawn(program ?? "", alone, { env, stdio: "ignore" });
+      return () => new Server(alone, env);
     }
     throw new Error(`no process of the demo listens on ${address}`);
   }
@@ -97,35 +95,7 @@ export class Demo {
   }
 
   async stop(): Promise<void> {
-    const { program } = this;
-    if (program.exitCode === null && program.signalCode === null) {
-      const ended = new Promise((resolve) => program.once("exit", resolve));
-      program.kill("SIGTERM");
-      await ended;
-    }
+    await this.program.stop();
     rmSync(this.folder, { recursive: true, force: true });
   }
-}
-
-export function binary(): string {
-  const candidates = [process.env["MICROTOME_BIN"], join(TARGET, "debug", "microtome"), join(TARGET, "release", "microtome")];
-  const found = candidates.find((path) => path !== undefined && existsSync(path));
-  if (!found) throw new Error("the program is not built: run 'cargo build' first, or set MICROTOME_BIN");
-  return found;
-}
-
-/** The first JSON document on standard output, on one line or several. */
-async function announcement(program: ChildProcess): Promise<Announcement> {
-  if (!program.stdout) throw new Error("the demo has no output");
-  let text = "";
-  for await (const line of createInterface({ input: program.stdout })) {
-    text += `${line}\n`;
-    try {
-      const { viewer, server, material } = JSON.parse(text) as Announcement;
-      return { viewer, server, material };
-    } catch {
-      continue; // Incomplete so far.
-    }
-  }
-  throw new Error(`the demo ended before it showed a slide; output: ${text || "nothing"}`);
 }

@@ -1,14 +1,11 @@
 // Takes the README's picture of the gallery: the first screen after `microtome serve`.
 
-import { spawn } from "node:child_process";
-import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Page } from "playwright-core";
 import type { SelectionPage } from "../../app/api/generated.ts";
-import { binary } from "./demo.ts";
-import { reservePort } from "./ports.ts";
+import { serveFolder } from "./launcher.ts";
 import { writeSampleStudy } from "./sample_study.ts";
 import { eventually, saw, until } from "./waiting.ts";
 
@@ -38,13 +35,11 @@ export async function takeGalleryPicture(page: Page, path: string): Promise<void
 }
 
 async function whileServing(folder: string, task: (server: string) => Promise<void>): Promise<void> {
-  const address = `127.0.0.1:${await reservePort()}`;
-  const words = ["serve", join(folder, "study"), "--data", join(folder, "data"), "--listen", address, "--no-browser"];
-  const program = spawn(binary(), words, { stdio: ["ignore", "ignore", "inherit"] });
+  const { program, url } = await serveFolder(join(folder, "study"), join(folder, "data"));
   try {
-    await task(`http://${address}`);
+    await task(url);
   } finally {
-    if (program.exitCode === null && program.kill()) await once(program, "exit");
+    await program.stop();
   }
 }
 

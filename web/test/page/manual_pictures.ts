@@ -2,7 +2,8 @@
 
 import { execFileSync } from "node:child_process";
 import { launchBrowser } from "./browser.ts";
-import { binary, Demo } from "./demo.ts";
+import { Demo } from "./demo.ts";
+import { binary } from "./launcher.ts";
 import { takeGalleryPicture } from "./gallery_picture.ts";
 
 /** Tiles and small pictures arrive within this. */

@@ -3,7 +3,7 @@
 import { execFileSync, spawnSync } from "node:child_process";
 import { appendFileSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { binary } from "./demo.ts";
+import { binary } from "./launcher.ts";
 
 /** Prints a counter until it is stopped. */
 const TICKER = `import itertools

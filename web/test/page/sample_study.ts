@@ -4,7 +4,7 @@ import { execFileSync } from "node:child_process";
 import { existsSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Rgb } from "../../app/pixels/adjustment.ts";
-import { binary } from "./demo.ts";
+import { binary } from "./launcher.ts";
 import { makeTiff, SIDE, type TestSlide } from "./tiled_slide_generator.ts";
 
 /** Relative to `web`, where npm runs its scripts. */

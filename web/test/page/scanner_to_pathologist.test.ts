@@ -14,7 +14,7 @@ import type { Cluster } from "../../app/api/types.ts";
 import { AuthCluster, PASSWORD } from "./auth_cluster.ts";
 import { launchBrowser } from "./browser.ts";
 import { screenshot, waitForTissue } from "./canvas_and_tile_checks.ts";
-import { binary } from "./demo.ts";
+import { binary } from "./launcher.ts";
 import { makeDicom } from "./dicom_generator.ts";
 import { CLIENT_SECRET, IdentityProvider } from "./identity_provider.ts";
 import { reservePort } from "./ports.ts";

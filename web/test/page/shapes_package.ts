@@ -4,7 +4,7 @@
 import { execFileSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { binary } from "./demo.ts";
+import { binary } from "./launcher.ts";
 
 /** The quick form still has more shapes than a node gives out as outlines. */
 const SCALE = process.env["TEST_SOAK"] ? 1 : 3.2;

@@ -1,8 +1,6 @@
 // A whole study without a terminal: from a served folder and a sheet with a row for each animal, to a table.
 
 import assert from "node:assert/strict";
-import { type ChildProcess, spawn } from "node:child_process";
-import { once } from "node:events";
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -12,8 +10,7 @@ import type { SelectionPage } from "../../app/api/generated.ts";
 import { parseCsv } from "../../app/ui/csv.ts";
 import { launchBrowser } from "./browser.ts";
 import { screenshot, waitForTissue } from "./canvas_and_tile_checks.ts";
-import { binary } from "./demo.ts";
-import { reservePort } from "./ports.ts";
+import { type Server, serveFolder } from "./launcher.ts";
 import { assertAccessible, CANVAS, chooseFiles, download, press, scriptErrors, submit, visit } from "./shared_steps.ts";
 import { makeTiff } from "./tiled_slide_generator.ts";
 import { saw, until } from "./waiting.ts";
@@ -25,7 +22,7 @@ const SHEET = `Animal,Group,Dose (mg/kg),Notes\n${Object.entries(ANIMALS)
   .join("\n")}\n`;
 
 const folder = mkdtempSync(join(tmpdir(), "microtome-list-"));
-let program: ChildProcess;
+let program: Server;
 let server: string;
 let browser: Browser;
 let page: Page;
@@ -49,10 +46,9 @@ async function selection(query = ""): Promise<SelectionPage> {
 before(async () => {
   browser = await launchBrowser();
   writeSlides();
-  const address = `127.0.0.1:${await reservePort()}`;
-  server = `http://${address}`;
-  const words = ["serve", join(folder, "mice"), "--data", join(folder, "data"), "--listen", address, "--no-browser"];
-  program = spawn(binary(), words, { stdio: ["ignore", "ignore", "inherit"] });
+  const served = await serveFolder(join(folder, "mice"), join(folder, "data"));
+  program = served.program;
+  server = served.url;
   await until(async () => {
     const { items = [] } = await selection().catch(() => ({ items: [] }));
     return saw(items.filter(({ material }) => material.content?.kind === "slide").length) === 8;
@@ -62,7 +58,7 @@ before(async () => {
 
 after(async () => {
   await browser?.close();
-  if (program?.exitCode === null && program.kill()) await once(program, "exit");
+  await program?.stop();
   rmSync(folder, { recursive: true });
 });
 

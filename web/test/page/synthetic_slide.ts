@@ -4,7 +4,7 @@ import { execFileSync } from "node:child_process";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
-import { binary } from "./demo.ts";
+import { binary } from "./launcher.ts";
 
 export function smallSyntheticSlide(): Buffer {
   const folder = mkdtempSync(join(tmpdir(), "microtome-slide-"));

@@ -1,7 +1,7 @@
 // Browser tests of uploads: dropping, pausing, and resuming after a reload.
 
 import assert from "node:assert/strict";
-import { type ChildProcess, execFileSync } from "node:child_process";
+import { execFileSync } from "node:child_process";
 import { createCipheriv } from "node:crypto";
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -10,7 +10,8 @@ import { after, before, test } from "node:test";
 import type { Browser, CDPSession, Page, Request } from "playwright-core";
 import type { Material } from "../../app/api/types.ts";
 import { launchBrowser } from "./browser.ts";
-import { binary, Demo } from "./demo.ts";
+import { Demo } from "./demo.ts";
+import { binary, type Server } from "./launcher.ts";
 import { TIMEOUT_MS, screenshot, waitForTissue } from "./canvas_and_tile_checks.ts";
 import { writeMirax } from "./mirax_generator.ts";
 import { smallSyntheticSlide } from "./synthetic_slide.ts";
@@ -297,7 +298,7 @@ test("Uppy resumes automatically after a node restart", async () => {
   const limits = { offline: false, latency: 0, downloadThroughput: -1, uploadThroughput: LONG_BYTES_PER_S };
   const long = join(folder, "long.bin");
   writeFileSync(long, createCipheriv("aes-256-ctr", Buffer.alloc(32), Buffer.alloc(16)).update(Buffer.alloc(LONG_LEN)));
-  let restarted: ChildProcess | undefined;
+  let restarted: Server | undefined;
   try {
     await other.goto(uppy.address(`${demo.server}/v1/uploads`));
     await slow.send("Network.emulateNetworkConditions", limits);
@@ -316,7 +317,7 @@ test("Uppy resumes automatically after a node restart", async () => {
   } finally {
     await other.close();
     uppy.stop();
-    restarted?.kill("SIGTERM");
+    await restarted?.stop();
   }
 });
 
