@@ -6,7 +6,7 @@ import subprocess
 import urllib.request
 from pathlib import Path
 
-from launcher import WITHOUT_PROXY, Launcher
+from launcher import WITHOUT_PROXY, Launcher, wait_until_idle
 from ports import free_port
 from waiting import TIMEOUT, eventually
 
@@ -70,6 +70,9 @@ class Cluster(Launcher):
         done = subprocess.run(command, cwd=self.folder, env=environment, capture_output=True, text=True)
         assert done.returncode == 0, done.stderr
         return done.stdout
+
+    def wait_until_idle(self):
+        wait_until_idle(self.urls, self.token)
 
     def store(self, path, **options):
         """Uploads a file, and waits for all its replicas."""

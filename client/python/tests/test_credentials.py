@@ -9,7 +9,7 @@ from dataclasses import replace
 
 import numpy as np
 import pytest
-from local_cluster import SECRET, TIMEOUT, Cluster, eventually
+from local_cluster import SECRET, TIMEOUT, Cluster
 from mock_server import mock_server, response
 
 import microtome
@@ -108,7 +108,8 @@ def test_a_token_for_uploads_only_starts_and_resumes_one(cluster, stored):
         client.upload(path, name="scanned", progress=lambda done, total: 1 / 0)
     uploaded = client.upload(path, name="scanned")
     assert [other.id for other in cluster.client.materials() if other.name == "scanned"] == [uploaded.id]
-    assert eventually(lambda: cluster.client.material(uploaded).blake3) == material.blake3
+    cluster.wait_until_idle()
+    assert cluster.client.material(uploaded).blake3 == material.blake3
 
 
 def test_a_ticket_for_pixels_opens_the_slide_without_its_label(client, stored):

@@ -51,7 +51,7 @@ class Rack(Cluster):
         (self.folder / name).write_bytes(os.urandom(20_000))
         wanted = self.identity(node)["node"]
         eventually(lambda: wanted in self.request("/v1/nodes/candidates").text)
-        material = self.show(self.put(name, "--population", 1, "--node", wanted, *flags))
+        material = self.show(self.put_until_inspected(name, "--population", 1, "--node", wanted, *flags))
         assert [replica["node"] for replica in material["replicas"]] == [wanted]
         return material
 

@@ -9,7 +9,7 @@ from unittest import mock
 
 import requests
 import waiting
-from launcher import Launcher
+from launcher import Launcher, wait_until_idle
 from ports import free_port
 
 # A server may still be starting.
@@ -30,6 +30,7 @@ class Cluster(Launcher):
     def __init__(self, folder, settings="", nodes=1, **environment):
         super().__init__(folder)
         self.url = f"http://127.0.0.1:{free_port()}"
+        self.coordinator_urls = [self.url]
         self.ports = [(free_port(), free_port()) for _ in range(nodes)]
         self.has_dicom = "dicom" in settings
         own = f'[cluster]\nheartbeat_ms = 200\npopulation = {nodes or 1}\n[[coordinators]]\nid = 1\nurl = "{self.url}"\n[auth]\n'
@@ -111,8 +112,17 @@ class Cluster(Launcher):
     def files(self, space, prefix=""):
         return self.request(f"/v1/spaces/{space}/files", params={"prefix": prefix}).json()["items"]
 
+    def wait_until_idle(self):
+        wait_until_idle(self.coordinator_urls, self.token)
+
     def put(self, path, *flags):
-        """Returns the id once the file has been inspected."""
+        """Returns the id once nothing is pending."""
+        material = self.json("put", path, *flags)["id"]
+        self.wait_until_idle()
+        return material
+
+    def put_until_inspected(self, path, *flags):
+        """For earlier releases, which report no pending work, and for faults under which some work never ends."""
         material = self.json("put", path, *flags)["id"]
         eventually(lambda: self.request(f"/v1/materials/{material}").json().get("content"))
         return material

@@ -39,7 +39,7 @@ class SickDisks(Disks):
     def scan(self, *flags):
         content = slide(os.urandom(8).hex())
         (self.folder / "scan.svs").write_bytes(content)
-        material = self.put("scan.svs", "--wait", *flags)
+        material = self.put_until_inspected("scan.svs", "--wait", *flags)
         self.stored[material] = content
         return material
 

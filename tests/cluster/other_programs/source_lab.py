@@ -47,6 +47,9 @@ def snapshot(folder):
 
 
 class Lab(Site):
+    # A file that a test has made unreadable waits for its hash for ever.
+    put = Site.put_until_inspected
+
     def __init__(self, folder, settings="", nodes=2):
         self.root = folder / "root"
         self.root.mkdir(exist_ok=True)

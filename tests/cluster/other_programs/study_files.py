@@ -5,15 +5,14 @@ import io
 
 import openpyxl
 from scanner_room import slide
-from servers import eventually
 
 
 def store(site, space, *paths):
-    """Uploads slides below the key `space`, and waits until they are inspected."""
+    """Uploads slides below the key `space`, and waits until nothing is pending."""
     for path in paths:
         site.write(f"{space}/{path}", slide(space + path))
     site.run("put", space, "--space", space)
-    eventually(lambda: all("content" in row["material"] for row in select(site, space=space)["items"]))
+    site.wait_until_idle()
 
 
 def select(site, user=None, **query):

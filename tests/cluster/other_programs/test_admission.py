@@ -135,7 +135,7 @@ def test_nodes_that_a_restored_state_lacks_come_back_with_their_files(rack, has_
     rack.wait_for(late)
     newer = rack.store(late, "newer.bin")
     rack.run("materials", "hold", held["id"], "--legal", "Claim 17")
-    eventually(lambda: any("Claim 17" in file.read_text() for file in (rack.folder / "0").rglob("*.json")))
+    rack.wait_until_idle()
     # The keys in their files must be from an earlier second than the restore.
     time.sleep(1)
     rack.restore(*(["state.backup"] if has_backup else ["--cluster", rack.identity(0)["cluster"]]))

@@ -67,7 +67,7 @@ def test_no_rule_and_no_other_sender_undoes_what_a_person_has_done(room):
     filed = room.filed("S26-00002")
     room.move(filed["id"], None)
     second = room.put("S26-00002_A1.svs", "--space", "scans")
-    eventually(lambda: not room.get(f"materials/{second}/intake")["pending"])
+    assert not room.get(f"materials/{second}/intake")["pending"]
     room.run("cases", "intake", "lab", "--file")
     assert room.get(f"cases/{filed['case']}/materials")["items"] == []
 
@@ -111,7 +111,8 @@ def test_other_bytes_do_not_complete_a_slide(room):
     first = room.filed("S26-00003")
     room.write("reused/S26-00003_A1.svs", slide("another and longer one" * 9))
     room.scanner("put", "reused", "--space", "scans")
-    eventually(lambda: len({it["identity"] for it in room.named("S26-00003") if "case" in it}) == 2)
+    room.wait_until_idle()
+    assert len({it["identity"] for it in room.named("S26-00003") if "case" in it}) == 2
     assert room.content(first["id"]) == slide(3)
 
 

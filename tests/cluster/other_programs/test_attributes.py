@@ -8,7 +8,7 @@ import boto3
 import pytest
 import requests
 from study_files import attach, attributes, select, store, workbook
-from test_lost_cases import recover, restore, wait_until_described
+from test_lost_cases import recover, restore
 from two_sites import sites
 
 VALUES = {
@@ -162,7 +162,7 @@ def test_they_return_with_a_recovered_file(site):
     material = site.scan("a.svs", "--space", "study")
     values = {f"column {number}": f"lobular {number}" for number in range(199)}
     attach(site, "study", f"name,{','.join(values)}\na,{','.join(values.values())}\n")
-    wait_until_described(site, material, "lobular 198")
+    site.wait_until_idle()
     restore(site, "--cluster", json.loads((site.folder / "0/node.json").read_text())["cluster"])
     recover(site, [material])
     found = site.get(f"materials/{material}")

@@ -93,7 +93,7 @@ def test_the_verdict_and_the_mask_name_a_pen_mark(site):
     pixels = TISSUE.copy()
     pixels[:, :200] = 30, 140, 100
     material = store(site, "marked", svs(0.5, pixels))
-    [defect] = eventually(lambda: site.get(f"materials/{material}/intake").get("scan"))["defects"]
+    [defect] = site.get(f"materials/{material}/intake")["scan"]["defects"]
     assert (defect["exact_kind"], defect["text"]) == ("pen_marks", "The slide has pen marks")
     found = site.get(f"materials/{material}/slide?calibration=true")["calibration"]
     mask = np.repeat(*np.array(found["mask"]["runs"]).T).reshape(found["mask"]["height"], -1)

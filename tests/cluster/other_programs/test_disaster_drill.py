@@ -108,7 +108,7 @@ def test_a_lost_site_costs_no_work(tmp_path_factory):
         link = first.json("shares", "add", "study", "--hide=nothing")["url"].removeprefix(first.url)
         pair = first.by("senior", "POST shares", target={"space": "study"}, s3="read", expires_in_s=3600).json()
         eventually(lambda: all(file["state"] == "ready" for file in first.get("materials")["items"]))
-        eventually(lambda: not first.counts_by_kind()[PENDING_INTAKE])
+        first.wait_until_idle()
         with step("replicate --all"):
             assert "up to date" in first.replicate(second)
         before = everything(first, list(first.paths(OWN_ROUTES)))
@@ -128,7 +128,7 @@ def test_a_lost_site_costs_no_work(tmp_path_factory):
         ]
         read_a_case(second, "S26-00002")
         second.does("reader", "cases mark S26-00001 --state closed")
-        eventually(lambda: not second.counts_by_kind()[PENDING_INTAKE])
+        second.wait_until_idle()
         worked = everything(second, list(second.paths(OWN_ROUTES)))
 
         with step("replicate --all --hand-over"):
@@ -137,7 +137,6 @@ def test_a_lost_site_costs_no_work(tmp_path_factory):
         assert second.by("reader", "POST teams", name="late").status_code == 409
         rebuilt.run("materials", "mv", rebuilt.filed("S26-00001")["id"], "--case", "S26-12")
         new = rebuilt.scan("new.svs", "--case", "S26-00002")
-        eventually(lambda: not rebuilt.counts_by_kind()[PENDING_INTAKE])
         with step("replicate --all again"):
             assert "; 1 file copied" in rebuilt.replicate(second)
         assert second.content(new) == slide("new.svs")

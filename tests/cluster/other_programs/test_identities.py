@@ -95,8 +95,7 @@ def test_a_slide_that_was_completed_after_the_backup_gets_its_annotations_again(
             send(room, level)
             assert commit(room, level.SOPInstanceUID) == [0]
         whole = room.filed("S26")["id"]
-        beside = tmp_path / "0/materials" / whole
-        eventually(lambda: any(b"scales" in file.read_bytes() for file in beside.glob("*.json")))
+        room.wait_until_idle()
 
         restore(room, "early.backup")
         eventually(lambda: whole in str(recovered(room)))

@@ -60,7 +60,9 @@ class Laboratory(Department):
         return self.intake(material)
 
     def intake(self, material):
-        found = eventually(lambda: (it := self.request(f"/v1/materials/{material}/intake").json()) and not it["pending"] and it)
+        self.wait_until_idle()
+        found = self.request(f"/v1/materials/{material}/intake").json()
+        assert not found["pending"]
         case = self.request(f"/v1/materials/{material}").json().get("case")
         return found | {"id": material, "case": case and self.request(f"/v1/cases/{case}").json()["name"]}
 
@@ -109,7 +111,8 @@ def test_a_sender_learns_nothing_and_a_mirror_doubles_nothing(lab):
     key = lab.request("/v1/shares", "POST", json={"target": {"space": "drop"}, "s3": "write", "expires_in_s": 600}).json()
     s3 = boto3.client("s3", endpoint_url=lab.url, aws_access_key_id=key["id"], aws_secret_access_key=key["secret_key"], region_name="us-east-1")
     s3.put_object(Bucket="drop", Key="monday/S26-00004_A2.svs", Body=svs())
-    eventually(lambda: not lab.files("drop"))
+    lab.wait_until_idle()
+    assert not lab.files("drop")
     s3.put_object(Bucket="drop", Key="monday/S26-00004_A2.svs", Body=svs())
     assert not lab.files("drop")
     s3.put_object(Bucket="drop", Key="tuesday/S26-00004_A2.svs", Body=svs())

@@ -25,12 +25,8 @@ def worklist(room):
     return found
 
 
-def wait_until_described(room, material, *texts):
-    def is_described():
-        stored = "".join(path.read_text() for path in room.folder.glob(f"**/{material}/*.json"))
-        return all(text in stored for text in texts)
-
-    eventually(is_described)
+def description_in_archive(room, material):
+    return "".join(path.read_text() for path in room.folder.glob(f"cold/**/{material}/*.json"))
 
 
 def recover(room, files, *flags):
@@ -56,15 +52,16 @@ def test_cases_return_with_number_team_state_and_files(tmp_path, has_backup):
         for number in ["S26-100", "S26-3", "S26-4"]:
             room.run("cases", "assign", number, "senior", "--priority", "urgent")
             room.run("cases", "mark", number, "--state", "closed")
-        for file in [old, moved, new, archived]:
-            wait_until_described(room, file, "closed", "urgent")
+        room.wait_until_idle()
+        eventually(lambda: all(text in description_in_archive(room, archived) for text in ["closed", "urgent"]))
         before = worklist(room)
 
         cluster = json.loads((tmp_path / "0/node.json").read_text())["cluster"]
         restore(room, *(["nightly"] if has_backup else ["--cluster", cluster]))
         recover(room, [old, moved, new])
         recover(room, [archived], "--archive", "cold")
-        eventually(lambda: all(it.get("content") for it in room.named("case") if it["id"] != archived))
+        room.wait_until_idle()
+        assert all(it.get("content") for it in room.named("case") if it["id"] != archived)
         eventually(lambda: worklist(room) == before)
         assert "microtome" not in str([file.get("metadata") for file in room.named("case")])
 

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 import requests
-from launcher import Launcher
+from launcher import Launcher, wait_until_idle
 from servers import eventually, free_port
 from source_lab import slide, snapshot
 
@@ -117,7 +117,8 @@ def test_accounts_and_a_node_can_be_added(tmp_path):
 def test_another_folder_is_not_taken_for_a_moved_one(tmp_path):
     with serving("serve", "my slides", listen()) as url:
         material = only_slide(url)
-        eventually(lambda: "blake3" in requests.get(f"{url}/v1/materials/{material}").json())
+        wait_until_idle([url])
+        assert "blake3" in requests.get(f"{url}/v1/materials/{material}").json()
     shutil.copytree("my slides", "disk/my slides")
     shutil.rmtree("my slides")
     (tmp_path / "private").mkdir()

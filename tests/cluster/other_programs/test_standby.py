@@ -226,7 +226,8 @@ def test_a_standby_refuses_dicom_and_a_series_that_both_sites_continue_is_listed
     assert send(first, coarse) == [0]
     eventually(lambda: level_counts(first) == level_counts(second) == [2])
     # A file's series is known once the leader has inspected it.
-    eventually(lambda: all(file.get("content") for site in pair for file in site.named("S26-00001")))
+    for site in pair:
+        site.wait_until_idle()
     second.replicate(first, "--all --hand-over")
     assert level_counts(first) == [2, 2]
     assert "instances of this DICOM series" in str(first.conflicts())

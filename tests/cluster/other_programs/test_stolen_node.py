@@ -61,7 +61,8 @@ class Theft(Rack):
         self.own = self.store(0, "own.bin", "--space", "scans")
         self.other = self.store(1, "other.bin", "--space", "scans")
         self.request(f"/v1/materials/{self.own['id']}", "PATCH", json={"population": 2}).raise_for_status()
-        eventually(lambda: self.show(self.own["id"])["population_live"] == 2)
+        self.wait_until_idle()
+        assert self.show(self.own["id"])["population_live"] == 2
         self.kill(0)
         files = [*(self.folder / "0").rglob("*"), *self.folder.glob("0.*"), self.folder / "cluster.toml"]
         self.loot = " ".join(file.read_text("latin-1") for file in files if file.is_file())

@@ -208,8 +208,6 @@ def test_file_takes_what_the_rule_would_also_after_a_restore(tmp_path):
         assert "_own" not in room.run("cases", "intake", "lab", *RULE, "--space", "scans", "--file")
         assert [room.intake(it["id"])["case"] for it in [private, *sent]] == [None, "S26-00001", WAITING, WAITING]
 
-        beside = [tmp_path / "0/materials" / it["id"] for it in sent]
-        eventually(lambda: all(any(b"departed" in file.read_bytes() for file in it.glob("*.json")) for it in beside))
         restore(room, "early.backup")
         eventually(lambda: len(recovered(room) or []) == 4)
         assert [room.intake(it["id"])["case"] for it in sent] == ["S26-00001", WAITING, WAITING]
@@ -240,9 +238,6 @@ def test_a_restore_does_not_spread_an_outdated_announcement(tmp_path_factory):
         main.announce("S26-00091", "7002")
         main.run(*replicate, "--to-token", annex.token)
         slide = main.scan("x.svs", "7002", "--space", "scans")["id"]
-        eventually(
-            lambda: any(b"departed" in it.read_bytes() for it in main.folder.glob(f"0/materials/{slide}/*.json"))
-        )
         restore(main, "early.backup")
         eventually(lambda: recovered(main))
         main.run("cluster", "review", "--end")

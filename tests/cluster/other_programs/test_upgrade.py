@@ -160,7 +160,7 @@ def assert_shown_while_its_node_is_killed(cluster, slide):
 def test_a_rolling_upgrade_loses_no_request(tmp_path):
     with ThreeServers(tmp_path, os.environ["MICROTOME_BEFORE"]) as cluster:
         slide_file = a_slide(tmp_path)
-        slide = cluster.put(slide_file, "--wait")
+        slide = cluster.put_until_inspected(slide_file, "--wait")
         credentials = Credentials(cluster)
         cluster.run("teams", "add", "Histology", "--administrator", "ada")
         cluster.run("cases", "add", "Histology", "S26-1")

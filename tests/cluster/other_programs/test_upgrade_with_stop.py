@@ -42,7 +42,7 @@ def nodes_in_use(cluster):
 @pytest.mark.parametrize("crash", [False, True])
 def test_the_new_servers_open_the_data_after_all_have_stopped(cluster, crash):
     slide_file = a_slide(cluster.folder)
-    slide = cluster.put(slide_file, "--wait")
+    slide = cluster.put_until_inspected(slide_file, "--wait")
     identity = cluster.state()["id"]
     # This coordinator gets the old entries that it lacks from a new one.
     follower = next(server for server in SERVERS[1:] if server != cluster.leader())

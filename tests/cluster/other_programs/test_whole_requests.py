@@ -47,9 +47,8 @@ def store(lab, content, name, **fields):
     headers = TUS | {"Upload-Offset": "0", "Content-Type": "application/offset+octet-stream"}
     headers["Authorization"] = f"Bearer {lab.token}"
     requests.patch(created.json()["upload_url"], content, headers=headers).raise_for_status()
-    material = created.json()["id"]
-    eventually(lambda: "blake3" in lab.request(f"/v1/materials/{material}").json())
-    return material
+    lab.wait_until_idle()
+    return created.json()["id"]
 
 
 def refusal(response):

@@ -4,7 +4,7 @@ import numpy as np
 import pytest
 import requests
 import tifffile
-from servers import Cluster, eventually
+from servers import Cluster
 
 PASSWORD = "a long password"
 
@@ -101,7 +101,7 @@ def test_a_number_is_used_once_in_a_team_and_copies_stay_apart(lab, tmp_path_fac
     with Department(tmp_path_factory.mktemp("annex")) as annex:
         annex.found()
         lab.run("cluster", "replicate", "--team", "t-1", "--to-team", "t-1", "--to", annex.url, "--to-token", annex.token)
-        eventually(lambda: annex.json("find")["items"][0]["material"].get("content"))
+        annex.wait_until_idle()
         assert annex.numbers("--state", "closed") == ["S26-12 (case-2)"]
 
 

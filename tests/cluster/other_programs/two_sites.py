@@ -116,9 +116,6 @@ class Site(ScannerRoom):
             left_out = left_out | {"expires_at"}
         return response.json(object_hook=lambda fields: {name: fields[name] for name in fields if name not in left_out})
 
-    def wait_for_runs(self):
-        eventually(lambda: all(run["state"] in ("done", "error") for run in self.get("runs")["items"]))
-
 
 @contextlib.contextmanager
 def sites(folders, count=2):

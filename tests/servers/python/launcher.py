@@ -1,5 +1,6 @@
 """Starts, watches and stops the servers of a test. It needs only the standard library."""
 
+import http.client
 import json
 import subprocess
 import urllib.request
@@ -12,6 +13,7 @@ from waiting import TIMEOUT, eventually
 # How much of a log a failed test shows, in characters.
 LOG_TAIL = 3000
 WITHOUT_PROXY = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+PENDING_WORK = "microtome_pending_work{"
 
 
 class Launcher:
@@ -67,3 +69,24 @@ class Launcher:
             status = self.processes[name].wait(timeout=TIMEOUT)
             del self.processes[name]
             assert status == 0, self.log_of(name)[-LOG_TAIL:]
+
+
+def wait_until_idle(coordinators: Sequence[str], token: str | None = None, timeout: float = TIMEOUT) -> None:
+    """Waits until nothing is pending. docs/reference/metrics.md says what that covers."""
+    __tracebackhide__ = True
+    eventually(lambda: not pending_work(coordinators, token), timeout)
+
+
+def pending_work(coordinators: Sequence[str], token: str | None) -> list[str]:
+    """Returns the leader's counts that are not 0, or why there are no counts."""
+    headers = {"Authorization": f"Bearer {token}"} if token else {}
+    reasons = ["no coordinator reports its pending work"]
+    counts = []
+    for url in coordinators:
+        request = urllib.request.Request(f"{url}/metrics", headers=headers)
+        try:
+            with WITHOUT_PROXY.open(request, timeout=TIMEOUT) as response:
+                counts += [line for line in response.read().decode().splitlines() if line.startswith(PENDING_WORK)]
+        except (OSError, http.client.HTTPException) as error:
+            reasons.append(f"{url}: {error}")
+    return [count for count in counts if not count.endswith(" 0")] if counts else reasons

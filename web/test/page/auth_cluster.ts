@@ -5,7 +5,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import { binary, freeUrl, Server } from "./launcher.ts";
+import { binary, freeUrl, Server, waitUntilIdle } from "./launcher.ts";
 import { eventually, saw, whenAvailable } from "./waiting.ts";
 
 const ENVIRONMENT = {
@@ -109,6 +109,10 @@ export class AuthCluster {
     // The node may not have joined yet.
     const printed = await eventually(() => this.run("put", file, "--population", "1", ...flags));
     return (JSON.parse(printed) as { id: string }).id;
+  }
+
+  waitUntilIdle(): Promise<void> {
+    return waitUntilIdle([this.server], this.token);
   }
 
   /** The server keeps its connections, but answers nothing until it is killed. */

@@ -3,13 +3,12 @@
 import assert from "node:assert/strict";
 import { after, before } from "node:test";
 import type { Browser, BrowserContextOptions, Page } from "playwright-core";
-import type { Case, FoundCase, FoundCasePage, SlideIntake } from "../../app/api/generated.ts";
+import type { Case, FoundCase, FoundCasePage } from "../../app/api/generated.ts";
 import { AuthCluster, PASSWORD } from "./auth_cluster.ts";
 import { launchBrowser } from "./browser.ts";
 import { screenshot } from "./canvas_and_tile_checks.ts";
 import { assertAccessible, scriptErrors, visit } from "./shared_steps.ts";
 import { isInL, makeTiff } from "./tiled_slide_generator.ts";
-import { until } from "./waiting.ts";
 
 export const SLIDE = makeTiff({ isTissue: isInL, mpp: 0.5 });
 export const SCREEN = { viewport: { width: 1440, height: 900 }, reducedMotion: "reduce" } as const;
@@ -48,8 +47,7 @@ export class Desk {
     const { id } = await this.cluster.call<Case>("POST", "/v1/cases", { team: "t-1", name });
     const slides: string[] = [];
     for (const label of labels) slides.push(await this.cluster.put(`${name}_${label}.svs`, content, "--case", id));
-    for (const slide of slides)
-      await until(async () => !(await this.cluster.call<SlideIntake>("GET", `/v1/materials/${slide}/intake`)).pending);
+    await this.cluster.waitUntilIdle();
     return { id, slides };
   }
 

@@ -6,8 +6,10 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { reservePort } from "./ports.ts";
+import { saw, until } from "./waiting.ts";
 
 const TARGET = join(import.meta.dirname, "..", "..", "..", "..", "..", "..", "target");
+const PENDING_WORK = "microtome_pending_work{";
 
 export function binary(): string {
   const built = ["debug", "release"].map((profile) => join(TARGET, profile, "microtome"));
@@ -80,4 +82,27 @@ export async function serveFolder(slides: string, data: string): Promise<{ progr
   ]);
   await program.announcement();
   return { program, url };
+}
+
+/** Waits until nothing is pending. docs/reference/metrics.md says what that covers. */
+export async function waitUntilIdle(coordinators: string[], token?: string): Promise<void> {
+  await until(async () => saw(await pendingWork(coordinators, token)).length === 0);
+}
+
+/** Returns the leader's counts that are not 0, or why there are no counts. */
+async function pendingWork(coordinators: string[], token?: string): Promise<string[]> {
+  const headers = token ? { Authorization: `Bearer ${token}` } : {};
+  const reasons = ["no coordinator reports its pending work"];
+  const counts: string[] = [];
+  for (const url of coordinators) {
+    try {
+      const response = await fetch(`${url}/metrics`, { headers });
+      const text = await response.text();
+      if (!response.ok) throw new Error(text);
+      counts.push(...text.split("\n").filter((line) => line.startsWith(PENDING_WORK)));
+    } catch (error) {
+      reasons.push(`${url}: ${error}`);
+    }
+  }
+  return counts.length > 0 ? counts.filter((count) => !count.endsWith(" 0")) : reasons;
 }

@@ -91,7 +91,8 @@ test("a rule is set by example, and files what is there already in one step", as
   const earlier = Array.from({ length: 15 }, (_, at) => join(folder, `S25-0000${at % 4}_A${at}_HE.svs`));
   for (const path of earlier) writeFileSync(path, SLIDE);
   await microtome("put", ...earlier, "--node", "storage-1!", "--token", member.access_token);
-  await until(async () => (await slides("verdict=good")).total === 16);
+  await cluster.waitUntilIdle();
+  assert.equal((await slides("verdict=good")).total, 16);
   await press(admin, "Add an example");
   await submit(admin, { "File name or barcode": "S26-01234_A1_HE.svs", "Accession number in it": "S26-0123" }, "only a part");
   for (const [label, text] of Object.entries({ "Accession number in it": "S26-01234", Part: "A", Block: "1", Stain: "HE" })) await admin.getByLabel(label).fill(text);
