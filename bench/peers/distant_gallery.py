@@ -6,23 +6,28 @@ The slides of the first screen are made from PICTURE. Needs chromium, nginx, ope
 """
 
 import contextlib
+import itertools
 import json
 import shutil
 import statistics
 import sys
-from collections.abc import Iterator
+import time
+from collections.abc import Callable, Iterator
 from pathlib import Path
+from typing import Any
 from urllib.parse import urlsplit
 
+import imagecodecs
+import numpy as np
 import psutil
 import requests
+import tifffile
 from distant_browser import distant_page
 from local_servers import free_port, run, server
 from playwright.sync_api import Page
-from source_listing import write_slides
-from source_slides import wait_for, write_slide
 
 ROUNDS = 7
+TILE = 256
 # More than a screen shows.
 LARGE_SLIDES = 80
 # In tiles. The smallest level has 2,048 pixels a side, as in a scanner's file.
@@ -52,13 +57,54 @@ document.querySelector("button").onclick = async () => {
 </script>"""
 
 
+def write_slide(path: Path, picture: Path, sides: list[int]) -> None:
+    """Each level repeats the picture's tiles. `sides` are in tiles."""
+    pixels = imagecodecs.imread(picture)[..., :3]
+    corners = itertools.product(*(range(0, side - TILE + 1, TILE) for side in pixels.shape[:2]))
+    tiles = [imagecodecs.jpeg_encode(pixels[y : y + TILE, x : x + TILE].copy(), level=85) for y, x in corners]
+    path.parent.mkdir(parents=True, exist_ok=True)
+    with tifffile.TiffWriter(path) as file:
+        for side in sides:
+            file.write(
+                (bytes(tiles[number % len(tiles)]) for number in range(side * side)),
+                shape=(side * TILE, side * TILE, 3),
+                dtype="uint8",
+                tile=(TILE, TILE),
+                compression="jpeg",
+                subfiletype=int(side != sides[0]),
+                metadata=None,
+            )
+
+
+def write_small_slides(count: int) -> None:
+    """No two have the same bytes."""
+    tifffile.imwrite("one.tif", np.full((256, 256, 3), 200, "uint8"), tile=(256, 256), compression="jpeg")
+    slide = Path("one.tif").read_bytes()
+    for number in range(count):
+        path = Path(f"slides/batch-{number // 100}/S26-{number:06}-HE.svs")
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.write_bytes(slide + str(number).encode())
+    # Files that have just been written would wait.
+    time.sleep(6)
+
+
 def write_folder(picture: Path, count: int) -> None:
     write_slide(Path("large.tif"), picture, LEVELS)
     Path("slides/a-first").mkdir(parents=True)
     for number in range(LARGE_SLIDES):
         with open(shutil.copyfile("large.tif", f"slides/a-first/{number}.tif"), "ab") as copy:
             copy.write(str(number).encode())
-    write_slides(count - LARGE_SLIDES)
+    write_small_slides(count - LARGE_SLIDES)
+
+
+def wait_for(check: Callable[[], Any], pause: float = 0.05) -> Any:
+    deadline = time.monotonic() + 900
+    while time.monotonic() < deadline:
+        with contextlib.suppress(requests.RequestException):
+            if found := check():
+                return found
+        time.sleep(pause)
+    raise TimeoutError("the server did not get there in 15 minutes")
 
 
 @contextlib.contextmanager

@@ -3,18 +3,22 @@
 Fails if MICROTOME is clearly slower than the earlier program BEFORE.
 """
 
+import json
+import os
 import statistics
+import struct
 import subprocess
 import sys
 import tempfile
 import time
+import urllib.request
 from pathlib import Path
 
 from two_builds import server
-from waiting_list import small_slide, waiting
 
 SLIDES = 2_000
 SLIDES_PER_CASE = 5
+SIDE = 16
 ROUNDS = 3
 # As in `microtome-bench compare`.
 ELAPSED_RATIO_MAX = 1.25
@@ -24,6 +28,19 @@ COMMANDS = [
     "cases intake lab --space scans --example S26-01234_A1.tif --accession S26-01234",
     "put rack --space scans --population 1 --jobs 16",
 ]
+
+
+def small_slide() -> bytes:
+    """A TIFF with one grey tile."""
+    tags = {256: SIDE, 257: SIDE, 258: 8, 259: 1, 262: 1, 277: 1, 322: SIDE, 323: SIDE, 324: 8, 325: SIDE * SIDE}
+    fields = b"".join(struct.pack("<HHII", tag, 4, 1, value) for tag, value in tags.items())
+    header = b"II*\0" + struct.pack("<I", 8 + SIDE * SIDE)
+    return header + os.urandom(SIDE * SIDE) + struct.pack("<H", len(tags)) + fields + bytes(4)
+
+
+def filed(url: str) -> int:
+    with urllib.request.urlopen(f"{url}/v1/search/materials?in_case=true&limit=1") as answer:
+        return int(json.load(answer)["total"])
 
 
 def measure(program: str, folder: Path) -> float:
@@ -37,7 +54,7 @@ def measure(program: str, folder: Path) -> float:
             command = [program, *words.split(), "--server", url]
             subprocess.run(command, check=True, capture_output=True, cwd=folder, env={"HOME": str(folder)})
         uploaded_s = time.monotonic() - began
-        while waiting(url) < SLIDES:
+        while filed(url) < SLIDES:
             time.sleep(0.2)
         filed_s = time.monotonic() - began
     print(f"{program}: uploaded {SLIDES / uploaded_s:.0f} a second, filed {SLIDES / filed_s:.0f}", flush=True)

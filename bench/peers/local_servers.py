@@ -1,7 +1,6 @@
 """Starts servers in the current folder for the other scripts, and prints comparisons."""
 
 import contextlib
-import os
 import socket
 import statistics
 import subprocess
@@ -63,19 +62,6 @@ def garage(durable: bool) -> Iterator[Any]:
             manage(line)
         manage(f"bucket allow --read --write lab --key {KEY}")
         yield s3_client(port, KEY, SECRET, "garage")
-
-
-@contextlib.contextmanager
-def minio(durable: bool) -> Iterator[Any]:
-    """Yields a client for the bucket "lab". Only with `durable` does MinIO sync the rename that makes a write visible."""
-    port = free_port()
-    os.environ.update(MINIO_ROOT_USER=KEY, MINIO_ROOT_PASSWORD=SECRET, MINIO_BROWSER="off", MINIO_UPDATE="off")
-    os.environ["MINIO_FS_OSYNC"] = "on" if durable else "off"
-    with server("minio", "server", f"minio-{port}", "--address", f"127.0.0.1:{port}"):
-        run("curl", "--fail", "--silent", f"http://127.0.0.1:{port}/minio/health/cluster")
-        client = s3_client(port, KEY, SECRET, "us-east-1")
-        client.create_bucket(Bucket="lab")
-        yield client
 
 
 def compare(name: str, ours: Callable[[int], float], other: Callable[[int], float], rounds: int) -> None:

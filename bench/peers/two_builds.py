@@ -1,10 +1,9 @@
-"""Times small uploads, and a coordinator's start, with two builds of Microtome in turn.
+"""Times small uploads with two builds of Microtome in turn.
 
-two_builds.py MICROTOME BEFORE ROUNDS [COORDINATOR_FOLDER]
+two_builds.py MICROTOME BEFORE ROUNDS
 """
 
 import os
-import shutil
 import socket
 import statistics
 import subprocess
@@ -62,16 +61,6 @@ def uploads(program: str, folder: Path) -> Rounds:
             yield seconds
 
 
-def start(program: str, folder: Path) -> Rounds:
-    shutil.copytree(sys.argv[4], folder / "coordinator")
-    os.sync()
-    while True:
-        began = time.perf_counter()
-        with server(program, "coordinator", folder) as url, urllib.request.urlopen(f"{url}/v1/cluster"):
-            seconds = time.perf_counter() - began
-        yield seconds
-
-
 def compare(workload: Callable[[str, Path], Rounds]) -> None:
     now: list[float] = []
     before: list[float] = []
@@ -100,5 +89,3 @@ def compare(workload: Callable[[str, Path], Rounds]) -> None:
 
 if __name__ == "__main__":
     compare(uploads)
-    if sys.argv[4:]:
-        compare(start)

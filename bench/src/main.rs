@@ -4,26 +4,17 @@
 mod comparison;
 mod coordinators;
 mod large_state_generator;
-mod link_clients;
 mod load_generator;
 mod local_cluster;
-mod logins;
-mod minimal_put_server;
-mod mixed_load;
-#[path = "../../proto/src/token/tests/mock_identity_provider.rs"]
-mod mock_identity_provider;
 mod prefault;
 mod process;
 mod repair_simulation;
 mod report;
 mod response;
-mod runs;
 mod servers;
 mod serving;
-mod slide_opening;
 mod slides;
 mod stats;
-mod tokens;
 mod upload;
 
 use std::path::PathBuf;
@@ -45,26 +36,14 @@ struct BenchCli {
 enum Command {
     /// Tile and region routes, compared with other image servers
     Serving(serving::ServingArgs),
-    /// Time to first tile and cost of an open slide, compared with openslide-python
-    Opening(slide_opening::Opening),
-    /// Many concurrent viewers, with and without slow readers
-    Crowd(mixed_load::Crowd),
-    /// Uploads and clones, compared with a file copy plus fsync
+    /// An upload, compared with nginx and with a file copy
     Upload(upload::Upload),
     /// Replicated writes and failover time, compared with etcd, and the cost of a million materials
     Coordinators(coordinators::Coordinators),
-    /// Run overhead, analysis speed and the cost of a long queue, compared with Python
-    Runs(runs::Runs),
     /// Simulated repair planning in a large cluster, without servers or data
     Healing(repair_simulation::Healing),
-    /// Logins and authenticated requests, compared with a bare password hash
-    Logins(logins::Logins),
-    /// Token verification, uncached and cached, compared with jsonwebtoken
-    Tokens(tokens::Tokens),
     /// Tiles, writes and an upload, compared with an earlier build; fails if one is clearly slower
     Compare(comparison::Compare),
-    /// A server that does the least needed to store small files, as a baseline for peers/small_files.py
-    MinimalPutServer(minimal_put_server::MinimalPutServer),
 }
 
 /// Options shared by the benchmarks.
@@ -138,18 +117,10 @@ async fn run(program: BenchCli) -> anyhow::Result<()> {
     let benchmark = async {
         match program.command {
             Command::Serving(options) => Box::pin(serving::run(&options)).await,
-            Command::Opening(options) => Box::pin(slide_opening::run(&options)).await,
-            Command::Crowd(options) => Box::pin(mixed_load::run(&options)).await,
             Command::Upload(options) => Box::pin(upload::run(&options)).await,
             Command::Coordinators(options) => Box::pin(coordinators::run(&options)).await,
             Command::Compare(options) => Box::pin(comparison::run(&options)).await,
-            Command::Runs(options) => Box::pin(runs::run(&options)).await,
             Command::Healing(options) => tokio::task::spawn_blocking(move || repair_simulation::run(&options)).await?,
-            Command::Logins(options) => Box::pin(logins::run(&options)).await,
-            Command::Tokens(options) => tokio::task::spawn_blocking(move || tokens::run(&options)).await?,
-            Command::MinimalPutServer(options) => {
-                tokio::task::spawn_blocking(move || minimal_put_server::run(&options)).await?
-            }
         }
     };
     tokio::select! {

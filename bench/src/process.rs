@@ -34,24 +34,10 @@ impl Process {
         Usage::of(self.child.id()).with_context(|| format!("cannot read the resource usage of {}", self.name))
     }
 
-    /// Peak resident memory since the last [`reset_peak`](Self::reset_peak), excluding children.
+    /// Peak resident memory, excluding children.
     pub(crate) fn peak_bytes(&self) -> anyhow::Result<u64> {
         let status = fs::read_to_string(format!("/proc/{}/status", self.child.id()))?;
         status_bytes(&status, "VmHWM").with_context(|| format!("cannot read the peak memory of {}", self.name))
-    }
-
-    pub(crate) fn reset_peak(&self) -> anyhow::Result<()> {
-        // See proc_pid_clear_refs(5).
-        fs::write(format!("/proc/{}/clear_refs", self.child.id()), "5")
-            .with_context(|| format!("cannot reset the peak memory of {}", self.name))
-    }
-
-    /// Bytes read through system calls, excluding children.
-    pub(crate) fn read_bytes(&self) -> anyhow::Result<u64> {
-        let io = fs::read_to_string(format!("/proc/{}/io", self.child.id()))?;
-        let line = io.lines().find_map(|line| line.strip_prefix("rchar: "));
-        line.and_then(|line| line.parse().ok())
-            .with_context(|| format!("cannot read the I/O counters of {}", self.name))
     }
 }
 

@@ -133,7 +133,7 @@ mod tests {
             ("web/app/new.ts", "export function one(): number {\n  return 1;\n}\n", None),
             ("web/app/new.ts", "export const  one=1\n", Some("Biome")),
             ("web/test/new.test.ts", "debugger;\n", Some("Biome")),
-            ("bench/page/panning.mjs", "debugger;\n", None),
+            ("web/test/page/browser.ts", "debugger;\n", None),
             ("tests/new.py", "one=1\n", Some("ruff format")),
             ("tests/new.py", "import os\n", Some("ruff check")),
             ("tests/new.py", untyped, None),

@@ -4,18 +4,15 @@ use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::mpsc;
 use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use microtome_proto::NodeId;
 use microtome_proto::internal::Heartbeat;
 use microtome_proto::node::NodeReport;
-use serde::Serialize;
 
 use crate::large_state_generator::instance;
 use crate::load_generator::{self, Connection};
-use crate::stats::percentile;
 
 const INTERVAL: Duration = Duration::from_secs(1);
 const STOP_POLL_INTERVAL: Duration = Duration::from_millis(50);
@@ -23,17 +20,7 @@ const STOP_POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// Sends heartbeats until dropped.
 pub(super) struct HeartbeatLoad {
     stopped: Arc<AtomicBool>,
-    results: mpsc::Receiver<(Instant, io::Result<Duration>)>,
     thread: Option<thread::JoinHandle<io::Result<()>>>,
-}
-
-#[derive(Clone, Copy, Debug, Default, Serialize)]
-pub(super) struct HeartbeatStats {
-    pub(super) answered: u64,
-    pub(super) failed: u64,
-    pub(super) p50_ms: f64,
-    pub(super) p99_ms: f64,
-    pub(super) max_ms: f64,
 }
 
 impl HeartbeatLoad {
@@ -41,7 +28,6 @@ impl HeartbeatLoad {
         let requests: Vec<_> =
             nodes.iter().enumerate().map(|(nth, node)| request(node, nth, disk_total)).collect::<Result<_, _>>()?;
         let stopped = Arc::new(AtomicBool::new(false));
-        let (sender, results) = mpsc::channel();
         let stop_flag = Arc::clone(&stopped);
         let thread = thread::Builder::new().name("heartbeats".to_owned()).spawn(move || {
             load_generator::block_on_local(async move {
@@ -49,7 +35,7 @@ impl HeartbeatLoad {
                 let count = requests.len().max(1) as u32;
                 for (nth, request) in requests.into_iter().enumerate() {
                     let first = start + INTERVAL * nth as u32 / count;
-                    tokio::task::spawn_local(beat(address, request, first, sender.clone()));
+                    tokio::task::spawn_local(beat(address, request, first));
                 }
                 while !stop_flag.load(Ordering::Relaxed) {
                     tokio::time::sleep(STOP_POLL_INTERVAL).await;
@@ -57,27 +43,7 @@ impl HeartbeatLoad {
                 Ok(())
             })
         })?;
-        Ok(HeartbeatLoad { stopped, results, thread: Some(thread) })
-    }
-
-    /// Drains the results and summarises the heartbeats sent after `since`.
-    pub(super) fn take(&self, since: Instant) -> HeartbeatStats {
-        let (mut times, mut failed) = (Vec::new(), 0);
-        for (_, result) in self.results.try_iter().filter(|(sent, _)| *sent >= since) {
-            match result {
-                Ok(time) => times.push(time.as_nanos() as u64),
-                Err(_) => failed += 1,
-            }
-        }
-        times.sort_unstable();
-        let milliseconds = |share| percentile(&times, share) as f64 / 1e6;
-        HeartbeatStats {
-            answered: times.len() as u64,
-            failed,
-            p50_ms: milliseconds(0.5),
-            p99_ms: milliseconds(0.99),
-            max_ms: milliseconds(1.0),
-        }
+        Ok(HeartbeatLoad { stopped, thread: Some(thread) })
     }
 }
 
@@ -92,28 +58,18 @@ impl Drop for HeartbeatLoad {
 }
 
 /// Sends one node's heartbeat every second, starting at `first`.
-async fn beat(
-    address: SocketAddr,
-    request: Vec<u8>,
-    first: tokio::time::Instant,
-    sender: mpsc::Sender<(Instant, io::Result<Duration>)>,
-) {
+async fn beat(address: SocketAddr, request: Vec<u8>, first: tokio::time::Instant) {
     let mut ticks = tokio::time::interval_at(first, INTERVAL);
     let mut connection = None;
     loop {
         ticks.tick().await;
-        let sent = Instant::now();
-        let result = async {
-            let mut open = match connection.take() {
-                Some(open) => open,
-                None => Connection::open(address).await?,
-            };
-            open.request(&request).await?;
-            connection = Some(open);
-            Ok(sent.elapsed())
-        };
-        if sender.send((sent, result.await)).is_err() {
-            return;
+        if connection.is_none() {
+            connection = Connection::open(address).await.ok();
+        }
+        if let Some(open) = &mut connection
+            && open.request(&request).await.is_err()
+        {
+            connection = None;
         }
     }
 }

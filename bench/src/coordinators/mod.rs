@@ -9,7 +9,6 @@ mod failover;
 mod first_search;
 mod heartbeats;
 mod large_state;
-mod material_listing;
 mod member_address;
 mod microtome;
 mod new_leader;
@@ -33,8 +32,6 @@ use serde::Serialize;
 use crate::{CommonArgs, large_state_generator::ClusterSize, report::note};
 use consensus_group::Group;
 use failover::FailoverMeasurement;
-use large_state::LargeStateReport;
-use material_listing::ListMeasurement;
 use simulated_cluster::SimulatedCluster;
 use write_throughput::WriteMeasurement;
 
@@ -73,12 +70,8 @@ enum CoordinatorBenchmark {
     Writes,
     /// Failover time
     Leader,
-    /// A coordinator with a large cluster state
-    Large,
-    /// Its start and its first search, in several rounds
+    /// The start of a coordinator with a large cluster state, and its first search
     Starts,
-    /// Listing materials in a small and a large cluster state
-    Lists,
     /// Searching slides and cases in a large cluster state
     Search,
     /// Attaching a sheet to many slides, and filtering by it
@@ -99,9 +92,7 @@ enum CoordinatorBenchmark {
 struct Report {
     writes: Vec<WriteMeasurement>,
     leader: Vec<FailoverMeasurement>,
-    large: Option<LargeStateReport>,
     starts: Vec<first_search::StartMeasurement>,
-    lists: Vec<ListMeasurement>,
     search: Option<search::SearchReport>,
     studies: Vec<studies::StudyReport>,
     snapshots: Option<snapshots::SnapshotReport>,
@@ -136,19 +127,10 @@ pub(crate) async fn run(options: &Coordinators) -> anyhow::Result<()> {
             }
         }
     }
-    if is_selected(CoordinatorBenchmark::Large) {
-        let size = ClusterSize { nodes: options.nodes, materials: options.materials };
-        report.large = Some(large_state::measure(&program, &temporary.path().join("large"), size).await?);
-    }
     if is_selected(CoordinatorBenchmark::Starts) {
         let size = ClusterSize { nodes: options.nodes, materials: options.materials };
         let folder = temporary.path().join("starts");
         report.starts = first_search::measure(&program, &folder, size, options.common.rounds).await?;
-    }
-    if is_selected(CoordinatorBenchmark::Lists) {
-        let size = ClusterSize { nodes: options.nodes, materials: options.materials };
-        let folder = temporary.path().join("lists");
-        report.lists = material_listing::measure(&program, &folder, size, options.common.rounds).await?;
     }
     if is_selected(CoordinatorBenchmark::Search) {
         let size = ClusterSize { nodes: options.nodes, materials: options.materials };
@@ -194,12 +176,13 @@ pub(crate) async fn run(options: &Coordinators) -> anyhow::Result<()> {
         report.starts.iter().try_for_each(first_search::show)?;
         report.studies.iter().try_for_each(studies::show)?;
         report.snapshots.iter().try_for_each(snapshots::show)?;
+        report.search.iter().try_for_each(search::show)?;
         show_any(&report.new_leader, new_leader::show)?;
         show_any(&report.uploads, upload_cost::show)?;
         show_any(&report.power_cuts, power_cut::show)?;
         show_any(&report.bulk, bulk_changes::show)?;
     }
-    report.search.as_ref().filter(|_| !options.common.json).map_or(Ok(()), search::show)
+    Ok(())
 }
 
 fn show_any<T>(measured: &[T], show: fn(&[T]) -> anyhow::Result<()>) -> anyhow::Result<()> {

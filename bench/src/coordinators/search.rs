@@ -13,13 +13,12 @@ use crate::{
 use anyhow::ensure;
 use microtome_coordinator::Config;
 use rand::{SeedableRng as _, rngs::StdRng};
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
 use serde_json::Value;
 use std::{fs, path::Path, process::Command, time::Instant};
 
 const SLIDES_PER_CASE: usize = 100;
 const SQLITE: &str = include_str!("../../peers/sqlite_search.py");
-const HOME_PAGE_SCRIPT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/page/home_page.mjs");
 /// The list, the search word and the sort order.
 const SEARCHES: [(&str, &str, &str); 5] = [
     ("cases", "", ""),
@@ -36,15 +35,6 @@ pub(super) struct SearchReport {
     /// The coordinator's memory by then.
     memory_mb: f64,
     searches: Vec<SearchMeasurement>,
-    /// `None` if the page's tests are not installed.
-    page: Option<PageTimes>,
-}
-
-/// Times in a browser, one for each round.
-#[derive(Debug, Serialize, Deserialize)]
-struct PageTimes {
-    first_screen_ms: Vec<f64>,
-    search_ms: Vec<f64>,
 }
 
 /// Medians of the rounds.
@@ -125,16 +115,7 @@ pub(super) async fn measure(
             [own, peer].map(|times| Spread::of(times).map_or(f64::NAN, |spread| spread.median));
         searches.push(SearchMeasurement { query, total, microtome_ms, sqlite_ms });
     }
-    let page = time_page(&format!("http://{address}"), rounds).await;
-    let page = page.inspect_err(|error| note(&format!("the page is skipped: {error}"))).ok();
-    Ok(SearchReport { first_s, memory_mb, searches, page })
-}
-
-async fn time_page(server: &str, rounds: u32) -> anyhow::Result<PageTimes> {
-    let arguments = [HOME_PAGE_SCRIPT, server, "00007", &rounds.to_string()];
-    let output = tokio::process::Command::new("node").args(arguments).output().await?;
-    ensure!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-    Ok(serde_json::from_slice(&output.stdout)?)
+    Ok(SearchReport { first_s, memory_mb, searches })
 }
 
 pub(super) fn show(found: &SearchReport) -> anyhow::Result<()> {
@@ -145,8 +126,5 @@ pub(super) fn show(found: &SearchReport) -> anyhow::Result<()> {
         &["search", "results", "Microtome ms", "SQLite ms", "ratio"],
         found.searches.iter().map(row).collect(),
     )?;
-    if let Some(PageTimes { first_screen_ms, search_ms }) = &found.page {
-        report::line(&format!("the page: first screen {first_screen_ms:.0?} ms, search {search_ms:.0?} ms"))?;
-    }
     report::line(&format!("first search: {:.1} s after the start, with {:.0} MB", found.first_s, found.memory_mb))
 }

@@ -17,7 +17,7 @@ use crate::{
 };
 
 pub(crate) struct MicrotomeServer {
-    pub(crate) fleet: Fleet,
+    fleet: Fleet,
     materials: BTreeMap<SlideKind, MaterialId>,
     address: SocketAddr,
 }
@@ -49,7 +49,7 @@ impl MicrotomeServer {
 }
 
 /// Uploads a file, to one node.
-pub(crate) async fn put(cluster: &Client, file: &Path) -> anyhow::Result<MaterialId> {
+async fn put(cluster: &Client, file: &Path) -> anyhow::Result<MaterialId> {
     let source = FileSource::open(file)?;
     let size = microtome_client::Source::size(&source);
     let name = file.file_name().map_or("slide".into(), |name| name.to_string_lossy().into_owned());

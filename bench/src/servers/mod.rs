@@ -5,7 +5,6 @@ mod iipsrv;
 mod microtome;
 mod nginx;
 mod openslide;
-mod tus;
 
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
@@ -20,10 +19,8 @@ use crate::process::{Process, Usage};
 use crate::serving::workload::ImageSpec;
 use crate::slides::{InputSlide, SlideKind};
 
-pub(crate) use microtome::{MicrotomeServer, put};
+pub(crate) use microtome::MicrotomeServer;
 pub(crate) use nginx::Dav;
-pub(crate) use openslide::python;
-pub(crate) use tus::TusServer;
 
 /// JPEG quality of the peers on libjpeg's scale. Same as the node's.
 const JPEG_QUALITY: u8 = 85;

@@ -22,7 +22,7 @@ pub(super) struct OpenSlide {
 }
 
 /// Returns whether `modules` can be imported. Prints installation advice if not.
-pub(crate) fn python(python: &Path, modules: &str) -> bool {
+fn python(python: &Path, modules: &str) -> bool {
     let result = Command::new(python).args(["-c", &format!("import {modules}")]).stderr(Stdio::null()).status();
     let available = result.is_ok_and(|status| status.success());
     if !available {

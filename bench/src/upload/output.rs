@@ -6,29 +6,12 @@ use crate::report;
 use crate::stats::Spread;
 
 pub(super) const COPY: &str = "copy with fsync";
-/// Copy of a freshly uploaded file that is on disk, uncached and unread, like the source of a clone.
-pub(super) const COLD_COPY: &str = "copy of a cold file";
-/// The same copy with overlapping direct I/O: the upper limit for a clone.
-pub(super) const DIRECT_COPY: &str = "the same, past the cache";
-pub(super) const MINIMAL_RECEIVER: &str = "receive, hash and write on one thread";
 pub(super) const PUT: &str = "nginx, PUT with fsync";
-pub(super) const RUSTUS: &str = "rustus, tus with fsync";
-pub(super) const TUS_NODE: &str = "@tus/server, with fsync";
 pub(super) const UPLOAD: &str = "upload";
-pub(super) const CLONE: &str = "clone";
 
-const ROWS: [&str; 9] = [COPY, COLD_COPY, DIRECT_COPY, MINIMAL_RECEIVER, PUT, RUSTUS, TUS_NODE, UPLOAD, CLONE];
+const ROWS: [&str; 3] = [COPY, PUT, UPLOAD];
 /// Numerator and denominator of each reported ratio.
-const RATIOS: [(&str, &str); 8] = [
-    (PUT, COPY),
-    (UPLOAD, COPY),
-    (UPLOAD, MINIMAL_RECEIVER),
-    (UPLOAD, PUT),
-    (UPLOAD, RUSTUS),
-    (UPLOAD, TUS_NODE),
-    (CLONE, COLD_COPY),
-    (CLONE, DIRECT_COPY),
-];
+const RATIOS: [(&str, &str); 3] = [(PUT, COPY), (UPLOAD, COPY), (UPLOAD, PUT)];
 
 #[derive(Clone, Debug, Serialize)]
 pub(super) struct Measurement {
@@ -86,7 +69,7 @@ impl Report {
         ))?;
         let rows = ROWS.into_iter().map(|what| {
             let show = |figure, digits| Spread::of(self.figures(what, figure)).map(|spread| spread.show(digits));
-            let memory = if [COPY, COLD_COPY, DIRECT_COPY].contains(&what) { None } else { show(|m| m.resident_mb, 0) };
+            let memory = if what == COPY { None } else { show(|m| m.resident_mb, 0) };
             let cells = [show(|m| m.mb_per_s, 0), show(|m| m.cpu_s_per_gb, 2), memory];
             [what.to_owned()].into_iter().chain(cells.into_iter().map(Option::unwrap_or_default)).collect()
         });

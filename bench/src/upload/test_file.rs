@@ -42,8 +42,3 @@ pub(super) fn through_cache(from: &Path, to: &Path) -> anyhow::Result<()> {
         target.write_all(&buffer[..count])?;
     }
 }
-
-/// Evicts a file from the page cache.
-pub(super) fn evict(file: &Path) -> anyhow::Result<()> {
-    Ok(rustix::fs::fadvise(File::open(file)?, 0, None, rustix::fs::Advice::DontNeed)?)
-}
