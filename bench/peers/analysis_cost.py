@@ -12,11 +12,11 @@ import statistics
 import sys
 import tempfile
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import chdir, contextmanager
 from pathlib import Path
 from typing import Any
 
-from local_servers import free_port, run, server
+from local_servers import one_node_cluster, run
 
 ANALYSES = ["nuclei", "ihc", "focus", "stain", "tissue"]
 
@@ -45,17 +45,8 @@ class Build:
 
 @contextmanager
 def started(program: str, slide: str) -> Iterator[Build]:
-    url = f"http://127.0.0.1:{free_port()}"
-    with tempfile.TemporaryDirectory(dir=".") as data:
-        config = Path(data, "cluster.toml").absolute()
-        config.write_text(f'[cluster]\npopulation = 1\n[[coordinators]]\nid = 1\nurl = "{url}"\n')
-        os.environ.update(MICROTOME_CONFIG=str(config), MICROTOME_SERVER=url, MICROTOME_NODE_RESERVE="16 MiB")
-        listen = f"127.0.0.1:{free_port()}"
-        with (
-            server(program, "coordinators", "serve", "--id", "1", "--data-dir", f"{data}/coordinator"),
-            server(program, "nodes", "serve", "--listen", listen, "--data-dir", f"{data}/node") as node,
-        ):
-            yield Build(program, url, node, slide)
+    with tempfile.TemporaryDirectory(dir=".") as data, chdir(data), one_node_cluster(program) as cluster:
+        yield Build(program, cluster.url, cluster.node_pid, slide)
 
 
 def main(program: str, other_program: str, slide: str, rounds: int) -> None:
@@ -72,4 +63,5 @@ def main(program: str, other_program: str, slide: str, rounds: int) -> None:
 
 
 if __name__ == "__main__":
-    main(sys.argv[1], sys.argv[2], sys.argv[3], int(sys.argv[4]) if sys.argv[4:] else 3)
+    paths = [os.path.abspath(path) for path in sys.argv[1:4]]
+    main(paths[0], paths[1], paths[2], int(sys.argv[4]) if sys.argv[4:] else 3)

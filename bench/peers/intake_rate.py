@@ -14,7 +14,7 @@ import time
 import urllib.request
 from pathlib import Path
 
-from two_builds import server
+from local_servers import ready_server
 
 SLIDES = 2_000
 SLIDES_PER_CASE = 5
@@ -48,7 +48,10 @@ def measure(program: str, folder: Path) -> float:
     for number in range(SLIDES):
         name = f"S26-{10_000 + number // SLIDES_PER_CASE}_A{1 + number % SLIDES_PER_CASE}.tif"
         (folder / "rack" / name).write_bytes(small_slide())
-    with server(program, "coordinator", folder) as url, server(program, "node", folder, "--coordinator", url):
+    with (
+        ready_server(program, "coordinator", folder) as url,
+        ready_server(program, "node", folder, "--coordinator", url),
+    ):
         began = time.monotonic()
         for words in COMMANDS:
             command = [program, *words.split(), "--server", url]

@@ -1,6 +1,6 @@
 """The memory of a node in a cgroup, under large regions: limited_memory.py MICROTOME SLIDE [MIB]
 
-Needs root, requests and boto3. SLIDE needs 20,000 pixels a side. The kernel ends a node that exceeds the limit.
+Needs root and requests. SLIDE needs 20,000 pixels a side. The kernel ends a node that exceeds the limit.
 """
 
 import contextlib
@@ -15,7 +15,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import requests
-from local_servers import free_port, run, server
+from local_servers import one_node_cluster, run
 
 CLIENTS = 16
 SIDES = [2048, 4096, 6000, 8192]
@@ -53,22 +53,14 @@ def ask(url: str) -> str:
 
 
 def main(program: str, slide: str, group: Path) -> None:
-    url = f"http://127.0.0.1:{free_port()}"
-    address = f"127.0.0.1:{free_port()}"
-    Path("cluster.toml").write_text(f'[cluster]\npopulation = 1\n[[coordinators]]\nid = 1\nurl = "{url}"\n')
-    os.environ.update(MICROTOME_CONFIG="cluster.toml", MICROTOME_SERVER=url)
     in_group = ["sh", "-c", 'echo $$ > "$0" && exec "$@"', str(group / "cgroup.procs")]
-    with (
-        server(program, "coordinators", "serve", "--id", "1", "--data-dir", "coordinator"),
-        server(*in_group, program, "nodes", "serve", "--listen", address, "--data-dir", "node") as node,
-        ThreadPoolExecutor(CLIENTS) as clients,
-    ):
+    with one_node_cluster(program, wrapper=in_group) as cluster, ThreadPoolExecutor(CLIENTS) as clients:
         material = json.loads(run(program, "put", slide, "--json"))["id"]
         print("| side | answers | peak so far, MiB |")
         for side in SIDES:
-            regions = f"http://{address}/regions/{material}?w={side}&h={side}&y=9000"
+            regions = f"http://127.0.0.1:{cluster.node_port}/regions/{material}?w={side}&h={side}&y=9000"
             urls = [f"{regions}&x={nth * 500 + 4000}&format={FORMATS[nth % len(FORMATS)]}" for nth in range(CLIENTS)]
-            print(f"| {side} | {dict(Counter(clients.map(ask, urls)))} | {peak_mib(node)} |", flush=True)
+            print(f"| {side} | {dict(Counter(clients.map(ask, urls)))} | {peak_mib(cluster.node_pid)} |", flush=True)
 
 
 if __name__ == "__main__":

@@ -1,23 +1,26 @@
-"""Starts servers in the current folder for the other scripts, and prints comparisons."""
+"""Runs the other scripts' servers with the launcher of the tests, and prints comparisons."""
 
 import contextlib
-import socket
+import os
 import statistics
 import subprocess
+import sys
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
-from typing import Any
+from typing import NamedTuple
 
-import boto3
-import botocore.config
+sys.path.append(str(Path(__file__).resolve().parents[2] / "tests/servers/python"))
+from launcher import Launcher
+from ports import free_port
 
-KEY, SECRET = "GK" + "0" * 24, "0" * 64
+__all__ = ["compare", "free_port", "one_node_cluster", "ready_server", "run", "server"]
 
 
-def free_port() -> int:
-    with socket.create_server(("127.0.0.1", 0)) as server:
-        return int(server.getsockname()[1])
+class OneNodeCluster(NamedTuple):
+    url: str
+    node_port: int
+    node_pid: int
 
 
 def run(*command: str) -> str:
@@ -32,40 +35,49 @@ def run(*command: str) -> str:
 
 @contextlib.contextmanager
 def server(*command: str) -> Iterator[int]:
-    process = subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+    """Runs it in the current folder, and yields its process id at once."""
+    name = Path(command[0]).name
+    launcher = Launcher(Path.cwd())
+    launcher.spawn(name, command, stdout=subprocess.DEVNULL)
     try:
-        yield process.pid
+        yield launcher.processes[name].pid
     finally:
-        process.kill()
-        process.wait()
-
-
-def s3_client(port: int, key: str, secret: str, region: str) -> Any:
-    config = botocore.config.Config(signature_version="s3v4", max_pool_connections=64, request_checksum_calculation="when_required")
-    secrets = {"aws_access_key_id": key, "aws_secret_access_key": secret}
-    return boto3.client("s3", endpoint_url=f"http://127.0.0.1:{port}", region_name=region, config=config, **secrets)
+        launcher.kill(name)
 
 
 @contextlib.contextmanager
-def garage(durable: bool) -> Iterator[Any]:
-    """Yields a client for the bucket "lab". Only with `durable` does Garage sync a write before it answers."""
-    port, rpc, sync = free_port(), f"127.0.0.1:{free_port()}", str(durable).lower()
-    Path("garage.toml").write_text(
-        f"metadata_dir = 'meta'\ndata_dir = 'data'\nreplication_factor = 1\ncompression_level = 'none'\n"
-        f"metadata_fsync = {sync}\ndata_fsync = {sync}\nrpc_bind_addr = '{rpc}'\nrpc_public_addr = '{rpc}'\n"
-        f"rpc_secret = '{SECRET}'\n[s3_api]\ns3_region = 'garage'\napi_bind_addr = '127.0.0.1:{port}'\n"
-    )
-    manage = lambda line: run("garage", "--config", "garage.toml", *line.split())
-    with server("garage", "--config", "garage.toml", "server"):
-        manage(f"layout assign -z here -c 10G {manage('node id --quiet')[:16]}")
-        for line in ["layout apply --version 1", "bucket create lab", f"key import --yes {KEY} {SECRET}"]:
-            manage(line)
-        manage(f"bucket allow --read --write lab --key {KEY}")
-        yield s3_client(port, KEY, SECRET, "garage")
+def ready_server(program: str, role: str, folder: Path, *flags: str) -> Iterator[str]:
+    """Yields the URL of a coordinator or node as soon as it is ready. It runs in `folder`, so give absolute paths."""
+    address = f"127.0.0.1:{free_port()}"
+    folder.mkdir(exist_ok=True)
+    launcher = Launcher(folder)
+    command = [program, role, "--listen", address, "--data-dir", role, *flags]
+    launcher.spawn(role, command, os.environ | {"MICROTOME_LOG": "error"})
+    try:
+        launcher.wait_until_ready(role, f"http://{address}", pause=0.001)
+        yield f"http://{address}"
+    finally:
+        launcher.kill(role)
+
+
+@contextlib.contextmanager
+def one_node_cluster(program: str, node_folder: str = "node", wrapper: Sequence[str] = ()) -> Iterator[OneNodeCluster]:
+    """Starts it in the current folder, and points the command line at it. `wrapper` is a command that runs the node."""
+    url = f"http://127.0.0.1:{free_port()}"
+    port = free_port()
+    config = Path("cluster.toml").absolute()
+    config.write_text(f'[cluster]\npopulation = 1\n[[coordinators]]\nid = 1\nurl = "{url}"\n')
+    os.environ.update(MICROTOME_CONFIG=str(config), MICROTOME_SERVER=url, MICROTOME_NODE_RESERVE="16 MiB")
+    with (
+        server(program, "coordinators", "serve", "--id", "1", "--data-dir", "coordinator"),
+        server(*wrapper, program, "nodes", "serve", "--listen", f"127.0.0.1:{port}", "--data-dir", node_folder) as node,
+    ):
+        yield OneNodeCluster(url, port, node)
 
 
 def compare(name: str, ours: Callable[[int], float], other: Callable[[int], float], rounds: int) -> None:
     pairs = [(ours(number), other(number)) for number in range(rounds)]
     ratios = [first / second for first, second in pairs]
-    medians = " | ".join(f"{statistics.median(values):.4g}" for values in zip(*pairs))
-    print(f"| {name} | {medians} | {statistics.median(ratios):.2f} ({min(ratios):.2f}–{max(ratios):.2f}) |", flush=True)
+    medians = " | ".join(f"{statistics.median(values):.4g}" for values in zip(*pairs, strict=True))
+    spread = f"{statistics.median(ratios):.2f} ({min(ratios):.2f} to {max(ratios):.2f})"
+    print(f"| {name} | {medians} | {spread} |", flush=True)

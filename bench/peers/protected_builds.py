@@ -16,7 +16,8 @@ from contextlib import AbstractContextManager, ExitStack, contextmanager
 from itertools import count
 from pathlib import Path
 
-from two_builds import FILE_BYTES, FILES, Rounds, compare, server
+from local_servers import ready_server
+from two_builds import FILE_BYTES, FILES, Rounds, compare
 
 
 class Cluster:
@@ -34,7 +35,7 @@ class Cluster:
         return output(self.program, *words, "--server", self.url, "--token", self.token)
 
     def node(self, name: str) -> AbstractContextManager[str]:
-        return server(self.program, "node", self.folder / name, "--coordinator", self.url, *self.node_flags)
+        return ready_server(self.program, "node", self.folder / name, "--coordinator", self.url, *self.node_flags)
 
 
 def output(*command: str) -> str:
@@ -46,7 +47,9 @@ def started(program: str, folder: Path, nodes: int) -> Iterator[Cluster]:
     (folder / "cluster.toml").write_text(f'[cluster]\npopulation = {nodes}\n[auth]\nsecret = "{os.urandom(20).hex()}"')
     config = ["--config", str(folder / "cluster.toml")]
     with ExitStack() as stack:
-        cluster = Cluster(program, folder, stack.enter_context(server(program, "coordinator", folder, *config)), config)
+        cluster = Cluster(
+            program, folder, stack.enter_context(ready_server(program, "coordinator", folder, *config)), config
+        )
         for number in range(nodes):
             stack.enter_context(cluster.node(f"first-{number}"))
         yield cluster

@@ -9,7 +9,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import psutil
-from local_servers import free_port, run, server
+from local_servers import one_node_cluster, run, server
 
 HEAD = Path(__file__).resolve().with_name("disk_head.py")
 # Linux's defaults for a SATA disk.
@@ -70,13 +70,7 @@ def evict(folder: str) -> None:
 @contextlib.contextmanager
 def microtome(program: str, slide: str) -> Iterator[tuple[int, str]]:
     """Yields the node's port and the slide's id. The node's folder is `disk/node`."""
-    url, port = f"http://127.0.0.1:{free_port()}", free_port()
-    Path("cluster.toml").write_text(f'[cluster]\npopulation = 1\n[[coordinators]]\nid = 1\nurl = "{url}"\n')
-    os.environ.update(MICROTOME_CONFIG="cluster.toml", MICROTOME_SERVER=url, MICROTOME_NODE_RESERVE="16 MiB")
-    with (
-        server(program, "coordinators", "serve", "--id", "1", "--data-dir", "coordinator"),
-        server(program, "nodes", "serve", "--listen", f"127.0.0.1:{port}", "--data-dir", "disk/node"),
-    ):
+    with one_node_cluster(program, "disk/node") as cluster:
         material = json.loads(run(program, "put", slide, "--json"))["id"]
         wait_until_idle()
-        yield port, material
+        yield cluster.node_port, material

@@ -4,17 +4,17 @@ two_builds.py MICROTOME BEFORE ROUNDS
 """
 
 import os
-import socket
 import statistics
 import subprocess
 import sys
 import tempfile
 import time
-import urllib.request
-from collections.abc import Callable, Generator, Iterator
-from contextlib import ExitStack, closing, contextmanager, suppress
+from collections.abc import Callable, Generator
+from contextlib import ExitStack, closing
 from itertools import count
 from pathlib import Path
+
+from local_servers import ready_server
 
 FILES = 300
 FILE_BYTES = 100_000
@@ -22,35 +22,15 @@ FILE_BYTES = 100_000
 Rounds = Generator[float, None, None]
 
 
-@contextmanager
-def server(program: str, role: str, folder: Path, *flags: str) -> Iterator[str]:
-    """Yields its URL once it is ready."""
-    with socket.create_server(("127.0.0.1", 0)) as probe:
-        address = f"127.0.0.1:{probe.getsockname()[1]}"
-    command = [program, role, "--listen", address, "--data-dir", str(folder / role), *flags]
-    with subprocess.Popen(command, stdout=subprocess.DEVNULL, env=os.environ | {"MICROTOME_LOG": "error"}) as process:
-        try:
-            while not answers(f"http://{address}/readyz"):
-                if process.poll() is not None:
-                    sys.exit(f"the {role} of {program} has ended")
-                time.sleep(0.001)
-            yield f"http://{address}"
-        finally:
-            process.kill()
-
-
-def answers(url: str) -> bool:
-    with suppress(OSError), urllib.request.urlopen(url):
-        return True
-    return False
-
-
 def uploads(program: str, folder: Path) -> Rounds:
     """The servers keep running, so that short turns give both programs the same state of the machine."""
     (folder / "files").mkdir()
     for number in range(FILES):
         (folder / f"files/{number}.bin").write_bytes(os.urandom(FILE_BYTES))
-    with server(program, "coordinator", folder) as url, server(program, "node", folder, "--coordinator", url):
+    with (
+        ready_server(program, "coordinator", folder) as url,
+        ready_server(program, "node", folder, "--coordinator", url),
+    ):
         put = [program, "put", str(folder / "files"), "--population", "1", "--jobs", "16", "--server", url]
         for number in count():
             began = time.perf_counter()
@@ -68,7 +48,7 @@ def compare(workload: Callable[[str, Path], Rounds]) -> None:
         turns = []
         for program, seconds in [(sys.argv[1], now), (sys.argv[2], before)]:
             folder = Path(stack.enter_context(tempfile.TemporaryDirectory()))
-            rounds = stack.enter_context(closing(workload(program, folder)))
+            rounds = stack.enter_context(closing(workload(os.path.abspath(program), folder)))
             # The first round warms up.
             next(rounds)
             turns.append((rounds, seconds))

@@ -14,8 +14,10 @@ from urllib.parse import urlencode
 import boto3
 import botocore.config
 from limited_links import Host, Network
-from local_servers import KEY, SECRET, free_port, run, server
+from local_servers import free_port, run, server
 
+KEY = "GK" + "0" * 24
+SECRET = "0" * 64
 BUCKET = "lab"
 REGION = "us-east-1"
 AT_ONCE = 16

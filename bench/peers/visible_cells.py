@@ -15,7 +15,7 @@ import urllib.request
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from local_servers import free_port, run, server
+from local_servers import one_node_cluster, run
 from playwright.sync_api import Page, sync_playwright
 
 ZOOMS = [1, 0.5, 0.25, 0.06]
@@ -130,16 +130,10 @@ def report(url: str, slide: str, size: dict[str, int], finished: Any, rounds: in
 
 
 def main(program: str, file: str, rounds: int) -> None:
-    url = f"http://127.0.0.1:{free_port()}"
-    Path("cluster.toml").write_text(f'[cluster]\npopulation = 1\n[[coordinators]]\nid = 1\nurl = "{url}"\n')
-    os.environ.update(MICROTOME_CONFIG="cluster.toml", MICROTOME_SERVER=url, MICROTOME_NODE_RESERVE="16 MiB")
-    with (
-        server(program, "coordinators", "serve", "--id", "1", "--data-dir", "coordinator"),
-        server(program, "nodes", "serve", "--listen", f"127.0.0.1:{free_port()}", "--data-dir", "node"),
-    ):
+    with one_node_cluster(program) as cluster:
         slide = json.loads(run(program, "put", file, "--json"))["id"]
-        size = get(f"{url}/v1/materials/{slide}/slide")
-        report(url, slide, size, run_pipeline(program, slide, size), rounds)
+        size = get(f"{cluster.url}/v1/materials/{slide}/slide")
+        report(cluster.url, slide, size, run_pipeline(program, slide, size), rounds)
 
 
 if __name__ == "__main__":

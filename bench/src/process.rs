@@ -1,4 +1,4 @@
-//! Child processes of a benchmark: cleanup and resource accounting.
+//! The processes of peers, and the resource usage of any process.
 
 use std::fs;
 use std::process::{Child, Command};
@@ -9,7 +9,7 @@ use rustix::process::{Pid, Signal, kill_process};
 
 const STOP_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// A child process. On drop it gets SIGTERM, then SIGKILL.
+/// A peer's process. On drop it gets SIGTERM, so that it ends its workers, and then SIGKILL.
 pub(crate) struct Process {
     name: String,
     pub(crate) child: Child,
@@ -32,12 +32,6 @@ impl Process {
     /// Resource usage of the process and its descendants so far.
     pub(crate) fn usage(&self) -> anyhow::Result<Usage> {
         Usage::of(self.child.id()).with_context(|| format!("cannot read the resource usage of {}", self.name))
-    }
-
-    /// Peak resident memory, excluding children.
-    pub(crate) fn peak_bytes(&self) -> anyhow::Result<u64> {
-        let status = fs::read_to_string(format!("/proc/{}/status", self.child.id()))?;
-        status_bytes(&status, "VmHWM").with_context(|| format!("cannot read the peak memory of {}", self.name))
     }
 }
 
@@ -118,6 +112,12 @@ impl Usage {
         }
         Ok(Usage::sum(all.iter().filter(|stat| tree.contains(&stat.pid))))
     }
+}
+
+/// Peak resident memory of a process, excluding children.
+pub(crate) fn peak_bytes(process: u32) -> anyhow::Result<u64> {
+    let status = fs::read_to_string(format!("/proc/{process}/status"))?;
+    status_bytes(&status, "VmHWM").with_context(|| format!("cannot read the peak memory of the process {process}"))
 }
 
 /// Parses a kB value from `/proc/PID/status`.

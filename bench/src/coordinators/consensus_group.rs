@@ -6,16 +6,20 @@ use super::{
     microtome::{self, WriteFixture},
     write_client::Writes,
 };
-use crate::process::{Process, Usage};
+use crate::{
+    local_cluster::free_address,
+    process::{Process, Usage},
+};
 use anyhow::{Context as _, bail};
 use rustix::process::{Pid, Signal, kill_process};
 use serde::Serialize;
 use std::{
     fmt, io,
-    net::{Ipv4Addr, SocketAddr, TcpListener},
+    net::SocketAddr,
     path::{Path, PathBuf},
     time::{Duration, Instant},
 };
+use test_servers::Server;
 
 pub(super) const MEMBERS: usize = 3;
 /// Time allowed for a group to form or recover.
@@ -40,25 +44,53 @@ impl fmt::Display for GroupKind {
     }
 }
 
+enum Member {
+    Coordinator(Box<Server>),
+    Etcd(Process),
+}
+
+impl Member {
+    fn start(
+        kind: GroupKind,
+        program: &Path,
+        folder: &Path,
+        addresses: &[MemberAddress],
+        index: usize,
+    ) -> anyhow::Result<Self> {
+        Ok(match kind {
+            GroupKind::Microtome => Self::Coordinator(Box::new(microtome::start(program, folder, addresses, index)?)),
+            GroupKind::Etcd => Self::Etcd(etcd::start(program, folder, addresses, index)?),
+        })
+    }
+
+    fn process_id(&self) -> u32 {
+        match self {
+            Self::Coordinator(server) => server.id(),
+            Self::Etcd(process) => process.child.id(),
+        }
+    }
+}
+
 /// A running group, stopped on drop.
 pub(crate) struct Group {
     pub(super) kind: GroupKind,
     program: PathBuf,
     folder: PathBuf,
     addresses: Vec<MemberAddress>,
-    members: Vec<Process>,
+    members: Vec<Member>,
     pub(super) writes: Writes,
     /// The storage node of a Microtome group. Not included in resource usage.
-    _node: Option<Process>,
+    _node: Option<Server>,
 }
 
 impl Group {
     /// Starts three coordinators, and a node to hold the materials that the writes update.
     pub(crate) async fn microtome(program: &Path, folder: &Path) -> anyhow::Result<Self> {
         std::fs::create_dir_all(folder)?;
-        let addresses = free_addresses()?;
-        let members =
-            (0..MEMBERS).map(|index| microtome::start(program, folder, &addresses, index)).collect::<Result<_, _>>()?;
+        let addresses = free_addresses();
+        let members = (0..MEMBERS)
+            .map(|index| Member::start(GroupKind::Microtome, program, folder, &addresses, index))
+            .collect::<Result<_, _>>()?;
         let WriteFixture { node, writes } = microtome::prepare(program, folder, &addresses).await?;
         Ok(Group {
             kind: GroupKind::Microtome,
@@ -75,9 +107,10 @@ impl Group {
     pub(super) fn etcd(program: &Path, folder: &Path) -> anyhow::Result<Option<Self>> {
         let Some(program) = etcd::find(program) else { return Ok(None) };
         std::fs::create_dir_all(folder)?;
-        let addresses = free_addresses()?;
-        let members =
-            (0..MEMBERS).map(|index| etcd::start(&program, folder, &addresses, index)).collect::<Result<_, _>>()?;
+        let addresses = free_addresses();
+        let members = (0..MEMBERS)
+            .map(|index| Member::start(GroupKind::Etcd, &program, folder, &addresses, index))
+            .collect::<Result<_, _>>()?;
         let writes = Writes::Put(etcd::puts());
         Ok(Some(Group {
             kind: GroupKind::Etcd,
@@ -125,34 +158,34 @@ impl Group {
     }
 
     pub(super) fn kill(&mut self, index: usize) -> io::Result<()> {
-        self.members[index].child.kill()?;
-        self.members[index].child.wait().map(drop)
+        match &mut self.members[index] {
+            Member::Coordinator(server) => server.kill(),
+            Member::Etcd(process) => {
+                process.child.kill()?;
+                process.child.wait()?;
+            }
+        }
+        Ok(())
     }
 
-    pub(super) fn freeze(&self, index: usize) -> io::Result<()> {
-        Ok(kill_process(Pid::from_child(&self.members[index].child), Signal::STOP)?)
+    /// Signals without a shell, whose start would count towards the failover.
+    pub(super) fn freeze(&self, index: usize) -> anyhow::Result<()> {
+        let process = Pid::from_raw(self.members[index].process_id().cast_signed()).context("invalid process id")?;
+        Ok(kill_process(process, Signal::STOP)?)
     }
 
     /// Restarts a killed member with its existing data.
     pub(super) fn restart(&mut self, index: usize) -> anyhow::Result<()> {
-        self.members[index] = match self.kind {
-            GroupKind::Microtome => microtome::start(&self.program, &self.folder, &self.addresses, index)?,
-            GroupKind::Etcd => etcd::start(&self.program, &self.folder, &self.addresses, index)?,
-        };
+        self.members[index] = Member::start(self.kind, &self.program, &self.folder, &self.addresses, index)?;
         Ok(())
     }
 
     /// Total resource usage of the members so far.
     pub(super) fn usage(&self) -> anyhow::Result<Usage> {
-        self.members.iter().try_fold(Usage::default(), |sum, member| Ok(sum + member.usage()?))
+        self.members.iter().try_fold(Usage::default(), |sum, member| Ok(sum + Usage::of(member.process_id())?))
     }
 }
 
-/// Finds free ports.
-pub(super) fn free_addresses() -> io::Result<Vec<MemberAddress>> {
-    // Keep all listeners open until the end, so that no port is returned twice.
-    let bind = |_| TcpListener::bind((Ipv4Addr::LOCALHOST, 0));
-    let listeners = (0..2 * MEMBERS).map(bind).collect::<io::Result<Vec<_>>>()?;
-    let addresses = listeners.iter().map(TcpListener::local_addr).collect::<io::Result<Vec<_>>>()?;
-    Ok(addresses.chunks_exact(2).map(|pair| MemberAddress { clients: pair[0], members: pair[1] }).collect())
+pub(super) fn free_addresses() -> Vec<MemberAddress> {
+    (0..MEMBERS).map(|_| MemberAddress { clients: free_address(), members: free_address() }).collect()
 }

@@ -27,10 +27,12 @@ pub(super) async fn measure(
     let mut measured = Vec::new();
     for round in 1..=rounds {
         note(&format!("first search, round {round} of {rounds}"));
-        let (server, start) = start(program, folder, size).await?;
+        let (mut server, start) = start(program, folder, size).await?;
         let asked_at = Instant::now();
         reqwest::get(format!("{}/v1/search/materials?q=0000007", server.url)).await?.error_for_status()?;
         measured.push(StartMeasurement { start, search: startup_stats(&server, asked_at)? });
+        // The next round measures a start after a normal stop.
+        server.stop();
     }
     Ok(measured)
 }

@@ -4,8 +4,8 @@ use super::write_values::KEYS;
 use crate::{
     large_state_generator::{self, ClusterSize, PackedState},
     load_generator,
-    local_cluster::{self, EPHEMERAL_ADDRESS, Server},
-    process::Usage,
+    local_cluster::{self, address_of},
+    process::{Usage, peak_bytes},
 };
 use anyhow::bail;
 use microtome_coordinator::{
@@ -19,6 +19,7 @@ use std::{
     path::{Path, PathBuf},
     time::{Duration, Instant},
 };
+use test_servers::Server;
 
 const SEED: u64 = 7;
 /// Grace period in which a new leader marks no node as down. All nodes have reported by then.
@@ -63,8 +64,8 @@ pub(super) fn sample(state: &PackedState, materials: u32) -> anyhow::Result<Vec<
 pub(super) async fn start(program: &Path, folder: &Path, size: ClusterSize) -> anyhow::Result<(Server, StartupStats)> {
     let started = Instant::now();
     // The process exits with the thread that spawned it, so spawn it from a long-lived thread.
-    let server = local_cluster::start(program, NAME, EPHEMERAL_ADDRESS, folder, |command| command.arg("coordinator"))?;
-    let address = server.address()?;
+    let server = local_cluster::start(Server::isolated(program, folder, NAME, &["coordinator"]))?;
+    let address = address_of(&server)?;
     loop {
         let request = b"GET /v1/cluster HTTP/1.1\r\nHost: localhost\r\n\r\n";
         let response = tokio::task::spawn_blocking(move || load_generator::once(address, request)).await?;
@@ -86,7 +87,7 @@ pub(super) async fn start(program: &Path, folder: &Path, size: ClusterSize) -> a
 
 pub(super) fn startup_stats(server: &Server, started: Instant) -> anyhow::Result<StartupStats> {
     let seconds = started.elapsed().as_secs_f64();
-    let Usage { cpu_s, resident_bytes } = server.process.usage()?;
-    let peak_mb = server.process.peak_bytes()? as f64 / 1e6;
+    let Usage { cpu_s, resident_bytes } = Usage::of(server.id())?;
+    let peak_mb = peak_bytes(server.id())? as f64 / 1e6;
     Ok(StartupStats { seconds, cpu_s, resident_mb: resident_bytes as f64 / 1e6, peak_mb })
 }

@@ -5,7 +5,7 @@ use super::{
     write_client::Writes,
     write_values::{KEYS, VALUES, value},
 };
-use crate::{load_generator, local_cluster, process::Process};
+use crate::{load_generator, local_cluster};
 use microtome_client::Client;
 use microtome_proto::{MaterialId, material::CreateMaterial};
 use std::{
@@ -14,11 +14,12 @@ use std::{
     sync::Arc,
     time::{Duration, Instant},
 };
+use test_servers::Server;
 
 const JOIN_TIMEOUT: Duration = Duration::from_secs(30);
 
 pub(super) struct WriteFixture {
-    pub(super) node: Process,
+    pub(super) node: Server,
     pub(super) writes: Writes,
 }
 
@@ -28,14 +29,17 @@ pub(super) fn start(
     folder: &Path,
     addresses: &[MemberAddress],
     index: usize,
-) -> anyhow::Result<Process> {
-    let name = format!("coordinator-{}", index + 1);
-    let all = addresses.iter().enumerate().map(|(at, address)| format!("{}=http://{}", at + 1, address.clients));
-    let server = local_cluster::start(program, &name, &addresses[index].clients.to_string(), folder, |command| {
-        command.args(["coordinator", "--id", &(index + 1).to_string()]);
-        all.fold(command, |command, one| command.args(["--coordinator", &one]))
-    })?;
-    Ok(server.process)
+) -> anyhow::Result<Server> {
+    let id = (index + 1).to_string();
+    let members: Vec<_> =
+        addresses.iter().enumerate().map(|(at, address)| format!("{}=http://{}", at + 1, address.clients)).collect();
+    let mut arguments = vec!["coordinator", "--id", &id];
+    for member in &members {
+        arguments.extend(["--coordinator", member.as_str()]);
+    }
+    let mut server = Server::isolated(program, folder, &format!("coordinator-{id}"), &arguments);
+    server.url = format!("http://{}", addresses[index].clients);
+    local_cluster::start(server)
 }
 
 /// Starts a node and creates the materials to rename.
@@ -45,7 +49,7 @@ pub(super) async fn prepare(
     addresses: &[MemberAddress],
 ) -> anyhow::Result<WriteFixture> {
     let urls: Vec<String> = addresses.iter().map(|address| format!("http://{}", address.clients)).collect();
-    let node = local_cluster::start_node(program, 1, folder, &urls[0])?.process;
+    let node = local_cluster::start_node(program, 1, folder, &urls[0])?;
     let cluster = Client::new(urls, None);
     let mut materials = Vec::new();
     let started = Instant::now();

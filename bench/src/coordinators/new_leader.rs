@@ -2,6 +2,7 @@
 
 use super::simulated_cluster::SimulatedCluster;
 use crate::{
+    process::Usage,
     report::{self, note},
     stats::Spread,
 };
@@ -31,10 +32,10 @@ pub(super) async fn measure(cluster: &mut SimulatedCluster, rounds: u32) -> anyh
         let survivor = (leader + 1) % cluster.coordinators.len();
         time(cluster, survivor, WORKLIST).await?;
         let usual_worklist_s = time(cluster, survivor, WORKLIST).await?;
-        cluster.kill(leader)?;
+        cluster.coordinators[leader].kill();
         let worklist_s = time(cluster, survivor, WORKLIST).await?;
         let search_s = time(cluster, survivor, SEARCH).await?;
-        let memory_mb = cluster.coordinators[cluster.leader().await?].usage()?.resident_bytes as f64 / 1e6;
+        let memory_mb = Usage::of(cluster.coordinators[cluster.leader().await?].id())?.resident_bytes as f64 / 1e6;
         measured.push(NewLeaderMeasurement { worklist_s, search_s, usual_worklist_s, memory_mb });
         if round < rounds {
             cluster.restart(leader)?;

@@ -51,10 +51,11 @@ pub(super) async fn measure(program: &Path, folder: &Path, rounds: u32) -> anyho
 
 async fn cut_power(cluster: &mut SimulatedCluster) -> anyhow::Result<PowerCut> {
     cluster.stop_nodes().await;
-    let members = 0..cluster.coordinators.len();
-    members.clone().try_for_each(|index| cluster.kill(index))?;
+    for coordinator in &mut cluster.coordinators {
+        coordinator.kill();
+    }
     let power_is_back = Instant::now();
-    members.clone().try_for_each(|index| cluster.restart(index))?;
+    (0..cluster.coordinators.len()).try_for_each(|index| cluster.restart(index))?;
     cluster.wait_until("there is a leader", async || cluster.leader().await.is_ok()).await?;
     let term = cluster.client.cluster().await?.term;
     cluster.counts.inventories.store(0, Ordering::Relaxed);

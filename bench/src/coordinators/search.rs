@@ -6,7 +6,8 @@ use super::{
 };
 use crate::{
     large_state_generator::{self, ClusterSize},
-    local_cluster::Server,
+    local_cluster::address_of,
+    process::Usage,
     report::{self, note},
     stats::Spread,
 };
@@ -16,6 +17,7 @@ use rand::{SeedableRng as _, rngs::StdRng};
 use serde::Serialize;
 use serde_json::Value;
 use std::{fs, path::Path, process::Command, time::Instant};
+use test_servers::Server;
 
 const SLIDES_PER_CASE: usize = 100;
 const SQLITE: &str = include_str!("../../peers/sqlite_search.py");
@@ -69,7 +71,7 @@ pub(super) async fn start_with_slides(
     });
     let nodes = seeding.await??;
     let (server, _) = start(program, folder, size).await?;
-    let heartbeats = HeartbeatLoad::start(server.address()?, &nodes, size.disk_total())?;
+    let heartbeats = HeartbeatLoad::start(address_of(&server)?, &nodes, size.disk_total())?;
     Ok((server, heartbeats))
 }
 
@@ -80,7 +82,7 @@ pub(super) async fn measure(
     rounds: u32,
 ) -> anyhow::Result<SearchReport> {
     let (server, _heartbeats) = start_with_slides(program, folder, size, false).await?;
-    let address = server.address()?;
+    let address = address_of(&server)?;
     let http = reqwest::Client::new();
     let search = async |query: &str| {
         let started = Instant::now();
@@ -94,7 +96,7 @@ pub(super) async fn measure(
         anyhow::Ok((page["total"].as_u64().unwrap_or(0), started.elapsed().as_secs_f64() * 1e3))
     };
     let first_s = search("cases?").await?.1 / 1e3;
-    let memory_mb = server.process.usage()?.resident_bytes as f64 / 1e6;
+    let memory_mb = Usage::of(server.id())?.resident_bytes as f64 / 1e6;
     tokio::time::sleep(GRACE_PERIOD).await;
     note(&format!("searching at http://{address}"));
     let mut searches = Vec::new();

@@ -9,8 +9,7 @@ use super::{
 };
 use crate::{
     large_state_generator::{ClusterSize, PackedState, SPACE},
-    local_cluster::EPHEMERAL_ADDRESS,
-    process::Process,
+    process::Usage,
     report::note,
 };
 use anyhow::{Context as _, bail};
@@ -24,6 +23,7 @@ use std::{
     sync::Arc,
     time::{Duration, Instant},
 };
+use test_servers::Server;
 use tokio::{net::TcpListener, process::Command, task::JoinSet, time::sleep};
 
 const PATIENCE: Duration = Duration::from_secs(900);
@@ -32,7 +32,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(20);
 const INVENTORIES_UP_TO: u32 = 3_000_000;
 
 pub(super) struct SimulatedCluster {
-    pub(super) coordinators: Vec<Process>,
+    pub(super) coordinators: Vec<Server>,
     pub(super) nodes: BTreeMap<NodeId, Arc<SimulatedNode>>,
     pub(super) counts: Arc<NodeCounts>,
     pub(super) client: Client,
@@ -53,7 +53,7 @@ impl SimulatedCluster {
         let mut sockets = Vec::new();
         let mut urls = Vec::new();
         for _ in 0..size.nodes {
-            let socket = TcpListener::bind(EPHEMERAL_ADDRESS).await?;
+            let socket = TcpListener::bind("127.0.0.1:0").await?;
             urls.push(format!("http://{}", socket.local_addr()?));
             sockets.push(socket);
         }
@@ -63,7 +63,7 @@ impl SimulatedCluster {
         let sample = sample(&state, size.materials)?;
         drop(state);
 
-        let addresses = free_addresses()?;
+        let addresses = free_addresses();
         let client = Client::new(addresses.iter().map(|it| format!("http://{}", it.clients)).collect(), None);
         let counts = Arc::<NodeCounts>::default();
         let mut nodes = BTreeMap::new();
@@ -151,12 +151,6 @@ impl SimulatedCluster {
         Ok(usize::try_from(self.client.cluster().await?.leader)? - 1)
     }
 
-    pub(super) fn kill(&mut self, index: usize) -> anyhow::Result<()> {
-        self.coordinators[index].child.kill()?;
-        self.coordinators[index].child.wait()?;
-        Ok(())
-    }
-
     pub(super) fn restart(&mut self, index: usize) -> anyhow::Result<()> {
         self.coordinators[index] = microtome::start(&self.program, &self.folder, &self.addresses, index)?;
         Ok(())
@@ -211,7 +205,8 @@ impl SimulatedCluster {
     pub(super) async fn wait_until_idle(&self) -> anyhow::Result<()> {
         const QUIET_FOR: Duration = Duration::from_secs(2);
         let idle_cpu_s = QUIET_FOR.as_secs_f64() * (0.05 + self.nodes.len() as f64 / 4_000.0);
-        let cpu_s = || self.coordinators.iter().filter_map(|it| it.usage().ok()).map(|it| it.cpu_s).sum::<f64>();
+        let running = || self.coordinators.iter().filter(|server| server.runs());
+        let cpu_s = || running().filter_map(|server| Usage::of(server.id()).ok()).map(|it| it.cpu_s).sum::<f64>();
         let is_idle = async || {
             let before = cpu_s();
             sleep(QUIET_FOR).await;

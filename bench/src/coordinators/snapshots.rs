@@ -3,6 +3,7 @@
 use super::{disk_baseline, microtome::rename_requests, simulated_cluster::SimulatedCluster};
 use crate::{
     load_generator::{self, LoadSamples, LoadStats},
+    process::peak_bytes,
     report::{self, note},
 };
 use anyhow::Context as _;
@@ -50,7 +51,7 @@ pub(super) async fn measure(cluster: &SimulatedCluster) -> anyhow::Result<Snapsh
     let (samples, intervals) = tokio::task::spawn_blocking(move || write(address, &materials, folder)).await??;
     let (writes_during, other_writes) = split_by_snapshot(&samples, &intervals);
     let snapshots = intervals.iter().map(|interval| interval.taken).collect();
-    let peak_mb = cluster.coordinators[0].peak_bytes()? as f64 / 1e6;
+    let peak_mb = peak_bytes(cluster.coordinators[0].id())? as f64 / 1e6;
     Ok(SnapshotReport { snapshots, writes_during, other_writes, disk_alone, peak_mb })
 }
 

@@ -1,7 +1,7 @@
 //! Time and memory to attach a sheet, and the time of filters, compared with SQLite on the same rows.
 
 use super::search::start_with_slides;
-use crate::{large_state_generator::ClusterSize, report, stats::Spread};
+use crate::{large_state_generator::ClusterSize, process::peak_bytes, report, stats::Spread};
 use anyhow::{Context as _, ensure};
 use rand::{Rng as _, SeedableRng as _, rngs::StdRng};
 use serde::Serialize;
@@ -53,7 +53,7 @@ pub(super) async fn measure(
 ) -> anyhow::Result<StudyReport> {
     let size = ClusterSize { nodes: 40, materials: rows };
     let (server, _heartbeats) = start_with_slides(program, folder, size, true).await?;
-    let url = format!("http://{}", server.address()?);
+    let url = server.url.clone();
     write_sheet(folder, attributes)?;
     let started = Instant::now();
     let arguments =
@@ -61,7 +61,7 @@ pub(super) async fn measure(
     let attached = json_of(Command::new(program).args(arguments).current_dir(folder)).await?;
     let attach_s = started.elapsed().as_secs_f64();
     ensure!(attached["changes"]["changed"] == rows, "not all rows were attached: {attached}");
-    let memory_mb = server.process.peak_bytes()? as f64 / 1e6;
+    let memory_mb = peak_bytes(server.id())? as f64 / 1e6;
     let mut filters = Vec::new();
     for filter in FILTERS {
         filters.push(time_filter(&url, folder, filter, rounds).await?);

@@ -1,7 +1,7 @@
 //! The leader's CPU time for an upload with its second copy, in a small and in a large cluster.
 
 use super::simulated_cluster::SimulatedCluster;
-use crate::{large_state_generator::ClusterSize, report, stats::Spread};
+use crate::{large_state_generator::ClusterSize, process::Usage, report, stats::Spread};
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use serde::Serialize;
 use std::{
@@ -49,16 +49,16 @@ pub(super) async fn measure(
         let size = ClusterSize { nodes, materials: MATERIALS };
         let mut cluster = SimulatedCluster::start(program, &folder.join(nodes.to_string()), size).await?;
         cluster.add_followers().await?;
-        let leader = &cluster.coordinators[cluster.leader().await?];
+        let leader = cluster.coordinators[cluster.leader().await?].id();
         for _ in 0..rounds {
-            let before = leader.usage()?.cpu_s;
+            let before = Usage::of(leader)?.cpu_s;
             sleep(IDLE_FOR).await;
-            let idle_cores = (leader.usage()?.cpu_s - before) / IDLE_FOR.as_secs_f64();
+            let idle_cores = (Usage::of(leader)?.cpu_s - before) / IDLE_FOR.as_secs_f64();
             for load in &LOADS {
                 let started = Instant::now();
-                let before = leader.usage()?.cpu_s;
+                let before = Usage::of(leader)?.cpu_s;
                 upload(&cluster, load).await?;
-                let cpu_s = leader.usage()?.cpu_s - before - idle_cores * started.elapsed().as_secs_f64();
+                let cpu_s = Usage::of(leader)?.cpu_s - before - idle_cores * started.elapsed().as_secs_f64();
                 let cpu_ms = cpu_s * 1e3 / load.uploads as f64;
                 measured.push(UploadCost { nodes, load: load.name, cpu_ms, idle_cores });
             }

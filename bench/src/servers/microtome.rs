@@ -9,7 +9,7 @@ use microtome_proto::{MaterialId, material::CreateMaterial};
 use super::{ImageServer, ServerKind};
 use crate::{
     load_generator::GetRequest,
-    local_cluster::Fleet,
+    local_cluster::{Fleet, address_of},
     process::Usage,
     report::note,
     serving::workload::ImageSpec,
@@ -32,15 +32,13 @@ impl MicrotomeServer {
             materials.insert(slide.kind, put(&fleet.cluster, &slide.path).await?);
         }
         fleet.wait_until_idle().await?;
-        let address = fleet.nodes[0].address()?;
+        let address = address_of(&fleet.nodes[0])?;
         Ok(MicrotomeServer { fleet, materials, address })
     }
 
     /// Restarts the node.
     pub(crate) fn restart(&mut self) -> anyhow::Result<()> {
-        self.fleet.restart(0)?;
-        self.address = self.fleet.nodes[0].address()?;
-        Ok(())
+        self.fleet.restart(0)
     }
 
     pub(crate) fn material(&self, slide: SlideKind) -> Option<&MaterialId> {
@@ -75,7 +73,7 @@ impl ImageServer for MicrotomeServer {
     }
 
     fn usage(&self) -> anyhow::Result<Usage> {
-        self.fleet.nodes[0].process.usage()
+        Usage::of(self.fleet.nodes[0].id())
     }
 
     fn request_for(&self, slide: SlideKind, image: &ImageSpec) -> Option<GetRequest> {

@@ -6,8 +6,7 @@ mod microtome;
 mod nginx;
 mod openslide;
 
-use std::io;
-use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
+use std::net::{SocketAddr, TcpStream};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
@@ -100,11 +99,6 @@ impl PeerArgs {
         }
         Ok(servers)
     }
-}
-
-/// Finds a free port.
-fn free_address() -> io::Result<SocketAddr> {
-    TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).and_then(|listener| listener.local_addr())
 }
 
 /// Waits until the process listens on `address`. Errors include the output of `read_log`.

@@ -9,8 +9,9 @@ use anyhow::{Context as _, bail, ensure};
 use microtome_slide::FileSource;
 use rustix::process::{Resource, geteuid, getrlimit};
 
-use super::{ImageServer, ServerKind, free_address, wait_for};
+use super::{ImageServer, ServerKind, wait_for};
 use crate::load_generator::GetRequest;
+use crate::local_cluster::free_address;
 use crate::process::{Process, Usage};
 use crate::report::note;
 use crate::serving::workload::ImageSpec;
@@ -37,7 +38,7 @@ impl Nginx {
     /// Starts nginx in `folder` with the `site` configuration and up to `files` open files.
     pub(super) fn start(program: &Path, site: &str, folder: &Path, files: usize) -> anyhow::Result<Self> {
         fs::create_dir_all(folder)?;
-        let address = free_address()?;
+        let address = free_address();
         let config = folder.join("nginx.conf");
         fs::write(&config, configuration(site, folder, address, &DescriptorBudget::of(files)))
             .context("cannot write nginx.conf")?;

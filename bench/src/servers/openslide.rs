@@ -7,8 +7,9 @@ use std::process::{Command, Stdio};
 
 use anyhow::Context as _;
 
-use super::{ImageServer, JPEG_QUALITY, ServerKind, free_address, wait_for};
+use super::{ImageServer, JPEG_QUALITY, ServerKind, wait_for};
 use crate::load_generator::GetRequest;
+use crate::local_cluster::free_address;
 use crate::process::{Process, Usage};
 use crate::report::note;
 use crate::serving::workload::ImageSpec;
@@ -46,7 +47,7 @@ impl OpenSlide {
         fs::write(folder.join("openslide_app.py"), PROGRAM)?;
         let paths: serde_json::Map<_, _> =
             slides.iter().map(|slide| (slide.kind.name().to_owned(), slide.path.to_string_lossy().into())).collect();
-        let address = free_address()?;
+        let address = free_address();
         let log = fs::File::create(folder.join("log"))?;
         let mut command = Command::new(program);
         command

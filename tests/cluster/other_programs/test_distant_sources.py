@@ -1,14 +1,15 @@
 """Sources in Garage's bucket, and on a share that rclone mounts from a WebDAV server."""
 
 import contextlib
-import importlib
 import os
 import signal
 import subprocess
 
+import boto3
+import botocore.config
 import pytest
 import tifffile
-from manual_pages import DOCS
+from launcher import Launcher
 from scanner_room import levels
 from servers import eventually, free_port
 from slide_writing import picture, save
@@ -18,17 +19,46 @@ pytestmark = [
     pytest.mark.needs("garage", "rclone", "fusermount3"),
     pytest.mark.skipif(not os.access("/dev/fuse", os.R_OK), reason="FUSE"),
 ]
+KEY = "GK" + "0" * 24
+SECRET = "0" * 64
+
+
+@contextlib.contextmanager
+def garage(folder):
+    """Yields a client for the bucket "lab"."""
+    api = f"127.0.0.1:{free_port()}"
+    rpc = f"127.0.0.1:{free_port()}"
+    (folder / "garage.toml").write_text(
+        f"metadata_dir = 'meta'\ndata_dir = 'data'\nreplication_factor = 1\ncompression_level = 'none'\n"
+        f"metadata_fsync = false\ndata_fsync = false\nrpc_bind_addr = '{rpc}'\nrpc_public_addr = '{rpc}'\n"
+        f"rpc_secret = '{SECRET}'\n[s3_api]\ns3_region = 'garage'\napi_bind_addr = '{api}'\n"
+    )
+    program = ["garage", "--config", "garage.toml"]
+
+    def manage(line):
+        def attempt():
+            return subprocess.run([*program, *line.split()], cwd=folder, capture_output=True, text=True, check=True)
+
+        # It fails while the server starts.
+        return eventually(attempt, tolerated=subprocess.CalledProcessError).stdout
+
+    with Launcher(folder) as launcher:
+        launcher.spawn("garage", [*program, "server"])
+        manage(f"layout assign -z here -c 10G {manage('node id --quiet')[:16]}")
+        manage("layout apply --version 1")
+        manage("bucket create lab")
+        manage(f"key import --yes {KEY} {SECRET}")
+        manage(f"bucket allow --read --write lab --key {KEY}")
+        config = botocore.config.Config(signature_version="s3v4", request_checksum_calculation="when_required")
+        secrets = {"aws_access_key_id": KEY, "aws_secret_access_key": SECRET}
+        yield boto3.client("s3", endpoint_url=f"http://{api}", region_name="garage", config=config, **secrets)
 
 
 def test_a_bucket(tmp_path, monkeypatch):
-    monkeypatch.syspath_prepend(DOCS.parent / "bench/peers")
-    monkeypatch.chdir(tmp_path)
-    peers = importlib.import_module("local_servers")
-    monkeypatch.setattr(peers, "free_port", free_port)
     monkeypatch.setattr(Lab, "short_timers", "sources")
-    credentials = f"[lab]\naws_access_key_id = {peers.KEY}\naws_secret_access_key = {peers.SECRET}\n"
+    credentials = f"[lab]\naws_access_key_id = {KEY}\naws_secret_access_key = {SECRET}\n"
     (tmp_path / "credentials").write_text(credentials)
-    with peers.garage(False) as s3:
+    with garage(tmp_path) as s3:
         for file in save(tmp_path / "HE", *levels("HE")).iterdir():
             s3.upload_file(str(file), "lab", f"scans/HE/{file.name}")
         large = os.urandom(9 << 20)

@@ -46,13 +46,13 @@ class Launcher:
         assert line, self.log_of(name)[-LOG_TAIL:]
         return json.loads(line)
 
-    def wait_until_ready(self, name: str | int, url: str) -> None:
+    def wait_until_ready(self, name: str | int, url: str, pause: float | None = None) -> None:
         def is_ready() -> bool:
             assert self.processes[name].poll() is None, self.log_of(name)[-LOG_TAIL:]
             with WITHOUT_PROXY.open(f"{url}/readyz"):
                 return True
 
-        eventually(is_ready, tolerated=OSError)
+        eventually(is_ready, tolerated=OSError, pause=pause)
 
     def log_of(self, name: str | int) -> str:
         return (self.folder / f"{name}.log").read_text()

@@ -8,8 +8,11 @@ import time
 TIMEOUT = int(os.environ.get("TEST_PATIENCE", "120"))
 
 
-def eventually(poll, timeout=TIMEOUT, tolerated=()):
-    """Returns the first true result of `poll`. The exceptions in `tolerated` count as a false one."""
+def eventually(poll, timeout=TIMEOUT, tolerated=(), pause=None):
+    """Returns the first true result of `poll`. The exceptions in `tolerated` count as a false one.
+
+    A benchmark that times the wait gives a short `pause` between polls, in seconds.
+    """
     __tracebackhide__ = True
     start = time.monotonic()
     while (waited := time.monotonic() - start) < timeout:
@@ -19,7 +22,7 @@ def eventually(poll, timeout=TIMEOUT, tolerated=()):
         except tolerated:
             pass
         # Polls take the servers' CPU time, so a long wait makes fewer.
-        time.sleep(min(0.05 + waited / 10, 0.5))
+        time.sleep(pause or min(0.05 + waited / 10, 0.5))
     found, seen = watched(poll)
     if not found:
         raise TimeoutError("\n".join([f"not within {timeout} s. The last attempt saw:", *seen]))
