@@ -27,6 +27,7 @@ use super::{
         transaction::StateTransaction,
     },
 };
+use crate::materials::write_record::store_change;
 use crate::{
     arrivals::{self, apply::Mover},
     deletions::{self, commands::Way, removing::Deleter},
@@ -79,10 +80,10 @@ fn dispatch(txn: &mut StateTransaction<'_>, proposal: &Proposal, command: &Comma
         Command::ConcatenateParts(params) => concatenation::apply::concatenate(txn, at, params),
         Command::ReleaseParts { material, generation } => concatenation::apply::release(txn, at, material, *generation),
         Command::MoveUpload { material, generation, node } => {
-            materials::apply::move_upload(txn, at, material, *generation, node)
+            store_change(materials::apply::move_upload(txn, material, *generation, node)?, txn, at)
         }
         Command::UpdateMaterial { material, name, population } => {
-            materials::apply::update(txn, at, material, name.as_deref(), *population)
+            store_change(materials::apply::update(txn, material, name.as_deref(), *population)?, txn, at)
         }
         Command::DeleteMaterial { material } => {
             deletions::apply::delete(txn, Deleter::new(at, by, &Way::Recent), material).map(|_| Outcome::Done)
@@ -101,20 +102,24 @@ fn dispatch(txn: &mut StateTransaction<'_>, proposal: &Proposal, command: &Comma
         Command::SetCaseStatus { case, reader, patch } => cases::set_status(txn, case, reader, patch),
         Command::Annotate(edits) => annotations::apply::edit(txn, at, edits),
         Command::PurgeAnnotations { material, records } => annotations::cleanup::purge(txn, material, *records),
-        Command::AddReplica { material, node } => replicas::apply::add(txn, at, material, node, None),
-        Command::MoveReplica { material, from, node } => replicas::apply::add(txn, at, material, node, Some(from)),
+        Command::AddReplica { material, node } => {
+            store_change(replicas::apply::add(txn, material, node, None)?, txn, at)
+        }
+        Command::MoveReplica { material, from, node } => {
+            store_change(replicas::apply::add(txn, material, node, Some(from))?, txn, at)
+        }
         Command::ReplicaVerified { material, node, generation, size, blake3 } => {
             replicas::apply::mark_verified(txn, at, material, node, *generation, *size, blake3)
         }
         Command::SecondCopy(command) => crate::second_copies::apply::apply(txn, at, command),
         Command::ReplicaDamaged { material, node, generation } => {
-            replicas::apply::mark_damaged(txn, at, material, node, *generation)
+            store_change(replicas::apply::mark_damaged(txn, material, node, *generation)?, txn, at)
         }
         Command::DropReplica { material, node, generation } => {
-            replicas::apply::mark_for_deletion(txn, at, material, node, *generation)
+            store_change(replicas::apply::mark_for_deletion(txn, material, node, *generation)?, txn, at)
         }
         Command::ReplicaGone { material, node, generation } => {
-            replicas::apply::remove(txn, at, material, node, *generation)
+            store_change(replicas::apply::remove(txn, material, node, *generation)?, txn, at)
         }
         Command::Account(command) => dispatch_account(txn, at, by, command),
         Command::CreateRun(params) => runs::apply::create(txn, at, params),
@@ -130,7 +135,7 @@ fn dispatch(txn: &mut StateTransaction<'_>, proposal: &Proposal, command: &Comma
         Command::Space(command) => spaces::apply::apply(txn, at, by, command),
         Command::Retention(command) => retention::apply::apply(txn, at, command),
         Command::Pipeline(command) => dispatch_pipeline(txn, at, command),
-        Command::SetHold { material, patch } => holds::files::set(txn, at, material, patch),
+        Command::SetHold { material, patch } => store_change(holds::files::set(txn, material, patch)?, txn, at),
         Command::Hold(command) => holds::places::apply(txn, at, command),
         Command::RecordAccesses { accesses } => audit::accesses::record(txn, at, accesses),
         Command::Audit(command) => audit::apply::apply(txn, at, command),

@@ -6,11 +6,11 @@ use super::{
     Resource,
 };
 use crate::{
+    admission::records::NodeCredentials,
     materials::records::MaterialRecord,
     pipelines::records::Pipelines,
     runs::records::{RunRecord, Runs, RunsOnNode},
     state::{
-        catalog::NodeCredentials,
         key_encoding,
         reader::{StateError, StateReader, TableReader as _},
     },

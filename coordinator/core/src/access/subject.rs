@@ -6,12 +6,10 @@ use crate::{
         owners::{owner_of, user_of},
         records::{Revoked, Sessions, Users},
     },
+    admission::records::NodeCredentials,
     nodes::records::Nodes,
     shares::records::Shares,
-    state::{
-        catalog::NodeCredentials,
-        reader::{StateError, StateReader, TableReader as _},
-    },
+    state::reader::{StateError, StateReader, TableReader as _},
 };
 use microtome_proto::{
     Code, NodeId, Timestamp, UserId,

@@ -1,5 +1,6 @@
 //! Tables for users, sessions, teams, cases and revoked tokens.
 
+use crate::materials::records::Materials;
 use crate::state::{
     key_encoding,
     tables::{is_default, table},

@@ -99,33 +99,6 @@ impl ClusterSnapshot<'_> {
         Ok(Page { items: entries.into_iter().map(|(id, record)| present_user(id, record)).collect(), next_cursor })
     }
 
-    /// Finds users by name or e-mail address.
-    ///
-    /// # Errors
-    /// Fails if the state cannot be read.
-    pub fn users_by_name_or_email(&self, text: &str) -> Result<Vec<(UserId, UserRecord)>, StateError> {
-        let mut users = self.users_with_email(text)?;
-        if let Some(id) = self.view.get_record::<UsersByName>(&text.to_lowercase())?
-            && users.iter().all(|(other, _)| *other != id)
-        {
-            users.extend(self.view.get_record::<Users>(&id)?.map(|record| (id, record)));
-        }
-        Ok(users)
-    }
-
-    /// Finds users by e-mail address.
-    ///
-    /// # Errors
-    /// Fails if the state cannot be read.
-    pub fn users_with_email(&self, email: &str) -> Result<Vec<(UserId, UserRecord)>, StateError> {
-        let mut users = Vec::new();
-        for key in self.view.scan_keys::<UsersByEmail>(&key_encoding::text(&email.to_lowercase()), None) {
-            let (_, id) = key?;
-            users.extend(self.view.get_record::<Users>(&id)?.map(|record| (id, record)));
-        }
-        Ok(users)
-    }
-
     /// Returns an open invitation.
     ///
     /// # Errors
@@ -172,6 +145,35 @@ impl ClusterSnapshot<'_> {
             created_at: record.created_at,
             ends_at: record.ends_at,
         })
+    }
+}
+
+impl ClusterSnapshot<'_> {
+    /// Finds users by name or e-mail address.
+    ///
+    /// # Errors
+    /// Fails if the state cannot be read.
+    pub fn users_by_name_or_email(&self, text: &str) -> Result<Vec<(UserId, UserRecord)>, StateError> {
+        let mut users = self.users_with_email(text)?;
+        if let Some(id) = self.view.get_record::<UsersByName>(&text.to_lowercase())?
+            && users.iter().all(|(other, _)| *other != id)
+        {
+            users.extend(self.view.get_record::<Users>(&id)?.map(|record| (id, record)));
+        }
+        Ok(users)
+    }
+
+    /// Finds users by e-mail address.
+    ///
+    /// # Errors
+    /// Fails if the state cannot be read.
+    pub fn users_with_email(&self, email: &str) -> Result<Vec<(UserId, UserRecord)>, StateError> {
+        let mut users = Vec::new();
+        for key in self.view.scan_keys::<UsersByEmail>(&key_encoding::text(&email.to_lowercase()), None) {
+            let (_, id) = key?;
+            users.extend(self.view.get_record::<Users>(&id)?.map(|record| (id, record)));
+        }
+        Ok(users)
     }
 }
 

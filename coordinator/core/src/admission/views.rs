@@ -3,13 +3,11 @@
 use super::records::{AdmissionKeys, CredentialRecord, NodeCredentials, SeenKeyPairs};
 use crate::{
     accounts::records::Sessions,
+    alerts::records::CurrentSecret,
     cluster::records::Meta,
     nodes::records::Nodes,
     shares::records::Shares,
-    state::{
-        catalog::CurrentSecret,
-        reader::{StateError, StateReader, TableReader as _},
-    },
+    state::reader::{StateError, StateReader, TableReader as _},
 };
 use microtome_proto::{
     NodeId, ShareId, Timestamp,

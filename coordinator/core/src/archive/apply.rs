@@ -1,6 +1,8 @@
 //! Applies the steps of archiving, and records when materials are used.
 
 use super::{commands::ArchiveCommand, tasks::ArchiveTasks};
+use crate::materials::change::Change;
+use crate::materials::write_record::store_change;
 use crate::{
     apply_error::{ApplyError, ApplyResult, reject},
     archive::health::{ArchiveHealth, ArchiveHealthRecord, DamagedCopies, DamagedCopy},
@@ -22,8 +24,12 @@ use microtome_proto::{Code, MaterialId, Timestamp};
 
 pub(crate) fn apply(txn: &mut StateTransaction<'_>, at: Timestamp, command: &ArchiveCommand) -> ApplyResult {
     match command {
-        ArchiveCommand::Start { material, archive } => start(txn, at, material, archive)?,
-        ArchiveCommand::Verified { material, archive } => mark_verified(txn, at, material, archive)?,
+        ArchiveCommand::Start { material, archive } => {
+            return store_change(start(txn, at, material, archive)?, txn, at);
+        }
+        ArchiveCommand::Verified { material, archive } => {
+            return store_change(mark_verified(txn, at, material, archive)?, txn, at);
+        }
         ArchiveCommand::Restore { material } => {
             require_material(txn, material)?;
             keep_on_nodes(txn, at, material)?;
@@ -69,10 +75,10 @@ fn change_health(
     txn.put::<ArchiveHealth>(archive, &health)
 }
 
-fn start(txn: &mut StateTransaction<'_>, at: Timestamp, id: &MaterialId, archive: &str) -> Result<(), ApplyError> {
+fn start(txn: &StateTransaction<'_>, at: Timestamp, id: &MaterialId, archive: &str) -> Result<Change, ApplyError> {
     let before = require_complete(txn, id)?;
     if before.archive_stage() != ArchiveStage::OnNodes {
-        return Ok(());
+        return Ok(Change::none(Outcome::Done));
     }
     if before.is_only_in_source() {
         return reject(
@@ -89,7 +95,7 @@ fn start(txn: &mut StateTransaction<'_>, at: Timestamp, id: &MaterialId, archive
     let is_verified = earlier.is_some();
     let name = earlier.map_or_else(|| archive.to_owned(), |copy| copy.name);
     after.archive = Some(ArchiveRecord { name, stage, is_verified });
-    store_material(txn, at, id, Some(&before), after)
+    Ok(Change::of(id, before, after, Outcome::Done))
 }
 
 fn mark_verified(
@@ -97,7 +103,7 @@ fn mark_verified(
     at: Timestamp,
     id: &MaterialId,
     archive: &str,
-) -> Result<(), ApplyError> {
+) -> Result<Change, ApplyError> {
     let before = require_stored(txn, id)?;
     let mut after = before.clone();
     let Some(copy) = after.archive.as_mut().filter(|copy| copy.name == archive) else {
@@ -112,7 +118,7 @@ fn mark_verified(
             AuditEvent::new("archive_material", id).with(format!("{}, to {archive}", before.spec.name)),
         )?;
     }
-    store_material(txn, at, id, Some(&before), after)
+    Ok(Change::of(id, before, after, Outcome::Done))
 }
 
 /// Records that a material is needed now, which restores it or cancels archiving.

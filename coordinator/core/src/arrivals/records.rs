@@ -1,5 +1,6 @@
 //! The address at which a file has arrived, and the indexes that lead from its past to the file.
 
+use crate::materials::records::Materials;
 use crate::{
     materials::{records::MaterialRecord, spec::MaterialSpec},
     spaces::records::MaterialsByHash,

@@ -7,13 +7,13 @@ use super::{
 use crate::{
     access::{Action, Resource, Subject},
     archive::health::DamagedCopies,
+    arrivals::records::InheritedIdentities,
     listing::pagination::{self, PresentError},
     materials::records::{MaterialRecord, Materials},
     nodes::status::NodeStatuses,
     shares::file_tree::Found,
-    spaces::records::FilesByKey,
+    spaces::records::{FilesByKey, MaterialsByHash},
     state::{
-        catalog::{InheritedIdentities, MaterialsByHash},
         key_encoding,
         reader::{StateError, StateReader, Table as _, TableReader as _, decode_record},
     },

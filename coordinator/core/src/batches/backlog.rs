@@ -3,6 +3,7 @@
 //! They are chosen once, and known by their sequence numbers, of which a million fit into one log entry.
 
 use super::records::BatchRecord;
+use crate::batches::records::Batches;
 use crate::{
     pipelines::commands::NewBatch,
     runs::records::RunOptions,
@@ -84,6 +85,27 @@ table!(
 );
 
 impl Backlog {
+    pub(crate) const fn items_left(&self) -> u32 {
+        self.items - self.next + self.deferred.len() as u32
+    }
+
+    pub(super) fn note_state(&mut self, run: &RunId, state: RunState) {
+        if state == RunState::Error && self.first_failures.len() < BATCH_FAILURES_LISTED_MAX {
+            self.first_failures.push(run.clone());
+        }
+    }
+
+    /// Gives up the items that are left, and returns their number.
+    pub(super) fn abandon(&mut self) -> u32 {
+        self.abandoned = self.items_left();
+        self.next = self.items;
+        self.deferred.clear();
+        self.steps += 1;
+        self.abandoned
+    }
+}
+
+impl Backlog {
     pub(super) fn create(
         txn: &mut StateTransaction<'_>,
         id: &BatchId,
@@ -108,25 +130,6 @@ impl Backlog {
             class_parameter: new.class_parameter.clone(),
             ..Self::default()
         })
-    }
-
-    pub(crate) const fn items_left(&self) -> u32 {
-        self.items - self.next + self.deferred.len() as u32
-    }
-
-    pub(super) fn note_state(&mut self, run: &RunId, state: RunState) {
-        if state == RunState::Error && self.first_failures.len() < BATCH_FAILURES_LISTED_MAX {
-            self.first_failures.push(run.clone());
-        }
-    }
-
-    /// Gives up the items that are left, and returns their number.
-    pub(super) fn abandon(&mut self) -> u32 {
-        self.abandoned = self.items_left();
-        self.next = self.items;
-        self.deferred.clear();
-        self.steps += 1;
-        self.abandoned
     }
 }
 

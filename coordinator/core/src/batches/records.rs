@@ -1,6 +1,7 @@
 //! Tables for batches and previous results.
 
 use super::backlog::Backlog;
+use crate::runs::records::Runs;
 use crate::state::{
     key_encoding,
     tables::{is_default, table},

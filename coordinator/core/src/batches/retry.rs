@@ -6,12 +6,11 @@ use super::{
 };
 use crate::{
     batches::{
-        backlog::NewBacklog,
+        backlog::{BacklogPages, NewBacklog},
         steps::{file_at, has_all_inputs},
     },
     runs::records::{RunOptions, RunRecord, Runs},
     state::{
-        catalog::BacklogPages,
         key_encoding,
         reader::{StateError, StateReader, TableReader as _},
     },

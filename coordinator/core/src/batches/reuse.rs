@@ -1,14 +1,12 @@
 //! Finds the earlier run that has done the same work.
 
 use crate::{
+    batches::records::RunsByDedupKey,
     materials::records::Materials,
     old_data::since,
     results::outdated::{Outdated, despite_same_request},
     runs::records::{RunOptions, Runs},
-    state::{
-        catalog::RunsByDedupKey,
-        reader::{StateError, StateReader, TableReader as _},
-    },
+    state::reader::{StateError, StateReader, TableReader as _},
 };
 use microtome_proto::{MaterialId, RunId, run::RunState};
 

@@ -14,14 +14,13 @@ use crate::{
     runs::records::RunOptions,
     schedules::{
         obstacles::{NO_MATERIALS, NOTHING_TO_DO},
-        owed::HandledArrivals,
+        owed::{HandledArrivals, OwedArrivals},
     },
     selection::{
         Selected, Selector,
         rows::{DescriptionReader, SelectedFile},
     },
     state::{
-        catalog::OwedArrivals,
         key_encoding,
         reader::{SharedState, StateError, StateReader, TableReader as _},
     },

@@ -1,6 +1,7 @@
 //! What the trash keeps of deleted files and cases, and its indexes.
 
 use super::giving_way;
+use crate::materials::records::Materials;
 use crate::{
     access::Place,
     accounts::records::CaseRecord,

@@ -4,6 +4,7 @@
 //! back before the trash does.
 
 use super::giving_way::KeptBytes;
+use crate::materials::write_record::store_change;
 use crate::{
     apply_error::ApplyError,
     cluster::{
@@ -124,7 +125,8 @@ pub(super) fn drop_replicas(
     replicas: &[(MaterialId, NodeId, Generation)],
 ) -> Result<(), ApplyError> {
     for (material, node, generation) in replicas {
-        match mark_for_deletion(txn, at, material, node, *generation) {
+        let change = mark_for_deletion(txn, material, node, *generation);
+        match change.and_then(|change| store_change(change, txn, at)) {
             // It has gone, or has become needed.
             Ok(_) | Err(ApplyError::Rejected(..)) => {}
             Err(error) => return Err(error),

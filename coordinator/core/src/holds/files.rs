@@ -1,5 +1,7 @@
 //! Sets and releases the hold of a single file, also in the trash.
 
+use crate::apply_error::ApplyError;
+use crate::materials::change::Change;
 use crate::{
     accounts::cases::check_case_exists,
     apply_error::{ApplyResult, reject},
@@ -15,7 +17,7 @@ use crate::{
 };
 use microtome_proto::{Code, MaterialId, Timestamp, hold::PatchHold};
 
-pub(crate) fn set(txn: &mut StateTransaction<'_>, at: Timestamp, id: &MaterialId, patch: &PatchHold) -> ApplyResult {
+pub(crate) fn set(txn: &StateTransaction<'_>, id: &MaterialId, patch: &PatchHold) -> Result<Change, ApplyError> {
     let before = match txn.get_record::<Materials>(id)? {
         Some(file) if file.removal().is_some() && since::has_one_trash(txn)? => file,
         _ => require_complete(txn, id)?,
@@ -31,6 +33,5 @@ pub(crate) fn set(txn: &mut StateTransaction<'_>, at: Timestamp, id: &MaterialId
     let mut after = before.clone();
     after.hold.keep_until = patch.keep_until.unwrap_or(after.hold.keep_until);
     after.hold.legal_hold = patch.legal_hold.clone().unwrap_or(after.hold.legal_hold);
-    store_material(txn, at, id, Some(&before), after)?;
-    Ok(Outcome::Done)
+    Ok(Change::of(id, before, after, Outcome::Done))
 }

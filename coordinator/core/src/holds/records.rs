@@ -1,5 +1,6 @@
 //! The holds of cases and spaces, and what files carry of them.
 
+use crate::materials::records::Materials;
 use crate::{
     materials::records::MaterialRecord,
     spaces::records::CaseOrSpace,

@@ -4,13 +4,12 @@ use crate::{
     accounts::records::{CaseRecord, Cases, TeamsOfUser, Users},
     apply_error::ApplyError,
     intake::{
-        records::{IntakeRules, PendingIntake},
+        records::{Announcements, IntakeRules, PendingIntake},
         views::scans_of,
     },
     notifications::{self, NotificationSubject},
     shares::file_tree::Found,
     state::{
-        catalog::Announcements,
         reader::{StateError, StateReader, TableReader as _},
         transaction::StateTransaction,
     },

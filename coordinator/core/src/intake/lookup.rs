@@ -6,13 +6,10 @@ use crate::{
         case_numbers::cases_with_number,
         records::{Cases, Teams},
     },
-    intake::{announcements::barcode_in_team, views::scans_of},
+    intake::{announcements::barcode_in_team, records::AnnouncedBarcodes, views::scans_of},
     materials::records::MaterialRecord,
     search::word_matching::case_key,
-    state::{
-        catalog::AnnouncedBarcodes,
-        reader::{StateError, StateReader, TableReader as _},
-    },
+    state::reader::{StateError, StateReader, TableReader as _},
 };
 use microtome_proto::{
     CaseId, MaterialId,

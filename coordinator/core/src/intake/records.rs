@@ -1,5 +1,6 @@
 //! The tables of intake, and what it notes on a material.
 
+use crate::materials::records::Materials;
 use crate::{
     materials::records::MaterialRecord,
     state::{

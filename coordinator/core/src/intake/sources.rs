@@ -8,13 +8,10 @@ use super::{
 };
 use crate::{
     accounts::records::Cases,
-    intake::patients::Patient,
+    intake::{patients::Patient, records::Announcements},
     materials::records::MaterialRecord,
     search::word_matching::case_key,
-    state::{
-        catalog::Announcements,
-        reader::{StateError, StateReader, TableReader as _},
-    },
+    state::reader::{StateError, StateReader, TableReader as _},
 };
 use microtome_proto::{
     TeamId,

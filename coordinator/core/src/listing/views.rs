@@ -78,90 +78,6 @@ impl<'a> ClusterSnapshot<'a> {
         Ok(self.view.get_record::<Meta>(&())?.is_some_and(|meta| meta.scopes_built == ScopesBuilt::Everything))
     }
 
-    /// Lists the materials that a non-administrator may read.
-    pub(crate) fn readable_materials(
-        &self,
-        caller: &Subject,
-        query: &PageQuery,
-    ) -> Result<Page<Material>, PresentError> {
-        let after = after::<MaterialsByAge>(&[], query)?;
-        let mut ranges = Vec::new();
-        if let Some(owner) = caller.owner() {
-            ranges.push(self.in_scope(ListScope::MaterialsOf(&owner), after.map(key_encoding::newest_first)));
-        }
-        for space in self.readable_spaces(caller)? {
-            let (prefix, after) = (key_encoding::text(&space), after.map(|sequence| (space, sequence)));
-            let sorted = |(_, sequence): &(String, u64), id: &MaterialId| {
-                (key_encoding::newest_first(*sequence), id.to_string())
-            };
-            ranges.push(self.walk::<MaterialsBySpace>(prefix, after, sorted));
-        }
-        for team in self.teams_of(caller)? {
-            ranges.push(self.in_scope(ListScope::MaterialsOfTeam(&team), after.map(key_encoding::newest_first)));
-        }
-        let mut filter = MaterialFilter::new(caller);
-        let (ids, next_cursor) = page_of_merged(ranges, query, |id| filter.is_visible(self.view, id))?;
-        Ok(Page { items: self.present_materials(caller, ids)?, next_cursor })
-    }
-
-    /// Lists the runs that the caller submitted or whose inputs the caller may all read.
-    pub(crate) fn readable_runs(&self, caller: &Subject, query: &PageQuery) -> Result<Page<Run>, PresentError> {
-        let after = after::<Runs>(&[], query)?.map(|id| Runs::encode(&id));
-        let mut ranges = Vec::new();
-        if let Some(owner) = caller.owner() {
-            ranges.push(self.in_scope(ListScope::RunsOf(&owner), after.clone()));
-            ranges.push(self.in_scope(ListScope::RunsOnMaterialsOf(&owner), after.clone()));
-        }
-        for space in self.readable_spaces(caller)? {
-            ranges.push(self.in_scope(ListScope::RunsInSpace(&space), after.clone()));
-        }
-        for team in self.teams_of(caller)? {
-            ranges.push(self.in_scope(ListScope::RunsOfTeam(&team), after.clone()));
-        }
-        let (ids, next_cursor) = page_of_merged(ranges, query, |id: &RunId| {
-            let record = self.view.get_record::<Runs>(id)?;
-            record.map_or(Ok(false), |record| caller.may(self.view, Action::See, Resource::Run(&record)))
-        })?;
-        let items = self.runs_by_id(caller, ids)?;
-        Ok(Page { items, next_cursor })
-    }
-
-    /// Lists the caller's batches.
-    pub(crate) fn own_batches(
-        &self,
-        caller: &Subject,
-        query: &PageQuery,
-        present: impl Fn(BatchId) -> Result<Option<Batch>, StateError>,
-    ) -> Result<Page<Batch>, PresentError> {
-        let after = after::<Batches>(&[], query)?.map(|id| Batches::encode(&id));
-        let owner = caller.owner();
-        let ranges = owner.iter().map(|owner| self.in_scope(ListScope::BatchesOf(owner), after.clone())).collect();
-        let (ids, next_cursor) = page_of_merged(ranges, query, |_: &BatchId| Ok(true))?;
-        let mut items = Vec::with_capacity(ids.len());
-        for id in ids {
-            items.extend(present(id)?);
-        }
-        Ok(Page { items, next_cursor })
-    }
-
-    /// Lists the cases of the caller's teams, oldest first.
-    pub(crate) fn own_cases(&self, caller: &Subject, query: &PageQuery) -> Result<Page<Case>, PresentError> {
-        let after = after::<Cases>(&[], query)?;
-        let mut ranges = Vec::new();
-        for team in self.teams_of(caller)? {
-            let (prefix, after) = (key_encoding::numbered(team.as_str()), after.clone().map(|case| (team, case)));
-            let sorted = |(_, case): &(TeamId, CaseId), (): &()| (Cases::encode(case), case.to_string());
-            ranges.push(self.walk::<CasesOfTeam>(prefix, after, sorted));
-        }
-        let (ids, next_cursor) =
-            page_of_merged(ranges, query, |id: &CaseId| caller.may(self.view, Action::Read, Resource::Case(id)))?;
-        let mut items = Vec::with_capacity(ids.len());
-        for id in ids {
-            items.extend(self.case(&id)?);
-        }
-        Ok(Page { items, next_cursor })
-    }
-
     fn in_scope(&self, scope: ListScope<'_>, after: Option<Vec<u8>>) -> RangeCursor<'a> {
         let scope = scope.text();
         let (prefix, after) = (key_encoding::text(&scope), after.map(|order| (scope, order)));
@@ -189,6 +105,15 @@ impl<'a> ClusterSnapshot<'a> {
         })
     }
 
+    fn teams_of(&self, caller: &Subject) -> Result<Vec<TeamId>, StateError> {
+        let Some(user) = caller.user() else { return Ok(Vec::new()) };
+        let prefix = key_encoding::numbered(user.as_str());
+        let teams = self.view.scan_keys::<TeamsOfUser>(&prefix, None);
+        teams.map(|entry| entry.map(|(_, team)| team)).collect()
+    }
+}
+
+impl<'a> ClusterSnapshot<'a> {
     fn readable_spaces(&self, caller: &Subject) -> Result<BTreeSet<String>, StateError> {
         let mut spaces = BTreeSet::from([PUBLIC.to_owned()]);
         let mut members: Vec<_> = self.teams_of(caller)?.into_iter().map(Member::Team).collect();
@@ -208,12 +133,97 @@ impl<'a> ClusterSnapshot<'a> {
         }
         Ok(readable)
     }
+}
 
-    fn teams_of(&self, caller: &Subject) -> Result<Vec<TeamId>, StateError> {
-        let Some(user) = caller.user() else { return Ok(Vec::new()) };
-        let prefix = key_encoding::numbered(user.as_str());
-        let teams = self.view.scan_keys::<TeamsOfUser>(&prefix, None);
-        teams.map(|entry| entry.map(|(_, team)| team)).collect()
+impl<'a> ClusterSnapshot<'a> {
+    /// Lists the cases of the caller's teams, oldest first.
+    pub(crate) fn own_cases(&self, caller: &Subject, query: &PageQuery) -> Result<Page<Case>, PresentError> {
+        let after = after::<Cases>(&[], query)?;
+        let mut ranges = Vec::new();
+        for team in self.teams_of(caller)? {
+            let (prefix, after) = (key_encoding::numbered(team.as_str()), after.clone().map(|case| (team, case)));
+            let sorted = |(_, case): &(TeamId, CaseId), (): &()| (Cases::encode(case), case.to_string());
+            ranges.push(self.walk::<CasesOfTeam>(prefix, after, sorted));
+        }
+        let (ids, next_cursor) =
+            page_of_merged(ranges, query, |id: &CaseId| caller.may(self.view, Action::Read, Resource::Case(id)))?;
+        let mut items = Vec::with_capacity(ids.len());
+        for id in ids {
+            items.extend(self.case(&id)?);
+        }
+        Ok(Page { items, next_cursor })
+    }
+}
+
+impl<'a> ClusterSnapshot<'a> {
+    /// Lists the caller's batches.
+    pub(crate) fn own_batches(
+        &self,
+        caller: &Subject,
+        query: &PageQuery,
+        present: impl Fn(BatchId) -> Result<Option<Batch>, StateError>,
+    ) -> Result<Page<Batch>, PresentError> {
+        let after = after::<Batches>(&[], query)?.map(|id| Batches::encode(&id));
+        let owner = caller.owner();
+        let ranges = owner.iter().map(|owner| self.in_scope(ListScope::BatchesOf(owner), after.clone())).collect();
+        let (ids, next_cursor) = page_of_merged(ranges, query, |_: &BatchId| Ok(true))?;
+        let mut items = Vec::with_capacity(ids.len());
+        for id in ids {
+            items.extend(present(id)?);
+        }
+        Ok(Page { items, next_cursor })
+    }
+}
+
+impl<'a> ClusterSnapshot<'a> {
+    /// Lists the runs that the caller submitted or whose inputs the caller may all read.
+    pub(crate) fn readable_runs(&self, caller: &Subject, query: &PageQuery) -> Result<Page<Run>, PresentError> {
+        let after = after::<Runs>(&[], query)?.map(|id| Runs::encode(&id));
+        let mut ranges = Vec::new();
+        if let Some(owner) = caller.owner() {
+            ranges.push(self.in_scope(ListScope::RunsOf(&owner), after.clone()));
+            ranges.push(self.in_scope(ListScope::RunsOnMaterialsOf(&owner), after.clone()));
+        }
+        for space in self.readable_spaces(caller)? {
+            ranges.push(self.in_scope(ListScope::RunsInSpace(&space), after.clone()));
+        }
+        for team in self.teams_of(caller)? {
+            ranges.push(self.in_scope(ListScope::RunsOfTeam(&team), after.clone()));
+        }
+        let (ids, next_cursor) = page_of_merged(ranges, query, |id: &RunId| {
+            let record = self.view.get_record::<Runs>(id)?;
+            record.map_or(Ok(false), |record| caller.may(self.view, Action::See, Resource::Run(&record)))
+        })?;
+        let items = self.runs_by_id(caller, ids)?;
+        Ok(Page { items, next_cursor })
+    }
+}
+
+impl<'a> ClusterSnapshot<'a> {
+    /// Lists the materials that a non-administrator may read.
+    pub(crate) fn readable_materials(
+        &self,
+        caller: &Subject,
+        query: &PageQuery,
+    ) -> Result<Page<Material>, PresentError> {
+        let after = after::<MaterialsByAge>(&[], query)?;
+        let mut ranges = Vec::new();
+        if let Some(owner) = caller.owner() {
+            ranges.push(self.in_scope(ListScope::MaterialsOf(&owner), after.map(key_encoding::newest_first)));
+        }
+        for space in self.readable_spaces(caller)? {
+            let (prefix, after) = (key_encoding::text(&space), after.map(|sequence| (space, sequence)));
+            let sorted = |(_, sequence): &(String, u64), id: &MaterialId| {
+                (key_encoding::newest_first(*sequence), id.to_string())
+            };
+            ranges.push(self.walk::<MaterialsBySpace>(prefix, after, sorted));
+        }
+        for team in self.teams_of(caller)? {
+            ranges.push(self.in_scope(ListScope::MaterialsOfTeam(&team), after.map(key_encoding::newest_first)));
+        }
+        let mut filter = MaterialFilter::new(caller);
+        let (ids, next_cursor) = page_of_merged(ranges, query, |id| filter.is_visible(self.view, id))?;
+        Ok(Page { items: self.present_materials(caller, ids)?, next_cursor })
     }
 }
 

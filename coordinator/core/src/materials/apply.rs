@@ -7,6 +7,8 @@ use super::{
     tombstones::DeletedMaterials,
     write_record::{require_material, store_material},
 };
+use crate::materials::change::Change;
+use crate::materials::write_record::store_change;
 use crate::{
     accounts::cases,
     apply_error::{ApplyError, ApplyResult, reject},
@@ -71,7 +73,7 @@ pub(crate) fn create(txn: &mut StateTransaction<'_>, at: Timestamp, params: &New
     };
     store_material(txn, at, &id, None, record)?;
     if let Some(second) = &params.second_node {
-        second_copies::apply::assign(txn, at, &id, second)?;
+        store_change(second_copies::apply::assign(txn, at, &id, second)?, txn, at)?;
     }
     Ok(Outcome::Material { material: id, generation, existed: false })
 }
@@ -97,11 +99,10 @@ fn repeated_outcome(txn: &StateTransaction<'_>, earlier: &RequestRecord, params:
 
 pub(crate) fn move_upload(
     txn: &mut StateTransaction<'_>,
-    at: Timestamp,
     material: &MaterialId,
     generation: Generation,
     node: &NodeId,
-) -> ApplyResult {
+) -> Result<Change, ApplyError> {
     let before = require_material(txn, material)?;
     nodes::apply::require_member(txn, node)?;
     let Some(current) = before.uploaded_to().filter(|replica| replica.generation == generation) else {
@@ -118,17 +119,15 @@ pub(crate) fn move_upload(
     let generation = next_generation(txn)?;
     after.replicas.retain(|replica| replica.state != ReplicaState::Receiving);
     after.replicas.push(ReplicaRecord::new(node, ReplicaState::Receiving, generation));
-    store_material(txn, at, material, Some(&before), after)?;
-    Ok(Outcome::Assigned { generation })
+    Ok(Change::of(material, before, after, Outcome::Assigned { generation }))
 }
 
 pub(crate) fn update(
-    txn: &mut StateTransaction<'_>,
-    at: Timestamp,
+    txn: &StateTransaction<'_>,
     material: &MaterialId,
     name: Option<&str>,
     population: Option<u32>,
-) -> ApplyResult {
+) -> Result<Change, ApplyError> {
     let before = require_material(txn, material)?;
     if before.is_partial() {
         return reject(Code::NotFound, format!("there is no material {material}"));
@@ -142,8 +141,7 @@ pub(crate) fn update(
         check_population(population)?;
         after.spec.population = population;
     }
-    store_material(txn, at, material, Some(&before), after)?;
-    Ok(Outcome::Done)
+    Ok(Change::of(material, before, after, Outcome::Done))
 }
 
 pub(crate) fn check_name(name: &str) -> Result<(), ApplyError> {

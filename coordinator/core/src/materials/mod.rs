@@ -1,6 +1,7 @@
 //! Materials: the stored files.
 
 pub mod apply;
+pub(crate) mod change;
 pub mod commands;
 pub mod dedup;
 pub mod lineage;

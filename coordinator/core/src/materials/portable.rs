@@ -50,11 +50,6 @@ impl MaterialRecord {
         self.blake3.is_some() && !self.is_deleted() && !self.is_partial() && !self.is_set_aside()
     }
 
-    pub(crate) fn is_under_its_key(&self, view: &dyn StateReader, id: &MaterialId) -> Result<bool, StateError> {
-        let Some(location) = self.spec.terms.space.clone().zip(self.spec.terms.key.clone()) else { return Ok(false) };
-        Ok(view.get_record::<FilesByKey>(&location)?.as_ref() == Some(id))
-    }
-
     pub(crate) fn into_portable(self, has_key: bool) -> PortableFile {
         let mut description = self.versioned_description();
         description.population = self.population_at_source.unwrap_or(self.spec.population).max(1);
@@ -134,5 +129,12 @@ impl MaterialRecord {
         };
         record.set_trashed_until(trashed_until);
         record
+    }
+}
+
+impl MaterialRecord {
+    pub(crate) fn is_under_its_key(&self, view: &dyn StateReader, id: &MaterialId) -> Result<bool, StateError> {
+        let Some(location) = self.spec.terms.space.clone().zip(self.spec.terms.key.clone()) else { return Ok(false) };
+        Ok(view.get_record::<FilesByKey>(&location)?.as_ref() == Some(id))
     }
 }

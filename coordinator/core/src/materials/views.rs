@@ -256,7 +256,9 @@ impl ClusterSnapshot<'_> {
         let offset = |status: &&NodeStatus<'_>| Some(status.observation?.incoming.get(id)?.offset);
         Ok(nodes.max_by_key(offset).map(|status| status.record.url.clone()))
     }
+}
 
+impl ClusterSnapshot<'_> {
     pub(crate) fn holder_statuses<'m>(
         &self,
         records: impl IntoIterator<Item = &'m MaterialRecord>,

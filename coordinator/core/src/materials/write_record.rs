@@ -5,6 +5,8 @@ use super::{
     records::{ConcatRole, MaterialRecord, Materials, MaterialsByAge, PendingConcatenations},
     tombstones,
 };
+use crate::apply_error::ApplyResult;
+use crate::materials::change::{Change, ChangedMaterial};
 use crate::{
     accounts::{cases, records::MaterialsByCase},
     annotations,
@@ -43,6 +45,14 @@ use microtome_proto::{
     site::REPLICATED_FROM,
 };
 use std::collections::BTreeSet;
+
+/// Stores what a rule has decided, and gives its answer.
+pub(crate) fn store_change(change: Change, txn: &mut StateTransaction<'_>, at: Timestamp) -> ApplyResult {
+    if let Some(ChangedMaterial { id, before, after }) = change.material {
+        store_material(txn, at, &id, Some(&before), after)?;
+    }
+    Ok(change.outcome)
+}
 
 /// Writes a material. Its results follow if it is moved, trashed, restored or deleted.
 pub(crate) fn store_material(

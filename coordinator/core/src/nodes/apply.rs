@@ -5,6 +5,7 @@ use super::{
     records::{Instances, NodeRecord, Nodes},
 };
 use crate::{
+    admission::records::NodeCredentials,
     apply_error::{ApplyError, ApplyResult, reject},
     cluster::{
         id_allocation::{meta, next_counter},
@@ -13,7 +14,7 @@ use crate::{
     materials::records::Materials,
     outcome::Outcome,
     replicas::records::ReplicasByNode,
-    state::{catalog::NodeCredentials, key_encoding, reader::TableReader as _, transaction::StateTransaction},
+    state::{key_encoding, reader::TableReader as _, transaction::StateTransaction},
 };
 use microtome_proto::{
     Code, NodeId, Timestamp,

@@ -1,6 +1,7 @@
 //! The node record and its tables.
 
 use super::disks::DiskRecord;
+use crate::materials::records::Materials;
 use crate::state::{key_encoding, tables::table};
 use microtome_proto::{
     NodeId, Timestamp,

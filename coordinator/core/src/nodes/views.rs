@@ -79,13 +79,6 @@ impl ClusterSnapshot<'_> {
         })
     }
 
-    pub(crate) fn lost_disks(&self, id: &NodeId, record: &NodeRecord) -> Vec<LostDisk> {
-        match self.observations.observation(id) {
-            Some(seen) => disks::lost(&record.disks, &seen.report.disks, seen.beat_at),
-            None => disks::lost(&record.disks, &[], Timestamp::from_millis(0)),
-        }
-    }
-
     fn incoming_copies(&self, id: &NodeId) -> Result<Vec<IncomingCopy>, StateError> {
         let mut copies = Vec::new();
         for entry in self.view.scan_records::<IncomingReplicas>(&key_encoding::node(id), None).take(TRANSFERS_EXAMINED)
@@ -126,5 +119,14 @@ impl ClusterSnapshot<'_> {
             bytes_per_s: outgoing.bytes_per_s,
             seconds_left: outgoing.seconds(bytes_left).filter(|_| bytes_left > 0),
         })
+    }
+}
+
+impl ClusterSnapshot<'_> {
+    pub(crate) fn lost_disks(&self, id: &NodeId, record: &NodeRecord) -> Vec<LostDisk> {
+        match self.observations.observation(id) {
+            Some(seen) => disks::lost(&record.disks, &seen.report.disks, seen.beat_at),
+            None => disks::lost(&record.disks, &[], Timestamp::from_millis(0)),
+        }
     }
 }

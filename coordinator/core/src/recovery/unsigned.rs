@@ -40,7 +40,9 @@ impl UnsignedDescriptions {
             self.0.iter().flat_map(|(id, sources)| sources.keys().map(move |source| format!("{id} from {source}")));
         all.take(NAMED_MAX).collect()
     }
+}
 
+impl UnsignedDescriptions {
     pub(crate) fn evidence(&self, at: Timestamp) -> Option<Evidence> {
         if self.0.is_empty() {
             return None;

@@ -1,6 +1,7 @@
 //! Assigns, verifies, deletes and reconciles replicas.
 
 use super::records::ReplicaRecord;
+use crate::materials::change::Change;
 use crate::{
     apply_error::{ApplyError, ApplyResult, reject},
     cluster::id_allocation::{meta, next_generation},
@@ -21,11 +22,10 @@ use microtome_proto::{
 /// Assigns a new replica, optionally as a replacement for the one on `replaces`.
 pub(crate) fn add(
     txn: &mut StateTransaction<'_>,
-    at: Timestamp,
     material: &MaterialId,
     node: &NodeId,
     replaces: Option<&NodeId>,
-) -> ApplyResult {
+) -> Result<Change, ApplyError> {
     let before = require_stored(txn, material)?;
     nodes::apply::require_member(txn, node)?;
     match before.replica(node) {
@@ -35,11 +35,11 @@ pub(crate) fn add(
                 format!("node {node} has not deleted its previous replica of {material} yet"),
             );
         }
-        Some(replica) => return Ok(Outcome::Assigned { generation: replica.generation }),
+        Some(replica) => return Ok(Change::none(Outcome::Assigned { generation: replica.generation })),
         None => {}
     }
     if before.pending_parts().is_some() {
-        return assign_concatenation(txn, at, material, &before, node);
+        return assign_concatenation(txn, material, before, node);
     }
     if before.awaits_second_copy {
         return reject(Code::Conflict, format!("{material} is still being uploaded"));
@@ -59,26 +59,64 @@ pub(crate) fn add(
     let mut after = before.clone();
     let added = ReplicaRecord::new(node, ReplicaState::Copying, generation);
     after.replicas.push(ReplicaRecord { replaces: replaces.cloned(), ..added });
-    store_material(txn, at, material, Some(&before), after)?;
-    Ok(Outcome::Assigned { generation })
+    Ok(Change::of(material, before, after, Outcome::Assigned { generation }))
 }
 
 /// Assigns a node to a concatenation that has none.
 fn assign_concatenation(
     txn: &mut StateTransaction<'_>,
-    at: Timestamp,
     material: &MaterialId,
-    before: &MaterialRecord,
+    before: MaterialRecord,
     node: &NodeId,
-) -> ApplyResult {
+) -> Result<Change, ApplyError> {
     if let Some(current) = before.uploaded_to() {
         return reject(Code::Conflict, format!("{material} is being concatenated on node {}", current.node));
     }
     let generation = next_generation(txn)?;
     let mut after = before.clone();
     after.replicas.push(ReplicaRecord::new(node, ReplicaState::Receiving, generation));
-    store_material(txn, at, material, Some(before), after)?;
-    Ok(Outcome::Assigned { generation })
+    Ok(Change::of(material, before, after, Outcome::Assigned { generation }))
+}
+
+/// What a node's report of a verified replica makes of its material.
+pub(crate) enum Verification {
+    /// The replica counts. An upload may now be complete.
+    Matches(MaterialRecord),
+    /// The replica has other bytes than expected.
+    Differs(MaterialRecord),
+}
+
+/// Compares the size and the hash that a node reports with those that its replica must have.
+pub(crate) fn verify(
+    before: &MaterialRecord,
+    at: Timestamp,
+    material: &MaterialId,
+    node: &NodeId,
+    generation: Generation,
+    size: u64,
+    blake3: &str,
+) -> Result<Verification, ApplyError> {
+    let state = require_assignment(before, material, node, generation)?.state;
+    if state == ReplicaState::Dropping {
+        return reject(Code::StaleGeneration, format!("the replica of {material} on {node} is marked for deletion"));
+    }
+    let mut after = before.clone();
+    if before.accepts_size(size) && expected_on(before, node).is_none_or(|expected| expected == blake3) {
+        after.blake3 = Some(blake3.to_owned());
+        after.size = size;
+        set_state(&mut after, node, ReplicaState::Verified);
+        return Ok(Verification::Matches(after));
+    }
+    if before.second_copy().is_some_and(|second| second.node == *node) {
+        set_state(&mut after, node, ReplicaState::Dropping);
+    } else if before.pending_parts().is_some() {
+        // These parts can never produce the expected hash.
+        after.end(at);
+    } else if !matches!(state, ReplicaState::Verified | ReplicaState::Damaged) {
+        // A replica that was once complete is kept, because it may be the last readable one.
+        after.replicas.retain(|replica| replica.node != *node);
+    }
+    Ok(Verification::Differs(after))
 }
 
 pub(crate) fn mark_verified(
@@ -91,38 +129,21 @@ pub(crate) fn mark_verified(
     blake3: &str,
 ) -> ApplyResult {
     let before = require_stored(txn, material)?;
-    let state = require_assignment(&before, material, node, generation)?.state;
-    if state == ReplicaState::Dropping {
-        return reject(Code::StaleGeneration, format!("the replica of {material} on {node} is marked for deletion"));
-    }
-    let is_match = before.accepts_size(size) && expected_on(&before, node).is_none_or(|expected| expected == blake3);
-    let mut after = before.clone();
-    if is_match {
-        after.blake3 = Some(blake3.to_owned());
-        after.size = size;
-        set_state(&mut after, node, ReplicaState::Verified);
-        if let Some(refusal) = take_verified(txn, at, material, node, &before, &mut after)? {
+    match verify(&before, at, material, node, generation, size, blake3)? {
+        Verification::Matches(mut after) => {
+            let refusal = take_verified(txn, at, material, node, &before, &mut after)?;
             store_material(txn, at, material, Some(&before), after)?;
-            return Ok(refusal.into());
+            Ok(refusal.map_or(Outcome::Done, Outcome::from))
         }
-    } else if before.second_copy().is_some_and(|second| second.node == *node) {
-        set_state(&mut after, node, ReplicaState::Dropping);
-    } else if before.pending_parts().is_some() {
-        // These parts can never produce the expected hash.
-        after.end(at);
-    } else if !matches!(state, ReplicaState::Verified | ReplicaState::Damaged) {
-        // A replica that was once complete is kept, because it may be the last readable one.
-        after.replicas.retain(|replica| replica.node != *node);
+        Verification::Differs(after) => {
+            store_material(txn, at, material, Some(&before), after)?;
+            let detail = format!(
+                "the replica of {material} on {node} ({size} bytes, BLAKE3 {blake3}) does not match the expected size \
+                 and hash"
+            );
+            Ok(Outcome::Rejected { code: Code::HashMismatch, detail })
+        }
     }
-    store_material(txn, at, material, Some(&before), after)?;
-    if is_match {
-        return Ok(Outcome::Done);
-    }
-    let detail = format!(
-        "the replica of {material} on {node} ({size} bytes, BLAKE3 {blake3}) does not match the expected size \
-             and hash"
-    );
-    Ok(Outcome::Rejected { code: Code::HashMismatch, detail })
 }
 
 /// Returns the hash that a new replica on this node must have, if that is known.
@@ -134,29 +155,26 @@ fn expected_on<'m>(record: &'m MaterialRecord, node: &NodeId) -> Option<&'m str>
 }
 
 pub(crate) fn mark_damaged(
-    txn: &mut StateTransaction<'_>,
-    at: Timestamp,
+    txn: &StateTransaction<'_>,
     material: &MaterialId,
     node: &NodeId,
     generation: Generation,
-) -> ApplyResult {
+) -> Result<Change, ApplyError> {
     let before = require_stored(txn, material)?;
     let mut after = before.clone();
     if require_assignment(&before, material, node, generation)?.state == ReplicaState::Verified {
         set_state(&mut after, node, ReplicaState::Damaged);
     }
-    store_material(txn, at, material, Some(&before), after)?;
-    Ok(Outcome::Done)
+    Ok(Change::of(material, before, after, Outcome::Done))
 }
 
 pub(crate) fn mark_for_deletion(
-    txn: &mut StateTransaction<'_>,
-    at: Timestamp,
+    txn: &StateTransaction<'_>,
     material: &MaterialId,
     node: &NodeId,
     generation: Generation,
-) -> ApplyResult {
-    let Some(before) = txn.get_record::<Materials>(material)? else { return Ok(Outcome::Done) };
+) -> Result<Change, ApplyError> {
+    let Some(before) = txn.get_record::<Materials>(material)? else { return Ok(Change::none(Outcome::Done)) };
     let state = require_assignment(&before, material, node, generation)?.state;
     // A deleted file does not hold up a drain.
     let needed = if before.was_removed() { 1 } else { before.spec.population as usize };
@@ -174,26 +192,23 @@ pub(crate) fn mark_for_deletion(
     }
     let mut after = before.clone();
     set_state(&mut after, node, ReplicaState::Dropping);
-    store_material(txn, at, material, Some(&before), after)?;
-    Ok(Outcome::Done)
+    Ok(Change::of(material, before, after, Outcome::Done))
 }
 
 pub(crate) fn remove(
-    txn: &mut StateTransaction<'_>,
-    at: Timestamp,
+    txn: &StateTransaction<'_>,
     material: &MaterialId,
     node: &NodeId,
     generation: Generation,
-) -> ApplyResult {
-    let Some(before) = txn.get_record::<Materials>(material)? else { return Ok(Outcome::Done) };
+) -> Result<Change, ApplyError> {
+    let Some(before) = txn.get_record::<Materials>(material)? else { return Ok(Change::none(Outcome::Done)) };
     if before.replica(node).is_none() {
-        return Ok(Outcome::Done);
+        return Ok(Change::none(Outcome::Done));
     }
     require_assignment(&before, material, node, generation)?;
     let mut after = before.clone();
     after.replicas.retain(|replica| replica.node != *node);
-    store_material(txn, at, material, Some(&before), after)?;
-    Ok(Outcome::Done)
+    Ok(Change::of(material, before, after, Outcome::Done))
 }
 
 pub(crate) fn reconcile_inventory(

@@ -1,5 +1,6 @@
 //! The replica record, which is part of its material's record, and the indexes of replicas by node.
 
+use crate::materials::records::Materials;
 use crate::state::{key_encoding, tables::table};
 use microtome_proto::{Generation, MaterialId, NodeId, material::ReplicaState};
 use serde::{Deserialize, Serialize};

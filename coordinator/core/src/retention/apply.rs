@@ -1,6 +1,7 @@
 //! Applies expiry, recorded reads and upload check results.
 
 use super::{commands::RetentionCommand, idle_expiry::used_by_runs, lifetime::Lifetime, place_periods};
+use crate::materials::write_record::store_change;
 use crate::{
     apply_error::{ApplyError, ApplyResult},
     audit::{events::AuditEvent, log::append_automatic},
@@ -28,7 +29,7 @@ pub(crate) fn apply(txn: &mut StateTransaction<'_>, at: Timestamp, command: &Ret
         RetentionCommand::Expire { due } => expire(txn, at, due),
         RetentionCommand::RecordReads { reads } => record_reads(txn, at, reads),
         RetentionCommand::Set { material, name, population, expires_at, idle_s } => {
-            update(txn, at, material, name.as_deref(), *population)?;
+            store_change(update(txn, material, name.as_deref(), *population)?, txn, at)?;
             let before = require_material(txn, material)?;
             let mut after = before.clone();
             after.spec.terms.expires_at = expires_at.unwrap_or(before.spec.terms.expires_at);

@@ -1,5 +1,6 @@
 //! The index of the ends that files have in their own records.
 
+use crate::materials::records::Materials;
 use crate::state::{key_encoding, tables::table};
 use microtome_proto::{MaterialId, Timestamp};
 

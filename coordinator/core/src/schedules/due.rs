@@ -7,16 +7,14 @@ use super::{
 use crate::{
     access::{Action, Resource, Subject, decide},
     batches::{
+        backlog::BatchesWithBacklog,
         reuse::{dedup_key, find_previous_run},
         selection::BatchSelection,
     },
     materials::records::Materials,
     pipelines::{commands::ScheduledAction, resolve::resolve_pipeline},
     runs::{lost_rights::stopped, records::RunOptions},
-    state::{
-        catalog::BatchesWithBacklog,
-        reader::{StateError, StateReader, TableReader as _},
-    },
+    state::reader::{StateError, StateReader, TableReader as _},
 };
 use microtome_proto::{
     ScheduleId, Timestamp,

@@ -7,13 +7,11 @@ use super::{
 use crate::{
     access::Place,
     accounts::records::{CaseRecord, Cases},
-    intake::records::IntakeRules,
+    annotations::records::AnnotationTotals,
+    intake::records::{Announcements, IntakeRules},
     materials::records::{Materials, MaterialsByAge},
     runs::records::Runs,
-    state::{
-        catalog::{AnnotationTotals, Announcements},
-        reader::{StateError, StateReader, Table as _, TableReader as _, decode_record, stored_key},
-    },
+    state::reader::{StateError, StateReader, Table as _, TableReader as _, decode_record, stored_key},
 };
 use indexmap::{IndexMap, IndexSet};
 use microtome_proto::{

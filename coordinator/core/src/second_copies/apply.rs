@@ -1,6 +1,8 @@
 //! Takes an upload from its first verified copy to being live.
 
 use super::commands::SecondCopyCommand;
+use crate::materials::change::Change;
+use crate::materials::write_record::store_change;
 use crate::{
     apply_error::{ApplyError, ApplyResult, reject},
     cluster::id_allocation::next_generation,
@@ -19,12 +21,17 @@ use microtome_proto::{Code, MaterialId, NodeId, Timestamp, material::ReplicaStat
 
 pub(crate) fn apply(txn: &mut StateTransaction<'_>, at: Timestamp, command: &SecondCopyCommand) -> ApplyResult {
     match command {
-        SecondCopyCommand::Assign { material, node } => assign(txn, at, material, node),
+        SecondCopyCommand::Assign { material, node } => store_change(assign(txn, at, material, node)?, txn, at),
         SecondCopyCommand::GoWithout { material } => go_without(txn, at, material),
     }
 }
 
-pub(crate) fn assign(txn: &mut StateTransaction<'_>, at: Timestamp, id: &MaterialId, node: &NodeId) -> ApplyResult {
+pub(crate) fn assign(
+    txn: &mut StateTransaction<'_>,
+    at: Timestamp,
+    id: &MaterialId,
+    node: &NodeId,
+) -> Result<Change, ApplyError> {
     let before = require_material(txn, id)?;
     nodes::apply::require_member(txn, node)?;
     let has_both = before.receiving().is_some() && before.verified().next().is_some();
@@ -41,8 +48,7 @@ pub(crate) fn assign(txn: &mut StateTransaction<'_>, at: Timestamp, id: &Materia
     if let FileState::Arrived { since, .. } = &mut after.state {
         *since = at;
     }
-    store_material(txn, at, id, Some(&before), after)?;
-    Ok(Outcome::Assigned { generation })
+    Ok(Change::of(id, before, after, Outcome::Assigned { generation }))
 }
 
 fn go_without(txn: &mut StateTransaction<'_>, at: Timestamp, id: &MaterialId) -> ApplyResult {

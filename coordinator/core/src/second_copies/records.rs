@@ -1,5 +1,6 @@
 //! Indexes of the uploads that lack their second copy.
 
+use crate::materials::records::Materials;
 use crate::{
     materials::records::MaterialRecord,
     replicas::records::ReplicaRecord,

@@ -77,19 +77,6 @@ impl ClusterSnapshot<'_> {
         Ok(Ok(Standing::Waiting))
     }
 
-    /// Whether a file should have two copies before a sender may delete its own, and has fewer.
-    pub(crate) fn lacks_second_copy(&self, file: &MaterialRecord) -> Result<bool, StateError> {
-        if self.copies_that_count(file)? >= 2 || file.verified_archive().is_some() || file.present_source().is_some() {
-            return Ok(false);
-        }
-        Ok(Wanted::of(self.view, &file.spec)? == Wanted::TwoCopies)
-    }
-
-    fn copies_that_count(&self, file: &MaterialRecord) -> Result<usize, StateError> {
-        let statuses = self.holder_statuses([file])?;
-        Ok(verified_on(file, &statuses, |status| status.counts() || status.is_in_maintenance()).count())
-    }
-
     /// A live file can have one copy: after a loss, or because it was accepted so. Its sender waits if a clone will come.
     fn standing_of_complete(&self, id: &MaterialId, file: &MaterialRecord) -> Result<Standing, StateError> {
         // Somebody has overwritten or deleted it since.
@@ -126,6 +113,21 @@ impl ClusterSnapshot<'_> {
             SecondNode::Expected if !file.accepted_with_one_copy => Standing::Waiting,
             SecondNode::Expected | SecondNode::LacksRoom(_) | SecondNode::Nobody => Standing::StoredAlone,
         })
+    }
+}
+
+impl ClusterSnapshot<'_> {
+    /// Whether a file should have two copies before a sender may delete its own, and has fewer.
+    pub(crate) fn lacks_second_copy(&self, file: &MaterialRecord) -> Result<bool, StateError> {
+        if self.copies_that_count(file)? >= 2 || file.verified_archive().is_some() || file.present_source().is_some() {
+            return Ok(false);
+        }
+        Ok(Wanted::of(self.view, &file.spec)? == Wanted::TwoCopies)
+    }
+
+    fn copies_that_count(&self, file: &MaterialRecord) -> Result<usize, StateError> {
+        let statuses = self.holder_statuses([file])?;
+        Ok(verified_on(file, &statuses, |status| status.counts() || status.is_in_maintenance()).count())
     }
 }
 

@@ -7,8 +7,9 @@ use super::{
 use crate::{
     apply_error::{ApplyResult, reject},
     outcome::Outcome,
+    second_sites::conflicts::Conflicts,
     standby::records::{end_role, role},
-    state::{catalog::Conflicts, reader::TableReader as _, transaction::StateTransaction},
+    state::{reader::TableReader as _, transaction::StateTransaction},
 };
 use microtome_proto::{
     Code, Timestamp,

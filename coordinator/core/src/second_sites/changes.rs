@@ -5,11 +5,11 @@ use crate::{
     access::{Action, Subject},
     accounts::records::{Cases, CasesOfTeam},
     annotations::records::{AnnotationTotals, AnnotationsById},
+    intake::records::Announcements,
     listing::records::{InScope, ListScope},
     materials::records::Materials,
     spaces::records::{FilesByKey, MaterialsBySpace},
     state::{
-        catalog::Announcements,
         journal::{Journal, JournalPosition},
         key_encoding,
         reader::{StateError, StateReader, Table as _, TableReader as _, decode_record},

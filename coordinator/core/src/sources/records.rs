@@ -1,5 +1,6 @@
 //! Sources, and what a material remembers of its file in one.
 
+use crate::materials::records::Materials;
 use crate::{
     materials::records::MaterialRecord,
     state::{

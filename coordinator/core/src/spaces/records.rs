@@ -1,5 +1,6 @@
 //! Tables for spaces and their files.
 
+use crate::materials::records::Materials;
 use crate::{
     nodes::records::TotalsRecord,
     state::{

@@ -21,9 +21,9 @@ use crate::{
     outcome::Outcome,
     replicas::records::IncomingReplicas,
     schedules::records::Schedules,
+    second_sites::records::Sites,
     spaces::records::Spaces,
     state::{
-        catalog::Sites,
         reader::{StateError, StateReader, Table as _, TableReader as _},
         transaction::StateTransaction,
     },

@@ -11,8 +11,8 @@ use crate::{
     cluster::records::awaits_review,
     command::Command,
     materials::records::Materials,
+    s3::records::MultipartUploads,
     state::{
-        catalog::MultipartUploads,
         reader::{StateError, Table as _, TableReader as _},
         transaction::StateTransaction,
     },

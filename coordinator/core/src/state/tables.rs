@@ -35,7 +35,7 @@ macro_rules! table {
     (@answers index_of: $source:ident,) => {
         const IS_INDEX: bool = true;
         const PARTICIPATION: $crate::state::participation::Participation =
-            <$crate::state::catalog::$source as $crate::state::reader::Table>::PARTICIPATION;
+            <$source as $crate::state::reader::Table>::PARTICIPATION;
     };
     (@answers $($question:ident: $answer:expr,)+) => {
         const IS_INDEX: bool = false;

@@ -14,8 +14,8 @@ use crate::{
     holds::places::require_free_notes,
     materials::write_record::require_material,
     outcome::Outcome,
+    second_sites::records::Ties,
     state::{
-        catalog::Ties,
         key_encoding,
         reader::{StateError, TableReader as _},
         transaction::StateTransaction,

@@ -11,11 +11,12 @@ use crate::{
         records::{NO_ATTEMPT, RunRecord, Runs, RunsOnNode},
         write_record::{require_run, run_index, store_run},
     },
-    schedules,
-    schedules::records::{ScheduleRecord, Schedules},
-    standby::merge::Versions,
+    schedules::{
+        self,
+        records::{ScheduleRecord, Schedules},
+    },
+    standby::{merge::Versions, records::CommonRecords},
     state::{
-        catalog::CommonRecords,
         index_updates::reindex,
         reader::{StateError, StateReader, TableReader as _, stored_key},
         transaction::StateTransaction,
@@ -82,7 +83,7 @@ fn off_its_node(run: RunRecord) -> RunRecord {
     RunRecord { state, started_before_pause: false, node: None, attempt: NO_ATTEMPT, started_at: None, ..run }
 }
 
-pub(in crate::standby) fn take_runs_off_nodes(txn: &mut StateTransaction<'_>) -> Result<(), ApplyError> {
+pub(crate) fn take_runs_off_nodes(txn: &mut StateTransaction<'_>) -> Result<(), ApplyError> {
     for (_, id) in txn.scan_keys::<RunsOnNode>(&[], None).collect::<Result<Vec<_>, _>>()? {
         let run = require_run(txn, &id)?;
         store_run(txn, &id, Some(&run), &off_its_node(run.clone()))?;

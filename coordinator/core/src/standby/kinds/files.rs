@@ -15,10 +15,10 @@ use crate::{
     spaces::records::FilesByKey,
     standby::{
         merge::{Versions, is_gone_there, name_for},
+        records::CommonRecords,
         set_aside::{set_aside, write_mirrored},
     },
     state::{
-        catalog::CommonRecords,
         key_encoding,
         reader::{StateError, StateReader, Table as _, TableReader as _, stored_key},
         transaction::StateTransaction,

@@ -14,22 +14,22 @@ use crate::{
         self,
         records::{HoldRecord, PlaceHolds},
     },
-    intake::announcements::barcode_in_team,
+    intake::{
+        announcements::barcode_in_team,
+        records::{AnnouncedBarcodes, Announcements},
+    },
     listing::scope_index::index_space,
-    spaces::records::CaseOrSpace,
-    spaces::records::{FormerAddresses, SpaceRecord, Spaces},
+    spaces::records::{CaseOrSpace, FormerAddresses, SpaceRecord, Spaces},
     standby::{
         merge::{Versions, name_for},
         set_aside::set_aside,
     },
     state::{
-        catalog::{AnnouncedBarcodes, Announcements},
         key_encoding,
         reader::{StateError, StateReader, TableReader as _},
         transaction::StateTransaction,
     },
-    worklist,
-    worklist::records::Topic,
+    worklist::{self, records::Topic},
 };
 use microtome_proto::{
     CaseId, Timestamp,
