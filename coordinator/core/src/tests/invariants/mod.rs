@@ -13,9 +13,12 @@ use crate::{
             TeamsOfUser, Users, UsersByName,
         },
     },
-    arrivals::records::{Departures, FormerIds, InheritedAliases, SlideParts, UnsettledUploads, add_to_index},
+    arrivals::records::{
+        Departures, FormerIds, InheritedAliases, InheritedIdentities, SlideParts, UnsettledUploads, add_to_index,
+    },
     cluster::records::Meta,
     idempotency::{RequestRecord, Requests},
+    intake::records::AwaitedKeys,
     materials::{
         records::{ConcatRole, MaterialRecord, Materials, MaterialsByAge, PendingConcatenations, PendingInspections},
         state::FileState,
@@ -29,12 +32,13 @@ use crate::{
     retention::records::MaterialsByExpiry,
     runs::records::{Runs, RunsOnNode, SuspendedRuns, WaitingRuns},
     schedules::records::{DueSchedules, TriggeredSchedules},
+    second_copies::records::{AwaitedCopies, SingleCopies},
+    second_sites::conflicts::Conflicts,
     spaces::records::{
         FilesByKey, FormerAddresses, MaterialsByHash, MaterialsBySpace, OwnerTotals, SpaceTotals, Spaces, owner_text,
     },
     standby::set_aside::FIRST_SEQUENCE,
     state::{
-        catalog::{AwaitedCopies, AwaitedKeys, Conflicts, InheritedIdentities, SingleCopies},
         index_updates::{IndexEntries, reindex},
         key_encoding,
         reader::{MemoryState, Table, TableReader, stored_key, stored_record},

@@ -12,13 +12,15 @@ use crate::{
         commands::{DeletionCommand, Way},
         records::{Deletions, KeptCases, KeptFiles},
     },
-    materials::{records::MaterialRecord, state::FileState},
+    materials::{
+        records::{MaterialRecord, Materials},
+        state::FileState,
+    },
     outcome::Outcome,
     retention::commands::RetentionCommand,
     runs::records::Runs,
     shares::records::Shares,
     state::{
-        catalog::Materials,
         key_encoding,
         reader::{MemoryState, Table as _, TableReader as _},
     },
