@@ -8,7 +8,6 @@ mod concat;
 pub use concat::{Concat, InvalidConcat, PARTIAL, is_final, without_queries};
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use encoding_rs::WINDOWS_1252;
 use http::{HeaderMap, header};
 use std::{collections::BTreeMap, str::FromStr};
 
@@ -162,9 +161,7 @@ pub fn parse_metadata(header: &str) -> Result<BTreeMap<String, String>, InvalidM
             return Err(InvalidMetadata::Key);
         }
         let bytes = STANDARD.decode(value.trim()).map_err(|_| InvalidMetadata::Value(key.to_owned()))?;
-        let text = String::from_utf8(bytes)
-            .unwrap_or_else(|other| WINDOWS_1252.decode_without_bom_handling(other.as_bytes()).0.into_owned());
-        if pairs.insert(key.to_owned(), text).is_some() {
+        if pairs.insert(key.to_owned(), microtome_text::decode_part(&bytes).into_owned()).is_some() {
             return Err(InvalidMetadata::Key);
         }
     }
@@ -195,7 +192,7 @@ mod tests {
         let header = format!("filename {},digest {}", STANDARD.encode(b"Pr\xe4parat.svs"), STANDARD.encode(&digest));
         let pairs = parse_metadata(&header).unwrap();
         assert_eq!(pairs["filename"], "Präparat.svs");
-        assert_eq!(WINDOWS_1252.encode(&pairs["digest"]).0, digest);
+        assert_eq!(encoding_rs::WINDOWS_1252.encode(&pairs["digest"]).0, digest);
     }
 
     #[test]

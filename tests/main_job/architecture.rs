@@ -10,7 +10,7 @@ use std::{
 
 /// Each of our crates with those of ours that it may use.
 const MAY_USE: &[(&str, &[&str])] = &[
-    ("microtome-proto", &[]),
+    ("microtome-proto", &["microtome-text"]),
     ("microtome-text", &[]),
     ("microtome-slide", &["microtome-text"]),
     ("microtome-web", &[]),

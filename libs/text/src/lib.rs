@@ -12,7 +12,7 @@ pub fn decode_file(bytes: &[u8]) -> (Cow<'_, str>, &'static Encoding, bool) {
     encoding_without_mark(bytes).decode(bytes)
 }
 
-/// Decodes a part of a file, such as a tag of a slide.
+/// Decodes text that has no byte-order mark, such as a tag of a slide or the metadata of an upload.
 pub fn decode_part(bytes: &[u8]) -> Cow<'_, str> {
     encoding_without_mark(bytes).decode_without_bom_handling(bytes).0
 }
